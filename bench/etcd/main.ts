@@ -19,16 +19,11 @@ import { chart } from './chart.js';
 import { machine, requireTools, versionOf } from './cluster.js';
 import { guardsOf } from './guards.js';
 import { type Measured, summarise, table } from './report.js';
-import { matchingGroups, runRound } from './round.js';
-import { type Row, SPREAD_KEYS } from './rows.js';
+import { formOf, matchingGroups, measureRow, runRound } from './round.js';
+import type { Row } from './rows.js';
 import { SYSTEMS, type System, type SystemMember } from './systems.js';
 
 const RESULTS = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', 'results');
-
-const FORMS = {
-  short: { rounds: 3, seconds: 0.3, burst: 20_000, warmUpCalls: 24_000 },
-  long: { rounds: 3, seconds: 4, burst: SPREAD_KEYS, warmUpCalls: 40_000 },
-} as const;
 
 const { values } = parseArgs({
   options: {
@@ -41,8 +36,7 @@ const { values } = parseArgs({
     systems: { type: 'string', default: SYSTEMS.join(',') },
   },
 });
-if (values.form !== 'short' && values.form !== 'long') throw new Error(`--form is short or long, not ${values.form}`);
-const form = FORMS[values.form];
+const form = formOf(values.form);
 const rounds = Number(values.rounds ?? form.rounds);
 const seconds = Number(values.seconds ?? form.seconds);
 const groups = matchingGroups(new RegExp(values.rows));
@@ -59,32 +53,18 @@ if (page !== undefined && !PLACE.test(readFileSync(page, 'utf8')))
 
 const measured: Measured[] = [];
 
-async function measure(row: Row, system: System, { origin }: SystemMember, round: number): Promise<void> {
-  let cpuSeconds = 0;
-  const result = await row.run(origin, {
-    seconds,
-    measured: async (load) => {
-      const before = system.usage();
-      const loaded = await load();
-      cpuSeconds = system.usage().cpuSeconds - before.cpuSeconds;
-      return loaded;
-    },
-  });
-  const cpuMicrosPerCall = (cpuSeconds * 1e6) / Math.max(1, result.calls);
-  const perSecond = row.isIdle === true ? 1e6 / cpuMicrosPerCall : result.perSecond;
+async function measure(row: Row, system: System, leader: SystemMember, round: number): Promise<void> {
+  const result = await measureRow(row, system, leader, seconds);
   measured.push({
     system: system.name,
     row: row.name,
     phase: row.phase,
     goal: row.goal,
     round,
-    perSecond,
-    p50Ms: result.p50Ms,
-    p99Ms: result.p99Ms,
-    cpuMicrosPerCall,
+    ...result,
     residentMB: system.usage().residentBytes / 1e6,
   });
-  const figures = `${Math.round(perSecond)}/s, p50 ${result.p50Ms.toFixed(2)} ms, p99 ${result.p99Ms.toFixed(2)} ms`;
+  const figures = `${Math.round(result.perSecond)}/s, p50 ${result.p50Ms.toFixed(2)} ms, p99 ${result.p99Ms.toFixed(2)} ms`;
   console.error(`round ${round}, ${system.name}, ${row.phase}: ${row.name}: ${figures}`);
 }
 

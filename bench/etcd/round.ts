@@ -1,8 +1,21 @@
 /** Runs one round with one system: starts it with empty folders, and fills the store as the rows need it. */
 import { leaderMember } from './cluster.js';
 import { type Guards, loginAsNewUser, UNGUARDED } from './guards.js';
-import { fillStore, GROUPS, type Group, type Phase, putFixedKey, type Row } from './rows.js';
+import type { Measured } from './report.js';
+import { fillStore, GROUPS, type Group, type Phase, putFixedKey, type Row, SPREAD_KEYS } from './rows.js';
 import { System, type SystemMember, type SystemName } from './systems.js';
+
+export interface Form extends Pick<RoundOptions, 'burst' | 'warmUpCalls'> {
+  readonly rounds: number;
+  /** Duration of one measurement. */
+  readonly seconds: number;
+}
+
+export function formOf(name: string): Form {
+  if (name === 'short') return { rounds: 3, seconds: 0.3, burst: 20_000, warmUpCalls: 24_000 };
+  if (name === 'long') return { rounds: 3, seconds: 4, burst: SPREAD_KEYS, warmUpCalls: 40_000 };
+  throw new Error(`--form is short or long, not ${name}`);
+}
 
 export interface RoundOptions {
   readonly groups: readonly Group[];
@@ -12,6 +25,7 @@ export interface RoundOptions {
   readonly burst: number;
   /** See SystemOptions. */
   readonly preload?: string;
+  readonly clone?: string | undefined;
   /** Default: neither TLS nor users. */
   readonly guards?: Guards;
 }
@@ -52,12 +66,29 @@ export async function runRound(name: SystemName, options: RoundOptions, runRow: 
   });
 }
 
+export type Figures = Pick<Measured, 'perSecond' | 'p50Ms' | 'p99Ms' | 'cpuMicrosPerCall'>;
+
+export async function measureRow(row: Row, system: System, { origin }: SystemMember, seconds: number): Promise<Figures> {
+  let cpuSeconds = 0;
+  const { perSecond, p50Ms, p99Ms, calls } = await row.run(origin, {
+    seconds,
+    measured: async (load) => {
+      const before = system.usage();
+      const loaded = await load();
+      cpuSeconds = system.usage().cpuSeconds - before.cpuSeconds;
+      return loaded;
+    },
+  });
+  const cpuMicrosPerCall = (cpuSeconds * 1e6) / Math.max(1, calls);
+  return { perSecond: row.isIdle === true ? 1e6 / cpuMicrosPerCall : perSecond, p50Ms, p99Ms, cpuMicrosPerCall };
+}
+
 async function onFreshCluster(
   name: SystemName,
-  { preload, guards = UNGUARDED }: RoundOptions,
+  { preload, clone, guards = UNGUARDED }: RoundOptions,
   work: (system: System, leader: SystemMember) => Promise<void>,
 ): Promise<void> {
-  const system = await System.create(name, { preload, tls: guards.tls });
+  const system = await System.create(name, { preload, clone, tls: guards.tls });
   try {
     system.start();
     const leader = await leaderMember(system);

@@ -15,9 +15,9 @@ export type SystemName = 'quorate' | 'etcd';
 export const SYSTEMS: readonly SystemName[] = ['etcd', 'quorate'];
 
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
-const QUORATE_ETCD = path.join(ROOT, 'packages', 'server', 'dist', 'programs', 'quorate-etcd.js');
+const QUORATE_ETCD = path.join('packages', 'server', 'dist', 'programs', 'quorate-etcd.js');
 /** Path of the program in separate modules, whose paths show in a profile which package a function belongs to. */
-const QUORATE_ETCD_MODULES = path.join(ROOT, 'packages', 'server', 'dist', 'src', 'etcd-bin.js');
+const QUORATE_ETCD_MODULES = path.join('packages', 'server', 'dist', 'src', 'etcd-bin.js');
 const PRELOAD_FLAG = '--import';
 const STATE_FLAG = '--initial-cluster-state=';
 const MEMBERS = 3;
@@ -156,6 +156,8 @@ export interface SystemOptions {
   readonly preload?: string | undefined;
   /** Whether clients and members connect over TLS. */
   readonly tls?: boolean;
+  /** Folder of the built clone whose Quorate runs. Default: this one. */
+  readonly clone?: string | undefined;
 }
 
 export class System {
@@ -172,7 +174,7 @@ export class System {
   }
 
   /** Prepares three members without starting them. */
-  static async create(name: SystemName, { preload, tls = false }: SystemOptions = {}): Promise<System> {
+  static async create(name: SystemName, { preload, tls = false, clone = ROOT }: SystemOptions = {}): Promise<System> {
     const folder = mkdtempSync(path.join(os.tmpdir(), `bench-${name}-`));
     const ports = await freePorts(2 * MEMBERS);
     const access: Access = { scheme: tls ? 'https' : 'http', token: '' };
@@ -181,7 +183,7 @@ export class System {
     const peers = Array.from({ length: MEMBERS }, (_, i) => `m${i + 1}=${scheme}://127.0.0.1:${ports[2 * i + 1]}`).join(
       ',',
     );
-    const quorate = preload === undefined ? [QUORATE_ETCD] : [PRELOAD_FLAG, preload, QUORATE_ETCD_MODULES];
+    const quorate = preload === undefined ? [path.join(clone, QUORATE_ETCD)] : [PRELOAD_FLAG, preload, path.join(clone, QUORATE_ETCD_MODULES)];
     const program = name === 'etcd' ? ['etcd'] : [process.execPath, ...quorate];
     const members = Array.from({ length: MEMBERS }, (_, i) => {
       const [client = 0, peer = 0] = ports.slice(2 * i);
@@ -214,6 +216,16 @@ export class System {
 
   start(): void {
     for (const member of this.members) member.start();
+  }
+
+  /** Stops all processes for as long as `work` takes, so that they use no processor. */
+  async pauseDuring(work: () => Promise<void>): Promise<void> {
+    for (const { pid } of this.members) process.kill(pid, 'SIGSTOP');
+    try {
+      await work();
+    } finally {
+      for (const { pid } of this.members) process.kill(pid, 'SIGCONT');
+    }
   }
 
   usage(): Usage {

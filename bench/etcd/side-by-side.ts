@@ -1,0 +1,90 @@
+/**
+ * Shows what a change or a setting costs: runs the rows of main.ts for several sides, and prints each side's rate as a ratio to the first.
+ *
+ *     node bench/dist/etcd/side-by-side.js ../before .                     another built clone, and this one
+ *     node bench/dist/etcd/side-by-side.js etcd . etcd+tls .+tls           `+tls`, `+users` or `+tls,users` after a side adds these
+ *     options: [--form short|long] [--rounds 3] [--repeats 3] [--seconds 0.3] [--rows put]
+ *
+ * The speed of a shared machine changes within a minute by more than most changes do. So the clusters of all sides exist together, and take
+ * turns after each measurement, while the others are paused. A ratio is the median of the ratios of neighbouring measurements.
+ */
+import path from 'node:path';
+import { parseArgs } from 'node:util';
+import { leaderMember, machine, requireTools } from './cluster.js';
+import { guardsOf } from './guards.js';
+import { median } from './report.js';
+import { type Figures, formOf, matchingGroups, measureRow, runRound } from './round.js';
+import type { Row } from './rows.js';
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    form: { type: 'string', default: 'short' },
+    rounds: { type: 'string' },
+    repeats: { type: 'string', default: '3' },
+    seconds: { type: 'string' },
+    rows: { type: 'string', default: '' },
+  },
+});
+const form = formOf(values.form);
+const seconds = Number(values.seconds ?? form.seconds);
+const groups = matchingGroups(new RegExp(values.rows));
+
+interface Side {
+  readonly label: string;
+  readonly measured: Map<Row, Figures[]>;
+}
+
+const sides = positionals.map((label): Side => ({ label, measured: new Map() }));
+const [first] = sides;
+if (first === undefined || sides.length < 2) throw new Error('name two sides or more: etcd, or folders of built clones');
+
+/** Continuations of the sides that wait for the machine, in order. */
+const waiting: (() => void)[] = [];
+const ownTurn = (): Promise<void> => new Promise((resolve) => void waiting.push(resolve));
+const passOn = (): void => waiting.shift()?.();
+
+async function runSide({ label, measured }: Side): Promise<void> {
+  await ownTurn();
+  try {
+    const [program = '', guards = ''] = label.split('+');
+    const options = { ...form, groups, guards: guardsOf(guards), clone: path.resolve(program) };
+    await runRound(program === 'etcd' ? 'etcd' : 'quorate', options, async (row, system) => {
+      // A cluster is new only once.
+      const repeats = row.phase.startsWith('first') ? 1 : Number(values.repeats);
+      for (let repeat = 0; repeat < repeats; repeat++) {
+        await system.pauseDuring(() => {
+          const turn = ownTurn();
+          passOn();
+          return turn;
+        });
+        const figures = await measureRow(row, system, await leaderMember(system), seconds);
+        measured.set(row, [...(measured.get(row) ?? []), figures]);
+      }
+    });
+  } finally {
+    passOn();
+  }
+}
+
+function cell(own: readonly Figures[], base: readonly Figures[]): string {
+  const rate = Math.round(median(own.map(({ perSecond }) => perSecond)));
+  const micros = Math.round(median(own.map(({ cpuMicrosPerCall }) => cpuMicrosPerCall)));
+  const ratio = median(own.map(({ perSecond }, at) => perSecond / (base[at] as Figures).perSecond));
+  return `${own === base ? '' : `**${ratio.toFixed(2)}** `}${rate}/s, ${micros} µs`;
+}
+
+await requireTools();
+for (let round = 0; round < Number(values.rounds ?? form.rounds); round++) {
+  const runs = (round % 2 === 0 ? sides : sides.toReversed()).map(runSide);
+  passOn();
+  // Every side must end its processes before an error ends this program.
+  await Promise.allSettled(runs);
+  await Promise.all(runs);
+}
+console.log(`${machine()}. Calls a second, and processor time of all members for a call.\n`);
+console.log(`| load | ${positionals.join(' | ')} |\n|---|${'---|'.repeat(sides.length)}`);
+for (const [row, base] of first.measured) {
+  const cells = sides.map(({ measured }) => cell(measured.get(row) ?? [], base));
+  console.log(`| ${row.name}, ${row.phase} | ${cells.join(' | ')} |`);
+}
