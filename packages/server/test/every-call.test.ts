@@ -1,11 +1,15 @@
 /**
- * Public functions called with every kind of value, for a few seconds; `make calls` does so for longer. A failure names its seed, and
+ * Public functions called with every kind of value, for a few seconds, and for a minute in continuous integration. A failure names its seed, and
  * QUORATE_CALLS_SEED=N runs the same again.
  */
 import { test } from 'node:test';
 import { callEverything, summaryOf } from './every-call/run.js';
 
-const OPTIONS = { callsMax: Number.POSITIVE_INFINITY, secondsMax: 5, callsAtATime: 800 };
+const OPTIONS = {
+  callsMax: Number.POSITIVE_INFINITY,
+  secondsMax: process.env['CI'] === 'true' ? 60 : 5,
+  callsAtATime: 800,
+};
 const SEED = Number(process.env['QUORATE_CALLS_SEED'] ?? Date.now() % 1_000_000_000);
 
 test(`calls of every kind, from seed ${SEED}: refused, or as a simple model says`, async (t) => {

@@ -51,8 +51,7 @@ const BY_NAME: Readonly<Record<string, Make>> = {
   lease: (random) => (random.chance(0.7) ? 0n : random.pick(LEASES)),
   ttlSeconds: () => TTL_SECONDS,
   timeMs: () => 0,
-  // Other times would end keys at moments that the model does not know.
-  ttlMs: (random) => random.pick([undefined, 0]),
+  ttlMs: () => 0,
   timeoutMs: (random) => random.pick([0, 100, 1000]),
   deadlineMs: (random) => random.pick([100, 2_000, 8_000]),
   limits: () => ({ keyBytesMax: 1_000, valueBytesMax: BYTES_MAX, keysMax: BYTES_MAX }),

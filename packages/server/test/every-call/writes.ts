@@ -239,11 +239,18 @@ export function isWrite(name: string): boolean {
 export function writeOf(name: string, call: Call): Write | undefined {
   try {
     const write = WRITES[name]?.(call);
+    if (hasTimeToLive([call.values, write?.command])) return undefined;
     // A value that cannot be copied cannot be written to the journal.
     return write && { ...write, command: structuredClone(write.command) };
   } catch {
     return undefined;
   }
+}
+
+/** A time to live, at any depth, would end a key at a moment that the model does not know. */
+function hasTimeToLive(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return false;
+  return ('ttlMs' in value && Number(value.ttlMs) > 0) || Object.values(value).some(hasTimeToLive);
 }
 
 const PARTS: Readonly<Record<string, 'compare' | 'success' | 'failure'>> = {
