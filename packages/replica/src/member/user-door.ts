@@ -82,7 +82,10 @@ export class UserDoor implements ServedDoor {
     }
     // The caller may reuse the command's bytes after this call.
     const encoded = encodeCommand(nodePlatform, command);
-    this.#confirmed(command.operation, done, () => this.#propose(encoded, done, 1));
+    this.#proposeIfPermitted(command.operation, encoded, {
+      put: (revision) => done({ ok: true, value: { kind: 'put', revision, previous: undefined } }),
+      done,
+    });
   }
 
   put(command: Uint8Array, waiter: PutWaiter): void {
@@ -92,50 +95,36 @@ export class UserDoor implements ServedDoor {
       this.#door.put(command, waiter);
       return;
     }
-    const { key } = this.#plainPut;
-    const operation = {
-      kind: 'put',
-      key,
-      value: command,
-      lease: 0n,
-      returnPrevious: false,
-      ignoreValue: false,
-      ignoreLease: false,
-    } as const;
-    const done: Done = (result) => {
-      if (result.ok && result.value.kind === 'put') waiter.put(result.value.revision);
-      else waiter.done(result);
-    };
-    this.#confirmed(operation, done, () => this.#propose(command, done, 1));
+    this.#proposeIfPermitted(this.#plainPut.demand, command, waiter);
   }
 
   /**
    * Refuses early, before anything goes into the log. This member may not know a right yet that another one has granted, so it first asks
    * for the present state.
    */
-  #confirmed(demand: Demand, done: Done, then: () => void): void {
+  #proposeIfPermitted(demand: Demand, command: Uint8Array, waiter: PutWaiter): void {
     if (this.refusalOf(demand) === undefined) {
-      then();
+      this.#propose(command, waiter, 1);
       return;
     }
     this.#door.read('linearizable', (result) => {
       const code = this.refusalOf(demand);
-      if (!result.ok) done(result);
-      else if (code === undefined) then();
-      else done({ ok: true, value: refused(code) });
+      if (!result.ok) waiter.done(result);
+      else if (code === undefined) this.#propose(command, waiter, 1);
+      else waiter.done({ ok: true, value: refused(code) });
     });
   }
 
-  #propose(command: Uint8Array, done: Done, proposals: number): void {
+  #propose(command: Uint8Array, waiter: PutWaiter, proposals: number): void {
     const author = this.#author;
     this.#door.put(author === undefined ? command.slice() : withAuthor(nodePlatform, command, author), {
-      put: (revision) => done({ ok: true, value: { kind: 'put', revision, previous: undefined } }),
+      put: (revision) => waiter.put(revision),
       done: (result) => {
         const isOld = result.ok && result.value.kind === 'error' && result.value.code === 'auth-old';
         // Nothing was applied, and only a JSON Web Token can be older than the present state.
         const mayRepeat = this.#caller?.revision === undefined && proposals < PROPOSALS_MAX;
-        if (isOld && mayRepeat) this.#propose(command, done, proposals + 1);
-        else done(result);
+        if (isOld && mayRepeat) this.#propose(command, waiter, proposals + 1);
+        else waiter.done(result);
       },
     });
   }

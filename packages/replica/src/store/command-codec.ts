@@ -17,7 +17,7 @@
  * A command that this list does not have needs a new format version. An entry of a known version that cannot be read is an error on which
  * all members agree. An entry of an unknown version stops the member, because other members may be able to apply it.
  */
-import { INT64_BYTES, readVarint, VARINT_BYTES_MAX, varintBytes } from '../codec/integers.js';
+import { INT64_BYTES, VARINT_BYTES_MAX } from '../codec/integers.js';
 import type { Platform } from '../seams/platform.js';
 import { authorBytesMax, changeBytesMax, readAuthor, readChange, writeAuthor, writeChange } from './auth/codec.js';
 import { type NamedAuthor, SYSTEM } from './auth/types.js';
@@ -35,22 +35,15 @@ import {
   writeControl,
   writeTime,
 } from './control-codec.js';
-import {
-  extentOf,
-  KIND_PUT,
-  operationBytesMax,
-  readCommandOperation,
-  readFlags,
-  writeTopOperation,
-} from './operation-codec.js';
-import type { Command, Key, RaiseRevisionOperation, WriteLimits } from './types.js';
+import { extentOf, operationBytesMax, readCommandOperation, readFlags, writeTopOperation } from './operation-codec.js';
+import type { Command, RaiseRevisionOperation, WriteLimits } from './types.js';
 
 const KIND_RAISE_REVISION = 11;
 const KIND_AUTH = 12;
 /** Format version of `raise-revision`, which version 1 lacks. */
 const SECOND_VERSION = 2;
 /** Format version of commands with an author, of the operations in THIRD_KINDS, and of puts with an update. */
-const THIRD_VERSION = 3;
+export const THIRD_VERSION = 3;
 /** Kinds of operations that earlier versions lack. */
 const THIRD_KINDS: ReadonlySet<Command['operation']['kind']> = new Set(['auth']);
 
@@ -59,7 +52,7 @@ function isThird(operation: Command['operation']): boolean {
 }
 
 // Flags of a command of version 3.
-const AUTHOR = 2;
+export const AUTHOR = 2;
 const BY_SYSTEM = 4;
 
 /** A byte for the format version, and one that shows whether limits follow. */
@@ -128,11 +121,22 @@ function encodeThird(platform: Platform, { operation, limits, author, timeMs = 0
   return writer.finish();
 }
 
+/** The last author that was added to a command, with its bytes: most commands in a row have the same one. */
+let added: { readonly author: NamedAuthor; readonly bytes: Uint8Array } | undefined;
+
+function bytesOfAuthor(platform: Platform, { user, revision }: NamedAuthor): Uint8Array {
+  if (added === undefined || added.author.user !== user || added.author.revision !== revision) {
+    const author = { user, revision };
+    const writer = new ByteWriter(platform, authorBytesMax(author));
+    writeAuthor(writer, author);
+    added = { author, bytes: writer.finish() };
+  }
+  return added.bytes;
+}
+
 /** A copy of an encoded command without author, together with one. The formats of all versions begin alike: only version 3 has TIMED. */
 export function withAuthor(platform: Platform, command: Uint8Array, author: NamedAuthor): Uint8Array {
-  const writer = new ByteWriter(platform, authorBytesMax(author));
-  writeAuthor(writer, author);
-  const suffix = writer.finish();
+  const suffix = bytesOfAuthor(platform, author);
   const authored = platform.allocate(command.length + suffix.length);
   authored.set(command);
   authored.set(suffix, command.length);
@@ -250,45 +254,6 @@ export function commandIn(platform: Platform, data: Uint8Array): Command | undef
     throw error;
   }
 }
-
-/**
- * Reads puts of a key and a value without options, the most frequent entries of most logs, without allocating an object. Each read()
- * overwrites the fields.
- */
-export class PlainPutReader {
-  readonly #platform: Platform;
-  key: Key = '';
-  valueStart = 0;
-  valueEnd = 0;
-
-  constructor(platform: Platform) {
-    this.#platform = platform;
-  }
-
-  /** False for any other command and for malformed bytes: use decodeCommand() then. */
-  read(bytes: Uint8Array, start: number, end: number): boolean {
-    const isPlainPut =
-      bytes[start] === COMMAND_FORMAT_VERSION &&
-      bytes[start + 1] === 0 &&
-      bytes[start + 2] === KIND_PUT &&
-      bytes[start + 3] === 0;
-    if (!isPlainPut) return false;
-    const keyLength = readVarint(bytes, start + PLAIN_PUT_BYTES, end);
-    const keyStart = start + PLAIN_PUT_BYTES + varintBytes(keyLength);
-    const keyEnd = keyStart + keyLength;
-    const valueLength = readVarint(bytes, keyEnd, end);
-    const valueStart = keyEnd + varintBytes(valueLength);
-    if (keyLength < 0 || valueLength < 0 || valueStart + valueLength !== end) return false;
-    this.key = this.#platform.latin1(bytes, keyStart, keyEnd);
-    this.valueStart = valueStart;
-    this.valueEnd = end;
-    return true;
-  }
-}
-
-/** First bytes of a put without options: version, no limits, kind, no flags. Key and value follow. */
-export const PLAIN_PUT_HEAD: readonly number[] = [COMMAND_FORMAT_VERSION, 0, KIND_PUT, 0];
-const PLAIN_PUT_BYTES: number = PLAIN_PUT_HEAD.length;
 
 function readTopOperation(reader: ByteReader, limits: WriteLimits | undefined): Command['operation'] {
   const kind = reader.byte();

@@ -6,8 +6,6 @@ export {
   commandIn,
   decodeCommand,
   encodeCommand,
-  PLAIN_PUT_HEAD,
-  PlainPutReader,
   withAuthor,
 } from './command-codec.js';
 export { mayPut, RENEWAL_SLACK_MS_MAX, renewalSlackMs } from './control.js';
@@ -16,6 +14,7 @@ export { EVERY_KEY_FROM, isInRange } from './cursor.js';
 export { type HistoryOptions, type HistoryScan, historyScan } from './history-scan.js';
 export { LEASE_TTL_SECONDS_MAX, LEASES_MAX } from './leases.js';
 export type { StoreLoader } from './loader.js';
+export { PLAIN_PUT_HEAD, PlainPutReader } from './plain-put.js';
 export { FEW_STEPS, nextSlice, type RangeInSlices, SLICE_STEPS, slicesThrough } from './range.js';
 export type { RangeWalk } from './range-walk.js';
 export { decodeResponse, encodeResponse } from './response-codec.js';

@@ -18,7 +18,6 @@ import type { Demand } from './auth/judge.js';
 import { Rights } from './auth/rights.js';
 import type { AuthErrorCode, Author, AuthState } from './auth/types.js';
 import { unreachable, view } from './bytes.js';
-import { PlainPutReader } from './command-codec.js';
 import { Sweeper } from './compaction.js';
 import { Control, mayPut } from './control.js';
 import { type ControlOperation, isControl } from './control-codec.js';
@@ -28,6 +27,7 @@ import { changesOf, type KeyChange } from './key-changes.js';
 import { KEY_OVERHEAD_BYTES, Keyspace, VERSION_OVERHEAD_BYTES } from './keyspace.js';
 import { compareByDeadline } from './leases.js';
 import { type LoadedState, StoreLoader } from './loader.js';
+import { PlainPutReader } from './plain-put.js';
 import { checkRevision, nextSlice, type RangeInSlices, readRange, slicesThrough } from './range.js';
 import { MARKED_DELETION_KEYS_MIN, type RangeDeletion } from './range-deletion.js';
 import { RangeWalk } from './range-walk.js';
@@ -327,14 +327,17 @@ export class Store {
   }
 
   /**
-   * Applies the command in bytes[start, end) exactly as apply() would, if it is a put without options that nothing can refuse; the response
-   * is the new revision. It allocates no objects, which speeds up followers and replaying a log. False: nothing was done.
+   * Applies the command in bytes[start, end) exactly as apply() would, if it is a put without options that is not refused; the response
+   * is the new revision. It decodes nothing else, which speeds up followers and replaying a log. False: nothing was done.
    */
   applyPlainPut(bytes: Uint8Array, start: number, end: number): boolean {
     const put = this.#plainPut;
-    const control = this.#control;
-    const isWatched = this.collectEvents || control.alarms.length > 0 || control.rights.state.isEnabled;
-    if (isWatched || !put.read(bytes, start, end) || put.key === '') return false;
+    const { alarms, rights } = this.#control;
+    if (this.collectEvents || alarms.length > 0 || !put.read(bytes, start, end) || put.key === '') return false;
+    if (rights.state.isEnabled) {
+      if (rights.refusalOf(put.author, put.demand) !== undefined) return false;
+      rights.authors.note(this.#revision + 1, put.author);
+    }
     const keyspace = this.#keyspace;
     const head = keyspace.tree.locate(put.key);
     this.#revision += 1;

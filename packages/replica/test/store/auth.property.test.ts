@@ -254,3 +254,29 @@ describe('users and roles', () => {
     assert.equal(copy.stateHash(), full.stateHash());
   });
 });
+
+test('the short path of a put applies exactly what apply() permits, and notes the same author', () => {
+  const anyUser = fc.constantFrom('anna', 'anne', 'ann', 'root', '', undefined);
+  const damage = fc.option(fc.tuple(fc.nat(16), fc.constantFrom(0, 1, 2, 3, 4, 0x80)), { freq: 2 });
+  const puts = fc.array(fc.tuple(anyKey, anyUser, fc.constantFrom(0, 0, 1), damage), { maxLength: 12 });
+  let taken = 0;
+  fc.assert(
+    fc.property(fc.array(anyPermission, { maxLength: 3 }), puts, (permissions, all) => {
+      const [short, ordinary] = [guarded(permissions), guarded(permissions)];
+      short.collectEvents = false;
+      for (const [key, user, age, damaged] of all) {
+        const author = user === undefined ? undefined : { user, revision: short.auth.revision - age };
+        const bytes = encodeCommand(platform, { operation: putOf(key, Uint8Array.of(1)), limits: undefined, author });
+        if (damaged !== null) bytes[damaged[0]] = damaged[1];
+        const isTaken = short.applyPlainPut(bytes, 0, bytes.length);
+        if (!isTaken && damaged !== null) continue;
+        assert.equal(ordinary.apply(decodeCommand(platform, bytes)).response.kind, isTaken ? 'put' : 'error');
+        assert.deepEqual(short.changesOf(key, 1), ordinary.changesOf(key, 1));
+        if (isTaken) taken += 1;
+      }
+      assert.equal(short.stateHash(), ordinary.stateHash());
+    }),
+    { numRuns: 400, seed: 19 },
+  );
+  assert.ok(taken > 50, `${taken}`);
+});

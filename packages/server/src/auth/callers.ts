@@ -86,12 +86,14 @@ export class Callers {
       return certificateName ? { user: nameOf(certificateName), revision: undefined } : undefined;
     }
     const { auth } = this.#rights();
-    if (BASIC.test(authorization)) {
+    // gRPC clients send the token alone, and a search for a space is faster than both patterns.
+    const hasScheme = authorization.includes(' ');
+    if (hasScheme && BASIC.test(authorization)) {
       const known = this.#checked.get(this.#digest(authorization));
       const isPresent = known !== undefined && auth.users.get(known.user)?.passwordRevision === known.passwordRevision;
       return isPresent ? { user: known.user, revision: undefined } : 'unchecked';
     }
-    const token = authorization.replace(BEARER, '');
+    const token = hasScheme ? authorization.replace(BEARER, '') : authorization;
     if (this.#jwt !== undefined) {
       const claims = this.#jwt.read(token);
       return claims === undefined ? 'invalid' : { user: nameOf(claims.username), revision: claims.revision };

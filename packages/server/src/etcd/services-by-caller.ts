@@ -35,6 +35,8 @@ export class ServicesByCaller {
   readonly #nobody: Services;
   readonly #sortedLists = new SortedLists();
   readonly #services = new Map<string, Services>();
+  /** The last caller: calls that arrive together usually have the same one. */
+  #last: { readonly caller: Caller; readonly services: Services } | undefined;
 
   /** `make` returns all services over a member. */
   constructor(owner: EtcdOwner, callers: Callers, make: (owner: EtcdOwner) => readonly Served[]) {
@@ -76,6 +78,13 @@ export class ServicesByCaller {
     if (caller === undefined) return this.#nobody;
     if (caller === 'invalid') return etcdFailure('InvalidAuthToken');
     if (caller === 'unchecked') return UNCHECKED;
+    if (this.#last?.caller.user !== caller.user || this.#last.caller.revision !== caller.revision) {
+      this.#last = { caller, services: this.#servicesOf(caller) };
+    }
+    return this.#last.services;
+  }
+
+  #servicesOf(caller: Caller): Services {
     const name = `${caller.revision ?? ''} ${caller.user}`;
     const known = this.#services.get(name);
     if (known !== undefined) return known;

@@ -43,6 +43,7 @@ export class PermittedRanges {
     if (low === 0) return false;
     const coveredTo = this.#ends[low - 1];
     if (coveredTo === NO_END) return true;
+    if (range.rangeEnd === undefined) return key < coveredTo;
     const end = endOf(range);
     return key < coveredTo && end !== NO_END && end <= coveredTo;
   }

@@ -1,0 +1,79 @@
+/** Reads puts of a key and a value without options, the most frequent entries of most logs, in place. command-codec.ts has the format. */
+import { readVarint, varintBytes } from '../codec/integers.js';
+import type { Platform } from '../seams/platform.js';
+import type { NamedAuthor } from './auth/types.js';
+import { AUTHOR, THIRD_VERSION } from './command-codec.js';
+import { COMMAND_FORMAT_VERSION } from './control-codec.js';
+import { KIND_PUT } from './operation-codec.js';
+import { NO_BYTES } from './record.js';
+import { type Key, NO_LEASE, type PutOperation } from './types.js';
+
+/** First bytes of a put without options: version, no limits, kind, no flags. Key and value follow. */
+export const PLAIN_PUT_HEAD: readonly number[] = [COMMAND_FORMAT_VERSION, 0, KIND_PUT, 0];
+const HEAD_BYTES: number = PLAIN_PUT_HEAD.length;
+
+/** Each read() overwrites the fields. */
+export class PlainPutReader {
+  readonly #platform: Platform;
+  key: Key = '';
+  valueStart = 0;
+  valueEnd = 0;
+  author: NamedAuthor | undefined;
+
+  constructor(platform: Platform) {
+    this.#platform = platform;
+  }
+
+  /** The put for the judge, which needs no value. */
+  get demand(): PutOperation {
+    const { key } = this;
+    return {
+      kind: 'put',
+      key,
+      value: NO_BYTES,
+      lease: NO_LEASE,
+      returnPrevious: false,
+      ignoreValue: false,
+      ignoreLease: false,
+    };
+  }
+
+  /** False for any other command and for malformed bytes: use decodeCommand() then. */
+  read(bytes: Uint8Array, start: number, end: number): boolean {
+    const hasAuthor = bytes[start] === THIRD_VERSION && bytes[start + 1] === AUTHOR;
+    const isKnown = hasAuthor || (bytes[start] === COMMAND_FORMAT_VERSION && bytes[start + 1] === 0);
+    if (!isKnown || bytes[start + 2] !== KIND_PUT || bytes[start + 3] !== 0) return false;
+    const keyLength = readVarint(bytes, start + HEAD_BYTES, end);
+    const keyStart = start + HEAD_BYTES + varintBytes(keyLength);
+    const keyEnd = keyStart + keyLength;
+    const valueLength = readVarint(bytes, keyEnd, end);
+    if (keyLength < 0 || valueLength < 0) return false;
+    const valueStart = keyEnd + varintBytes(valueLength);
+    const valueEnd = valueStart + valueLength;
+    this.author = hasAuthor ? this.#readAuthor(bytes, valueEnd, end) : undefined;
+    if (hasAuthor ? this.author === undefined : valueEnd !== end) return false;
+    this.key = this.#platform.latin1(bytes, keyStart, keyEnd);
+    this.valueStart = valueStart;
+    this.valueEnd = valueEnd;
+    return true;
+  }
+
+  /** Undefined unless bytes[start, end) are exactly one author. */
+  #readAuthor(bytes: Uint8Array, start: number, end: number): NamedAuthor | undefined {
+    const length = readVarint(bytes, start, end);
+    if (length < 0) return undefined;
+    const userStart = start + varintBytes(length);
+    const userEnd = userStart + length;
+    const revision = readVarint(bytes, userEnd, end);
+    if (revision < 0 || userEnd + varintBytes(revision) !== end) return undefined;
+    // Maps find the previous author's name faster than a new string, whose hash is not known yet.
+    const last = this.author;
+    if (last?.revision === revision && last.user.length === length && isAt(bytes, userStart, last.user)) return last;
+    return { user: this.#platform.latin1(bytes, userStart, userEnd), revision };
+  }
+}
+
+function isAt(bytes: Uint8Array, start: number, text: string): boolean {
+  for (let at = 0; at < text.length; at++) if (bytes[start + at] !== text.charCodeAt(at)) return false;
+  return true;
+}
