@@ -309,15 +309,12 @@ export function extentOf(operation: Command['operation'] | RangeOperation): Exte
     return operation.update.ttlMs === 0 ? 'updates' : 'timed';
   }
   if (operation.kind !== 'txn') return PLAIN;
-  let extent = PLAIN;
-  for (const branch of [operation.success, operation.failure]) {
-    for (const nested of branch) {
-      const own = extentOf(nested);
-      if (own === 'timed') return own;
-      if (own === 'updates') extent = own;
-    }
-  }
-  return extent;
+  return operation.failure.reduce(widened, operation.success.reduce(widened, PLAIN));
+}
+
+function widened(extent: Extent, operation: Operation): Extent {
+  const own = extentOf(operation);
+  return extent === 'timed' || own === PLAIN ? extent : own;
 }
 
 function readRangeEnd(reader: ByteReader, flags: number): string | undefined {

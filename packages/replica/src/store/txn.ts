@@ -14,9 +14,9 @@ import { Cursor, EVERY_KEY_FROM, isBeforeEnd } from './cursor.js';
 import { KeyRanges } from './key-ranges.js';
 import { LEASE_TTL_SECONDS_MAX } from './leases.js';
 import type { RecordReader } from './record.js';
-import type { Node } from './tree.js';
+import { type Node, newestVersion } from './tree.js';
 import type { Compare, CompareResult, Key, Operation, StoreErrorCode, TxnOperation } from './types.js';
-import { isTombstone, type Version } from './versions.js';
+import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
 /**
  * Largest number of compares, or of operations in a branch; nested transactions share the budget of the outer one. It bounds the cost of a
@@ -130,6 +130,11 @@ export function choosePath(txn: TxnOperation, root: Node, record: RecordReader):
 
 /** Whether all keys of the range satisfy the compare. If there are none, a value compare is false and all others compare with 0 [E12]. */
 function isSatisfied(compare: Compare, root: Node, record: RecordReader): boolean {
+  if (compare.rangeEnd === undefined) {
+    const version = newestVersion(root, compare.key);
+    if (version === NO_VERSION || isTombstone(version)) return isSatisfiedByNothing(compare);
+    return satisfies(compare.result, compareVersion(compare, version, record));
+  }
   let isEmpty = true;
   const cursor = new Cursor(root, compare.key, true);
   for (let key = cursor.key; key !== undefined && isBeforeEnd(key, compare); cursor.next(), key = cursor.key) {
@@ -139,7 +144,11 @@ function isSatisfied(compare: Compare, root: Node, record: RecordReader): boolea
       if (!satisfies(compare.result, compareVersion(compare, version, record))) return false;
     }
   }
-  return isEmpty ? compare.target !== 'value' && satisfies(compare.result, compareZero(compare)) : true;
+  return !isEmpty || isSatisfiedByNothing(compare);
+}
+
+function isSatisfiedByNothing(compare: Compare): boolean {
+  return compare.target !== 'value' && satisfies(compare.result, compareZero(compare));
 }
 
 /** Negative, zero or positive: the version's field compared with the operand. */

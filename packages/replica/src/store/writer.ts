@@ -80,7 +80,7 @@ export class Writer {
   readonly #events: StoreEvent[] = [];
   #undo: Undo[] | undefined;
   readonly #leaseUndo: LeaseUndo[] = [];
-  readonly #computed: Map<PutOperation, Computed> = new Map();
+  #computed: Map<PutOperation, Computed> | undefined;
   #computedBytes = 0;
   /** Largest number of leases that the command can grant. */
   #grantsMax = 0;
@@ -214,6 +214,7 @@ export class Writer {
     this.#computedBytes += value.length;
     const valueBytesMax = this.#limits?.valueBytesMax ?? COMPUTED_BYTES_MAX;
     if (value.length > valueBytesMax || this.#computedBytes > COMPUTED_BYTES_MAX) return refusal('value-too-long');
+    this.#computed ??= new Map();
     this.#computed.set(operation, { head, value });
     return undefined;
   }
@@ -316,7 +317,7 @@ export class Writer {
     const hasLease = isThere && computation !== undefined;
     const lease = hasLease || ttlMs === 0 ? present : this.#lasting(operation, present, ttlMs);
     if (computation === undefined) return { value: operation.value, lease };
-    const known = this.#computed.get(operation);
+    const known = this.#computed?.get(operation);
     if (known?.head === head) return { value: known.value, lease };
     const value = updatedValue(computation, this.#valueOf(head), operation.value);
     if (typeof value === 'string') throw new Error(`a checked update is refused: ${value}`);

@@ -9,6 +9,7 @@ import {
   type RangeRequest,
   type RangeResponse,
   type RangeStreamResponse,
+  type RequestOp,
   type ResponseHeader,
   SERVICES,
   type TxnRequest,
@@ -19,6 +20,7 @@ import { type Command, type RangeOperation, type Response, type TxnOperation } f
 import { etcdFailure, memberFailure, storeFailure, writeFailure } from './errors.js';
 import { longTransaction } from './long-transaction.js';
 import type { EtcdOwner } from './owner.js';
+import { answerPlainGet, plainGet } from './plain-get.js';
 import { PlainPut, plainPutCommand } from './plain-put.js';
 import { streamRange } from './range-stream.js';
 import {
@@ -63,6 +65,7 @@ export class KvService {
       unary(
         methods.Range,
         refusing((request, _call, reply) => this.#range(request, reply)),
+        (request, call) => this.#getDirectly(request, call),
       ),
       unary(
         methods.Put,
@@ -87,6 +90,17 @@ export class KvService {
     this.#read(request.serializable, reply, () => this.#answerRange(operation, reply));
   }
 
+  #getDirectly(request: Uint8Array, call: DirectCall): boolean {
+    const get = plainGet(request);
+    if (get === undefined) return false;
+    this.#readInTurn(get.isSerializable, call, () => {
+      const response = this.#store.range(get.operation);
+      if (response.kind === 'error') call.fail(storeFailure(response.code));
+      else answerPlainGet(response, this.#owner.headers, call);
+    });
+    return true;
+  }
+
   #answerRange(operation: RangeOperation, reply: Reply<RangeResponse>): void {
     reply.whenRoom(() => {
       if (operation.rangeEnd !== undefined) {
@@ -95,7 +109,7 @@ export class KvService {
       }
       const response = this.#store.range(operation);
       if (response.kind === 'error') reply.fail(storeFailure(response.code));
-      else reply.ok({ ...rangeMessage(response), header: this.#owner.headers.now() });
+      else reply.ok(rangeMessage(response, this.#owner.headers.now()));
     });
   }
 
@@ -156,7 +170,7 @@ export class KvService {
     const response = this.#store.query(operation);
     ended();
     if (response.kind === 'error') reply.fail(storeFailure(response.code));
-    else if (response.kind === 'txn') reply.ok({ ...txnMessage(response), header: this.#owner.headers.now() });
+    else if (response.kind === 'txn') reply.ok(txnMessage(response, this.#owner.headers.now()));
   }
 
   get #store(): ServedStore {
@@ -204,18 +218,15 @@ export class KvService {
   }
 
   #isCorrupt(): boolean {
-    return this.#owner.door
-      .store()
-      .alarms()
-      .some(({ alarm }) => alarm === 'corrupt');
+    return this.#store.alarms().some(({ alarm }) => alarm === 'corrupt');
   }
 
   #execute<Answer extends Changed, Body extends object>(
     command: Command,
     kind: Answer['kind'],
     call: CallContext,
-    reply: Reply<Body & { readonly header: ResponseHeader }>,
-    translate: (response: Answer) => Body,
+    reply: Reply<Body>,
+    translate: (response: Answer, header: ResponseHeader) => Body,
   ): void {
     if (call.requestBytes > this.#owner.settings.requestBytesMax) throw new Refused(etcdFailure('RequestTooLarge'));
     this.#owner.door.execute(command, (result) => {
@@ -223,7 +234,7 @@ export class KvService {
       else if (result.value.kind === 'error') reply.fail(storeFailure(result.value.code));
       else if (result.value.kind === kind) {
         const response = result.value as Answer;
-        reply.ok({ ...translate(response), header: this.#owner.headers.now(response.revision) });
+        reply.ok(translate(response, this.#owner.headers.now(response.revision)));
       }
     });
   }
@@ -238,7 +249,11 @@ function withOwnOperands(operation: TxnOperation): TxnOperation {
 }
 
 function isReadOnly(request: TxnRequest): boolean {
-  return [...request.success, ...request.failure].every(({ requestRange }) => requestRange !== undefined);
+  return request.success.every(isRange) && request.failure.every(isRange);
+}
+
+function isRange({ requestRange }: RequestOp): boolean {
+  return requestRange !== undefined;
 }
 
 function checkStreamable(operation: RangeOperation): void {

@@ -68,7 +68,7 @@ export interface Reply<Response> {
 /** A unary call for a handler that works on encoded messages. */
 export interface DirectCall
   extends Pick<CallContext, 'metadata' | 'certificateName' | 'address'>,
-    Pick<Reply<never>, 'fail'> {
+    Omit<Reply<unknown>, 'list'> {
   /** Like Reply.ok(), with an encoded message. The bytes may be reused after the call. */
   okEncoded(message: Uint8Array): void;
 }

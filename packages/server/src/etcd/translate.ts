@@ -14,6 +14,7 @@ import type {
   RangeRequest,
   RangeResponse,
   RequestOp,
+  ResponseHeader,
   ResponseOp,
   TxnRequest,
   TxnResponse,
@@ -156,22 +157,22 @@ function operationOf(operation: RequestOp, operationsMax: number): Operation {
 
 function compareOf(compare: CompareMessage): Compare {
   const result = COMPARE_RESULTS[compare.result];
-  const range = { key: keyOf(compare.key), rangeEnd: rangeEndOf(compare.rangeEnd) };
-  if (result === undefined) return unknownResult(range, compare.target === 'VALUE');
-  const about = { ...range, result };
+  const key = keyOf(compare.key);
+  const rangeEnd = rangeEndOf(compare.rangeEnd);
+  if (result === undefined) return unknownResult({ key, rangeEnd }, compare.target === 'VALUE');
   switch (compare.target) {
     case 'CREATE':
-      return { ...about, target: 'create', operand: safeInteger(compare.createRevision ?? 0) };
+      return { key, rangeEnd, result, target: 'create', operand: safeInteger(compare.createRevision ?? 0) };
     case 'MOD':
-      return { ...about, target: 'mod', operand: safeInteger(compare.modRevision ?? 0) };
+      return { key, rangeEnd, result, target: 'mod', operand: safeInteger(compare.modRevision ?? 0) };
     case 'VALUE':
-      return { ...about, target: 'value', operand: compare.value ?? new Uint8Array(0) };
+      return { key, rangeEnd, result, target: 'value', operand: compare.value ?? new Uint8Array(0) };
     case 'LEASE':
-      return { ...about, target: 'lease', operand: compare.lease ?? 0n };
+      return { key, rangeEnd, result, target: 'lease', operand: compare.lease ?? 0n };
     case 'VERSION':
-      return { ...about, target: 'version', operand: safeInteger(compare.version ?? 0) };
+      return { key, rangeEnd, result, target: 'version', operand: safeInteger(compare.version ?? 0) };
     default:
-      return unknownTarget(range.key, result);
+      return unknownTarget(key, result);
   }
 }
 
@@ -200,9 +201,9 @@ export function keyValueMessage(stored: KeyValue): KeyValueMessage {
   };
 }
 
-export function rangeMessage(response: StoreRangeResponse): RangeResponse {
+export function rangeMessage(response: StoreRangeResponse, header?: ResponseHeader): RangeResponse {
   return {
-    header: undefined,
+    header,
     kvs: response.keyValues.map(keyValueMessage),
     more: response.more,
     count: response.count,
@@ -211,18 +212,18 @@ export function rangeMessage(response: StoreRangeResponse): RangeResponse {
 
 const NOTHING = new Uint8Array(0);
 
-export function putMessage(response: StorePutResponse): PutResponse {
+export function putMessage(response: StorePutResponse, header?: ResponseHeader): PutResponse {
   const { previous, value = NOTHING } = response;
-  return { header: undefined, prevKv: previous && keyValueMessage(previous), value };
+  return { header, prevKv: previous && keyValueMessage(previous), value };
 }
 
-export function deleteMessage(response: DeleteResponse): DeleteRangeResponse {
-  return { header: undefined, deleted: response.deleted, prevKvs: response.previous.map(keyValueMessage) };
+export function deleteMessage(response: DeleteResponse, header?: ResponseHeader): DeleteRangeResponse {
+  return { header, deleted: response.deleted, prevKvs: response.previous.map(keyValueMessage) };
 }
 
-export function txnMessage(response: StoreTxnResponse): TxnResponse {
+export function txnMessage(response: StoreTxnResponse, header?: ResponseHeader): TxnResponse {
   return {
-    header: undefined,
+    header,
     succeeded: response.succeeded,
     responses: response.responses.map(responseOp),
   };
@@ -230,21 +231,15 @@ export function txnMessage(response: StoreTxnResponse): TxnResponse {
 
 /** Headers inside a transaction have only the revision [E13]. */
 function responseOp(response: Response): ResponseOp {
-  if (response.kind === 'range') return { ...NO_RESPONSE, responseRange: within(rangeMessage(response), response) };
-  if (response.kind === 'put') return { ...NO_RESPONSE, responsePut: within(putMessage(response), response) };
-  if (response.kind === 'delete')
-    return { ...NO_RESPONSE, responseDeleteRange: within(deleteMessage(response), response) };
-  if (response.kind === 'txn') return { ...NO_RESPONSE, responseTxn: within(txnMessage(response), response) };
-  throw new Error(`a transaction cannot hold a response of kind ${response.kind}`);
-}
-
-const NO_RESPONSE: ResponseOp = {
-  responseRange: undefined,
-  responsePut: undefined,
-  responseDeleteRange: undefined,
-  responseTxn: undefined,
-};
-
-function within<Message>(message: Message, { revision }: { readonly revision: number }): Message {
-  return { ...message, header: { clusterId: 0n, memberId: 0n, revision, raftTerm: 0 } };
+  const { kind } = response;
+  if (kind !== 'range' && kind !== 'put' && kind !== 'delete' && kind !== 'txn') {
+    throw new Error(`a transaction cannot hold a response of kind ${kind}`);
+  }
+  const header = { clusterId: 0n, memberId: 0n, revision: response.revision, raftTerm: 0 };
+  return {
+    responseRange: kind === 'range' ? rangeMessage(response, header) : undefined,
+    responsePut: kind === 'put' ? putMessage(response, header) : undefined,
+    responseDeleteRange: kind === 'delete' ? deleteMessage(response, header) : undefined,
+    responseTxn: kind === 'txn' ? txnMessage(response, header) : undefined,
+  };
 }
