@@ -2,8 +2,8 @@
  * The output of one connection. Frames are copied into blocks from a pool that all connections share. The owner calls flush() at the end
  * of the turn, which writes all of them to the socket at once.
  *
- * A block returns to the pool when the socket has read it: usually at once. After a write of several blocks the socket reports that. Other
- * blocks that it still reads are left to the garbage collector.
+ * A block returns to the pool when the socket has read it: usually at once. TLS sockets and writes of several blocks report that later.
+ * Other blocks that it still reads are left to the garbage collector.
  */
 import type { Socket } from 'node:net';
 
@@ -39,6 +39,7 @@ export class Output {
   bytesWritten = 0;
   isScheduled = false;
   readonly #socket: Socket;
+  readonly #isEncrypted: boolean;
   readonly #owner: OutputOwner;
   readonly #highWaterBytes: number;
   #block: Buffer | undefined;
@@ -47,6 +48,7 @@ export class Output {
 
   constructor(socket: Socket, owner: OutputOwner, highWaterBytes: number) {
     this.#socket = socket;
+    this.#isEncrypted = 'encrypted' in socket;
     this.#owner = owner;
     this.#highWaterBytes = highWaterBytes;
   }
@@ -99,6 +101,12 @@ export class Output {
     if (!this.#socket.writable) return;
     const last = blocks.pop();
     if (last === undefined) return;
+    if (blocks.length === 0 && this.#isEncrypted) {
+      this.#socket.write(last.block.subarray(0, last.bytes), (error) => {
+        if (!error) this.#owner.pool.give(last.block);
+      });
+      return;
+    }
     if (blocks.length === 0) {
       this.#socket.write(last.block.subarray(0, last.bytes));
       if (this.#socket.writableLength === 0) this.#owner.pool.give(last.block);
