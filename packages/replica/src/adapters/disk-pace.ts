@@ -1,15 +1,14 @@
 /**
  * Average duration of recent writes, which tells whether the disk is quick enough for the main thread to wait for it (docs/decisions/0004).
  *
- * Each write counts one sixteenth. A failing disk is usually slow before it hangs, so the main thread has stopped waiting by then.
+ * A failing disk is usually slow before it hangs, so the main thread has stopped waiting by then.
  */
 
-/** Longest average in milliseconds of a quick disk. Handing a write to another thread costs about a fifth of that. */
-const QUICK_WRITE_MS = 0.4;
-
-/** Average in milliseconds before the first write. */
-const UNKNOWN_MS = 10;
-const WEIGHT: number = 1 / 16;
+/** Longest average in milliseconds of a quick disk. */
+const QUICK_WRITE_MS = 1;
+/** Writes that show whether a disk is quick. */
+const WRITES_MIN = 3;
+const WRITES_AVERAGED = 16;
 
 export interface Pace {
   /** Adds the duration of one write. */
@@ -18,13 +17,15 @@ export interface Pace {
 }
 
 export class DiskPace implements Pace {
-  #averageMs = UNKNOWN_MS;
+  #averageMs = 0;
+  #writes = 0;
 
   add(milliseconds: number): void {
-    this.#averageMs += (milliseconds - this.#averageMs) * WEIGHT;
+    this.#writes = Math.min(this.#writes + 1, WRITES_AVERAGED);
+    this.#averageMs += (milliseconds - this.#averageMs) / this.#writes;
   }
 
   get isQuick(): boolean {
-    return this.#averageMs < QUICK_WRITE_MS;
+    return this.#writes >= WRITES_MIN && this.#averageMs < QUICK_WRITE_MS;
   }
 }

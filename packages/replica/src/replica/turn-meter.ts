@@ -11,6 +11,8 @@ export const SLOW_TURN_MS = 50;
 
 /** Number of turns in a row, each with at most one entry or read, after which a member counts as quiet. */
 const QUIET_TURNS = 16;
+/** Milliseconds without work after which a member counts as quiet too. */
+const QUIET_MS = 20;
 
 export class TurnMeter {
   readonly #clock: Clock;
@@ -30,6 +32,8 @@ export class TurnMeter {
   slowTotal = 0;
   #isRunning = false;
   #quietTurns = 0;
+  /** End of the last turn with work. */
+  #workedMs = 0;
 
   /** `observe` gets the duration of every turn. */
   constructor(clock: Clock, trace: Tracer, observe: (milliseconds: number) => void) {
@@ -43,7 +47,7 @@ export class TurnMeter {
     return this.#isRunning;
   }
 
-  /** Neither the present turn nor the last QUIET_TURNS turns with work had more than one entry or read. */
+  /** Neither the present turn nor a recent one had more than one entry or read. */
   get isQuiet(): boolean {
     return this.#quietTurns >= QUIET_TURNS && this.#work <= 1;
   }
@@ -70,7 +74,10 @@ export class TurnMeter {
     const work = this.#work;
     if (work > 1) this.#quietTurns = 0;
     else this.#quietTurns += work;
-    const milliseconds = this.#clock.nowMs() - this.#begunMs;
+    const endedMs = this.#clock.nowMs();
+    if (work > 0) this.#workedMs = endedMs;
+    else if (endedMs - this.#workedMs > QUIET_MS) this.#quietTurns = QUIET_TURNS;
+    const milliseconds = endedMs - this.#begunMs;
     this.#observe(milliseconds);
     if (milliseconds <= SLOW_TURN_MS) return;
     this.slowTotal += 1;

@@ -77,7 +77,7 @@ describe('turn meter', () => {
         });
       }
     };
-    assert.equal(meter.isQuiet, false);
+    turns(1, 2);
     turns(100, 0);
     assert.equal(meter.isQuiet, false);
     turns(16, 1);
@@ -94,5 +94,8 @@ describe('turn meter', () => {
       assert.equal(meter.isQuiet, false);
     });
     assert.equal(meter.isQuiet, false);
+    setting.nowMs += 25;
+    turns(1, 0);
+    assert.equal(meter.isQuiet, true, 'a pause ends the load too');
   });
 });
