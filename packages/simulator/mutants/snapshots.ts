@@ -219,15 +219,15 @@ export const snapshots: readonly Mutant[] = [
     edits: [
       inReplica(
         'replica/replica',
-        'for (const message of ready.messages)',
-        'for (const message of ready.snapshot === undefined ? [] : ready.messages)',
+        'this.#outbox.sendReady(ready, this.#nowTick);',
+        'if (ready.snapshot !== undefined) this.#outbox.sendReady(ready, this.#nowTick);',
       ),
       inReplica(
         'replica/replica',
         'this.#applier.apply(this.#state, ready.committedEntries);',
         `this.#applier.apply(this.#state, ready.committedEntries);
         for (const message of ready.snapshot === undefined ? ready.messages : [])
-            this.#send(message);`,
+            this.#outbox.send(message);`,
       ),
     ],
   },

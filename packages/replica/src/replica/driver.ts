@@ -68,7 +68,7 @@ export class Driver implements NetworkInput {
   readonly #clock: Clock;
   readonly #tenure: Tenure | undefined;
   readonly #ticker: Timer;
-  readonly #notices: Timer;
+  readonly #postponed: Timer;
   readonly #tickMs: number;
   /** When the next tick is due, in the clock's milliseconds. */
   #dueMs: number;
@@ -76,7 +76,7 @@ export class Driver implements NetworkInput {
   #together = 0;
   #turnRequested = false;
   #turnsAtOnce = 0;
-  #noticesRequested = false;
+  #postponedRequested = false;
   #isOver = false;
 
   /** Requests the replica's first turn. */
@@ -86,11 +86,11 @@ export class Driver implements NetworkInput {
     this.#clock = seams.clock;
     this.#tenure = seams.tenure;
     this.#ticker = this.#loop.timer(this.#wake);
-    this.#notices = this.#loop.timer(() => this.#sendCommitNotices());
+    this.#postponed = this.#loop.timer(() => this.#sendPostponed());
     this.#tickMs = options.tickMs;
     this.replica = new Replica(options, { ...seams, network: this.#guarded(seams.network) }, recovered, {
       requestTurn: () => this.requestTurn(),
-      requestCommitNotices: () => this.#requestCommitNotices(),
+      requestPostponed: () => this.#requestPostponed(),
       halted: (reason) => this.#halt(reason),
       faulted: (error) => owner.faulted(error),
       turnEnded: (milliseconds) => owner.turnEnded?.(milliseconds),
@@ -198,15 +198,15 @@ export class Driver implements NetworkInput {
     };
   }
 
-  #requestCommitNotices(): void {
-    if (this.#noticesRequested) return;
-    this.#noticesRequested = true;
-    this.#notices.start(COMMIT_NOTICE_PAUSE_MS);
+  #requestPostponed(): void {
+    if (this.#postponedRequested) return;
+    this.#postponedRequested = true;
+    this.#postponed.start(COMMIT_NOTICE_PAUSE_MS);
   }
 
-  #sendCommitNotices(): void {
-    this.#noticesRequested = false;
-    this.#run(() => this.replica.sendCommitNotices());
+  #sendPostponed(): void {
+    this.#postponedRequested = false;
+    this.#run(() => this.replica.sendPostponed());
   }
 
   // ---- time ------------------------------------------------------------------------------------------------------
@@ -255,6 +255,6 @@ export class Driver implements NetworkInput {
   #end(): void {
     this.#isOver = true;
     this.#ticker.stop();
-    this.#notices.stop();
+    this.#postponed.stop();
   }
 }

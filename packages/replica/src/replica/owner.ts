@@ -17,8 +17,8 @@ export interface ReplicaSeams {
 export interface ReplicaOwner {
   /** Calls turn() once, soon, however often this is called before. */
   requestTurn(): void;
-  /** Calls sendCommitNotices() once, after COMMIT_NOTICE_PAUSE_MS, however often this is called before. */
-  requestCommitNotices(): void;
+  /** Calls sendPostponed() once, after COMMIT_NOTICE_PAUSE_MS, however often this is called before. */
+  requestPostponed(): void;
   /** The replica cannot go on: the disk failed, or this member was removed. Call nothing but stop() afterwards. */
   halted(reason: Failure | DiskError): void;
   /** Reports an error thrown by a program's callback (an answer or a watch). The replica's turn goes on. */

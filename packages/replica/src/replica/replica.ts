@@ -14,14 +14,14 @@
  * Raft requires this order (see Ready). A message that promises durability leaves after the disk has confirmed the write. A
  * snapshot message leaves before the entries after its index are applied, so that the frozen state matches the index in it.
  */
-import { type Entry, type MemberId, type Message, NO_MEMBER, type Ready } from '@quorate/raft';
+import { type Entry, type MemberId, NO_MEMBER, type Ready } from '@quorate/raft';
 import { configMembers, openRaft, type Raft } from '@quorate/raft/internal';
 import type { Channel, DiskError, NetworkInput, PeerAddress } from '../seams/index.js';
 import type { Response } from '../store/index.js';
 import type { SnapshotFile } from '../wal/snapshot-file.js';
 import type { Wal } from '../wal/wal.js';
 import { WatchHub } from '../watch/index.js';
-import { decodePeerMessage, PeerEncoder, type PeerMessage } from '../wire/index.js';
+import { decodePeerMessage, type PeerMessage } from '../wire/index.js';
 import { Applier } from './applier.js';
 import type { RecoveredState } from './boot/recovery.js';
 import { type Failure, noLeader, type Result, stopping } from './common/failure.js';
@@ -38,10 +38,10 @@ import { refuseNonsense, refuseNoSnapshot } from './incoming.js';
 import { Departure } from './members/departure.js';
 import { type PeerView, peerViewOf, tracesIn } from './members/peer-view.js';
 import { Peers } from './members/peers.js';
+import { Outbox } from './outbox.js';
 import type { ReplicaOwner, ReplicaSeams } from './owner.js';
 import { Persistence } from './persistence.js';
 import type { AdminAnswer, AdminOperation } from './requests/admin.js';
-import { channelOf } from './requests/channels.js';
 import { type ReadDone, Reads } from './requests/reads.js';
 import { RequestRouter } from './requests/request-router.js';
 import { Requests } from './requests/requests.js';
@@ -52,7 +52,6 @@ import type { FrozenState, StateMachine } from './state/state-machine.js';
 import { noWorkListener, WorkMeter } from './state/work-meter.js';
 import { TurnMeter } from './turn-meter.js';
 import { ClusterTime } from './upkeep/cluster-time.js';
-import { CommitNotices } from './upkeep/commit-notices.js';
 import { electionDelays } from './upkeep/election-delay.js';
 import { FirstElection } from './upkeep/first-election.js';
 import { LeaderDuties } from './upkeep/leader-duties.js';
@@ -75,13 +74,12 @@ export class Replica implements NetworkInput {
   readonly #snapshots: Snapshots;
   readonly #duties: LeaderDuties;
   readonly #storeDuties: StoreDuties;
-  readonly #encoder: PeerEncoder;
   readonly #peers: Peers;
   readonly #router: RequestRouter;
   readonly #publishing: Publishing;
   #state: StateMachine;
   readonly #persistence: Persistence;
-  readonly #notices: CommitNotices;
+  readonly #outbox: Outbox;
   /** The leader that the owner was last notified of. */
   #leader: MemberId = NO_MEMBER;
   readonly #firstElection: FirstElection;
@@ -121,13 +119,18 @@ export class Replica implements NetworkInput {
     this.#persistence = new Persistence({
       raft: this.#raft,
       wal: this.#wal,
-      send: (message) => this.#send(message),
+      send: (message) => this.#outbox.send(message),
       hasHalted: () => this.#halted,
       written: () => this.#requestTurnIfDue(),
       failed: (error) => this.#halt(error),
     });
-    this.#encoder = new PeerEncoder(seams.platform);
-    this.#notices = new CommitNotices((message) => this.#sendPeer(message.to, { kind: 'raft', message }));
+    this.#outbox = new Outbox({
+      ...seams,
+      rounds: raft.core.reads,
+      turns: this.turns,
+      sendSnapshot: (message) => this.#snapshots.send(message),
+      requestPostponed: () => owner.requestPostponed(),
+    });
     this.#peers = new Peers(options.memberId, seams.network, options.initialPeers, options.electionTicks);
     const isUnreachable = (id: MemberId): boolean => this.#peers.isUnreachable(id);
     this.#departure = new Departure({ ...options, raft: this.#raft, isUnreachable });
@@ -381,25 +384,16 @@ export class Replica implements NetworkInput {
     this.#checkDrained();
   }
 
-  /** See ReplicaOwner.requestCommitNotices. */
-  sendCommitNotices(): void {
-    if (!this.#halted && this.#notices.sendOld()) this.#owner.requestCommitNotices();
+  /** See ReplicaOwner.requestPostponed. */
+  sendPostponed(): void {
+    if (!this.#halted) this.#outbox.sendPostponed();
   }
 
   #carryOut(ready: Ready): void {
     this.turns.entriesAppended += ready.entries.length;
     this.turns.entriesApplied += ready.committedEntries.length;
     if (ready.softState !== undefined) this.#roleChanged(ready.softState.leader);
-    const { committedEntries } = ready;
-    // A configuration change is announced at once: the next change waits until all members know of this one.
-    const mayWait = committedEntries.length > 0 && committedEntries.every(({ type }) => type === 'normal');
-    for (const message of ready.messages) {
-      if (mayWait && message.type === 'append' && message.entries.length === 0) this.#notices.postpone(message);
-      else this.#send(message);
-    }
-    if (this.#notices.hasWaiting) this.#owner.requestCommitNotices();
-    // Before the write, which takes most of the turn's time on this thread: followers write at the same time.
-    if (ready.messages.length > 0 && ready.entries.length > 0) this.#seams.network.flush();
+    this.#outbox.sendReady(ready, this.#nowTick);
     const installed = ready.snapshot && this.#install(ready.snapshot.index);
     this.#window.appendedAll(ready.entries);
     this.#persistence.write(ready, () => {
@@ -433,6 +427,7 @@ export class Replica implements NetworkInput {
     this.#updatePeers();
     const members = new Set(configMembers(this.#state.config));
     this.#router.membersChanged(members);
+    this.#outbox.spares.reset();
     this.#snapshots.membersChanged(members);
     this.#seams.trace.event('configuration', { index: entry.index, config: this.#state.config });
     this.#requests.applied(entry.index, entry.term, undefined);
@@ -455,7 +450,7 @@ export class Replica implements NetworkInput {
     this.#seams.trace.event('role', { role: this.#raft.role, term: this.#raft.term, leader });
     if (this.#raft.role !== 'leader') {
       this.#snapshots.leadershipLost();
-      this.#notices.sendAll();
+      this.#outbox.leadershipLost();
     }
     this.#duties.leaderChanged(leader, this.#nowTick);
     if (leader !== this.#leader) {
@@ -491,6 +486,7 @@ export class Replica implements NetworkInput {
       case 'raft':
         refuseNonsense(message.message);
         if (!this.#departure.ignores(message.message)) this.#raft.step(message.message);
+        if (message.message.type === 'heartbeat-response') this.#outbox.spares.answered();
         break;
       case 'forward':
         this.#router.receive(from, message);
@@ -507,19 +503,6 @@ export class Replica implements NetworkInput {
         this.#snapshots.receive(from, message);
         break;
     }
-  }
-
-  #send(message: Message): void {
-    const { type, to } = message;
-    if (type === 'append' || type === 'install-snapshot') this.#notices.supersede(to);
-    else if (type === 'read-index-response') this.#notices.sendTo(to);
-    if (message.type === 'install-snapshot') this.#snapshots.send(message);
-    else this.#sendPeer(to, { kind: 'raft', message });
-  }
-
-  #sendPeer(to: MemberId, message: PeerMessage): void {
-    this.turns.messagesSent += 1;
-    this.#seams.network.send(to, channelOf(message), this.#encoder.encode(message));
   }
 
   // ---- upkeep ----------------------------------------------------------------------------------------------------
@@ -581,7 +564,7 @@ export class Replica implements NetworkInput {
       raft: this.#raft,
       wal: this.#wal,
       state: () => this.#state,
-      sendPeer: (to, message) => this.#sendPeer(to, message),
+      sendPeer: (to, message) => this.#outbox.sendPeer(to, message),
       failed: (error) => this.#halt(error),
       requestTurn: () => this.#owner.requestTurn(),
     });
@@ -599,12 +582,8 @@ export class Replica implements NetworkInput {
       appliedIndex: () => this.#state.appliedIndex,
       nowTick: () => this.#nowTick,
       deadlineTick: () => this.#deadline(),
-      send: (to, message) => {
-        // The asking member answers its client only after it has applied the entry: it needs the commit index now.
-        if (message.kind === 'forward-reply') this.#notices.sendTo(to);
-        this.#sendPeer(to, message);
-      },
-      sendCommitNotice: (to) => this.#notices.sendTo(to),
+      send: (to, message) => this.#outbox.sendPeer(to, message),
+      sendCommitNotice: (to) => this.#outbox.notices.sendTo(to),
       perform: (request) => this.#duties.perform(request),
       stampMs: () => (this.#state.appliedTerm === this.#raft.term ? this.time.nowMs : undefined),
       admit: (data) => this.#storeDuties.admit(data),

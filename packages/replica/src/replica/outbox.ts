@@ -1,0 +1,78 @@
+/**
+ * Encodes and sends the messages of a member. Two kinds wait for a moment, because they usually turn out to be needless: commit notices
+ * (upkeep/commit-notices.ts) and spare heartbeats (upkeep/spare-heartbeats.ts).
+ */
+import type { AppendMessage, HeartbeatMessage, MemberId, Message, Ready } from '@quorate/raft';
+import { PeerEncoder, type PeerMessage } from '../wire/index.js';
+import type { ReplicaSeams } from './owner.js';
+import { channelOf } from './requests/channels.js';
+import type { TurnMeter } from './turn-meter.js';
+import { CommitNotices } from './upkeep/commit-notices.js';
+import { type Rounds, SpareHeartbeats } from './upkeep/spare-heartbeats.js';
+
+export interface OutboxOwner extends Pick<ReplicaSeams, 'network' | 'platform'> {
+  readonly rounds: Rounds;
+  readonly turns: TurnMeter;
+  sendSnapshot(message: Extract<Message, { readonly type: 'install-snapshot' }>): void;
+  /** Asks for a call of sendPostponed() after a pause. */
+  requestPostponed(): void;
+}
+
+export class Outbox {
+  readonly notices: CommitNotices;
+  readonly spares: SpareHeartbeats;
+  readonly #owner: OutboxOwner;
+  readonly #encoder: PeerEncoder;
+
+  constructor(owner: OutboxOwner) {
+    this.#owner = owner;
+    this.#encoder = new PeerEncoder(owner.platform);
+    const send = (message: AppendMessage | HeartbeatMessage): void =>
+      this.sendPeer(message.to, { kind: 'raft', message });
+    this.notices = new CommitNotices(send);
+    this.spares = new SpareHeartbeats(owner.rounds, send);
+  }
+
+  /** Sends or postpones the messages of a Ready that need not wait for the disk. */
+  sendReady({ messages, committedEntries }: Ready, nowTick: number): void {
+    if (messages.length === 0) return;
+    // A configuration change is announced at once: the next change waits until all members know of this one.
+    const mayWait = committedEntries.length > 0 && committedEntries.every(({ type }) => type === 'normal');
+    let sent = 0;
+    for (const message of messages) {
+      if (mayWait && message.type === 'append' && message.entries.length === 0) this.notices.postpone(message);
+      else if (message.type !== 'heartbeat' || !this.spares.postpone(message, nowTick)) {
+        this.send(message);
+        sent += 1;
+      }
+    }
+    // Other members work while this one writes its log or answers clients.
+    if (sent > 0) this.#owner.network.flush();
+    if (sent < messages.length) this.#owner.requestPostponed();
+  }
+
+  sendPostponed(): void {
+    const hasSpares = this.spares.sendOld();
+    if (this.notices.sendOld() || hasSpares) this.#owner.requestPostponed();
+  }
+
+  leadershipLost(): void {
+    this.notices.sendAll();
+    this.spares.reset();
+  }
+
+  send(message: Message): void {
+    const { type, to } = message;
+    if (type === 'append' || type === 'install-snapshot') this.notices.supersede(to);
+    else if (type === 'read-index-response') this.notices.sendTo(to);
+    if (message.type === 'install-snapshot') this.#owner.sendSnapshot(message);
+    else this.sendPeer(to, { kind: 'raft', message });
+  }
+
+  sendPeer(to: MemberId, message: PeerMessage): void {
+    // The asking member answers its client only after it has applied the entry: it needs the commit index now.
+    if (message.kind === 'forward-reply') this.notices.sendTo(to);
+    this.#owner.turns.messagesSent += 1;
+    this.#owner.network.send(to, channelOf(message), this.#encoder.encode(message));
+  }
+}

@@ -1,0 +1,95 @@
+/**
+ * Confirms linearizable reads with the fastest quorum only.
+ *
+ * Raft sends each round of heartbeats to all members, but needs the answers of a quorum. If the last round was confirmed without a
+ * member, that member's next heartbeat is a spare. A spare waits for a moment, and is dropped if the others confirm the round
+ * meanwhile. In a cluster of three that halves the messages of a read.
+ *
+ *     waiting --(two calls of sendOld(), round confirmed)--> dropped
+ *     waiting --(two calls of sendOld(), round still open)--> sent
+ *
+ * This is safe, because to Raft a spare is a late or lost message. Heartbeats with other duties are never spares: the first one after a
+ * tick, which prevents elections, and one with a new commit index.
+ */
+import type { HeartbeatMessage, MemberId } from '@quorate/raft';
+
+/** The leader's rounds of heartbeats. */
+export interface Rounds {
+  readonly confirmed: number;
+  /** Last round that each member has answered. */
+  readonly acknowledged: ReadonlyMap<MemberId, number>;
+}
+
+interface Follower {
+  /** Tick and commit index of the last heartbeat that was sent at once. */
+  tick: number;
+  commit: number;
+  spare: HeartbeatMessage | undefined;
+  /** Round of the spare that waited at the last call of sendOld(); 0: none. */
+  oldRound: number;
+}
+
+export class SpareHeartbeats {
+  readonly #followers = new Map<MemberId, Follower>();
+  readonly #rounds: Rounds;
+  readonly #send: (message: HeartbeatMessage) => void;
+  /** Members whose answers confirmed the round `#confirmed`. */
+  readonly #quorum: MemberId[] = [];
+  #confirmed = 0;
+
+  constructor(rounds: Rounds, send: (message: HeartbeatMessage) => void) {
+    this.#rounds = rounds;
+    this.#send = send;
+  }
+
+  /** Call it after Raft has taken the answer to a heartbeat. */
+  answered(): void {
+    const { confirmed, acknowledged } = this.#rounds;
+    if (confirmed === this.#confirmed) return;
+    this.#confirmed = confirmed;
+    this.#quorum.length = 0;
+    acknowledged.forEach((round, member) => {
+      if (round >= confirmed) this.#quorum.push(member);
+    });
+  }
+
+  /** True if the heartbeat now waits for sendOld(). False: send it at once. */
+  postpone(message: HeartbeatMessage, tick: number): boolean {
+    const { to, commit, readContext } = message;
+    const follower = this.#followers.get(to);
+    if (follower === undefined) {
+      this.#followers.set(to, { tick, commit, spare: undefined, oldRound: 0 });
+      return false;
+    }
+    const isNeeded = this.#quorum.length === 0 || this.#quorum.includes(to);
+    const isSpare = !isNeeded && readContext > 0 && follower.tick === tick && follower.commit === commit;
+    follower.tick = tick;
+    follower.commit = commit;
+    // The answer to a later round confirms the earlier ones too.
+    follower.spare = isSpare ? message : undefined;
+    return isSpare;
+  }
+
+  /** Sends spares where a round has been open since the last call. True if others still wait: call it again after a pause. */
+  sendOld(): boolean {
+    const { confirmed } = this.#rounds;
+    let isWaiting = false;
+    for (const follower of this.#followers.values()) {
+      const { spare } = follower;
+      if (spare === undefined) continue;
+      const isLate = follower.oldRound > confirmed;
+      if (isLate) this.#send(spare);
+      if (isLate || spare.readContext <= confirmed) follower.spare = undefined;
+      else isWaiting = true;
+      follower.oldRound = spare.readContext;
+    }
+    return isWaiting;
+  }
+
+  /** Forgets the members when leadership or the configuration changes. */
+  reset(): void {
+    for (const { spare } of this.#followers.values()) if (spare !== undefined) this.#send(spare);
+    this.#followers.clear();
+    this.#quorum.length = 0;
+  }
+}

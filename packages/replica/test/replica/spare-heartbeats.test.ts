@@ -1,0 +1,59 @@
+/** Reads ask the fastest quorum only, and the other members as soon as that quorum is late. */
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { ELECTION_MS, VirtualCluster } from './virtual-cluster.js';
+
+function quickCluster(size: number): VirtualCluster {
+  const cluster = new VirtualCluster(size);
+  cluster.network.setLatency(0.05, 0.1);
+  cluster.run(ELECTION_MS);
+  return cluster;
+}
+
+/** Reads at the leader, and returns the milliseconds until the answer. */
+function read(cluster: VirtualCluster): number {
+  let isDone = false;
+  cluster.theLeader.replica?.read(({ ok }) => {
+    isDone = ok;
+  });
+  return cluster.until(() => isDone);
+}
+
+/** Number of frames that each follower gets for this many reads. */
+function framesOf(t: TestContext, cluster: VirtualCluster, reads: number): number[] {
+  const spies = cluster.followers.map(({ replica }) => t.mock.method(replica ?? assert.fail(), 'frame'));
+  for (let left = reads; left > 0; left--) read(cluster);
+  return spies.map(({ mock }) => mock.callCount());
+}
+
+for (const size of [3, 5]) {
+  test(`reads in a cluster of ${size} ask half of the followers, and nobody campaigns`, (t) => {
+    const cluster = quickCluster(size);
+    const reads = 3 * ELECTION_MS;
+    const frames = framesOf(t, cluster, reads).reduce((sum, count) => sum + count);
+    assert.ok(frames < 0.6 * (size - 1) * reads, `${frames}`);
+    for (const { replica } of cluster.members) assert.equal(replica?.counters.leaderChanges, 1);
+  });
+
+  test(`a read in a cluster of ${size} waits three milliseconds at most for a follower that stands still`, () => {
+    const cluster = quickCluster(size);
+    let longestMs = 0;
+    for (const follower of [...cluster.followers, ...cluster.followers]) {
+      for (let left = 4; left > 0; left--) read(cluster);
+      follower.pause();
+      for (let left = 4; left > 0; left--) longestMs = Math.max(longestMs, read(cluster));
+      follower.release();
+    }
+    assert.equal(longestMs, 3);
+  });
+}
+
+test('a leader without a quorum answers no read', () => {
+  const cluster = quickCluster(3);
+  for (let left = 5; left > 0; left--) read(cluster);
+  for (const follower of cluster.followers) follower.pause();
+  const answers: boolean[] = [];
+  cluster.theLeader.replica?.read(({ ok }) => answers.push(ok));
+  cluster.until(() => answers.length > 0);
+  assert.deepEqual(answers, [false]);
+});
