@@ -4,6 +4,7 @@
  *
  * Only this repository's packages are bundled. Dependencies are imported, so that they keep their licences and get their own updates. Modules
  * that are loaded late, such as the simulator, stay in separate files. Nothing is minified, so stack traces show the names in the sources.
+ * Comments are left out, because V8 keeps the whole text in memory.
  *
  * Bundles that are newer than all modules stay untouched, because members may be starting from them: `make run1`, `make run2` and `make run3`
  * may run at the same time.
@@ -49,7 +50,7 @@ async function bundle(): Promise<void> {
     platform: 'node',
     external: (id) => !id.startsWith('.') && !path.isAbsolute(id) && !id.startsWith('@quorate/'),
   });
-  const { output } = await build.write({ dir: PROGRAMS, format: 'esm' });
+  const { output } = await build.write({ dir: PROGRAMS, format: 'esm', comments: false });
   await build.close();
   const written = new Set(output.map(({ fileName }) => fileName));
   for (const name of readdirSync(PROGRAMS)) if (!written.has(name)) rmSync(path.join(PROGRAMS, name));

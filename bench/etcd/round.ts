@@ -68,7 +68,12 @@ export async function runRound(name: SystemName, options: RoundOptions, runRow: 
 
 export type Figures = Pick<Measured, 'perSecond' | 'p50Ms' | 'p99Ms' | 'cpuMicrosPerCall'>;
 
-export async function measureRow(row: Row, system: System, { origin }: SystemMember, seconds: number): Promise<Figures> {
+export async function measureRow(
+  row: Row,
+  system: System,
+  { origin }: SystemMember,
+  seconds: number,
+): Promise<Figures> {
   let cpuSeconds = 0;
   const { perSecond, p50Ms, p99Ms, calls } = await row.run(origin, {
     seconds,

@@ -37,7 +37,8 @@ interface Side {
 
 const sides = positionals.map((label): Side => ({ label, measured: new Map() }));
 const [first] = sides;
-if (first === undefined || sides.length < 2) throw new Error('name two sides or more: etcd, or folders of built clones');
+if (first === undefined || sides.length < 2)
+  throw new Error('name two sides or more: etcd, or folders of built clones');
 
 /** Continuations of the sides that wait for the machine, in order. */
 const waiting: (() => void)[] = [];

@@ -183,7 +183,10 @@ export class System {
     const peers = Array.from({ length: MEMBERS }, (_, i) => `m${i + 1}=${scheme}://127.0.0.1:${ports[2 * i + 1]}`).join(
       ',',
     );
-    const quorate = preload === undefined ? [path.join(clone, QUORATE_ETCD)] : [PRELOAD_FLAG, preload, path.join(clone, QUORATE_ETCD_MODULES)];
+    const quorate =
+      preload === undefined
+        ? [path.join(clone, QUORATE_ETCD)]
+        : [PRELOAD_FLAG, preload, path.join(clone, QUORATE_ETCD_MODULES)];
     const program = name === 'etcd' ? ['etcd'] : [process.execPath, ...quorate];
     const members = Array.from({ length: MEMBERS }, (_, i) => {
       const [client = 0, peer = 0] = ports.slice(2 * i);

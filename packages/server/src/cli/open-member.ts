@@ -8,12 +8,12 @@ import type { ServeModules } from './serve.js';
 
 /** Loaded only by commands that start a server, so that the others start fast. */
 export async function loadMemberModules(): Promise<ServeModules> {
-  // Changes V8's options for the whole process.
-  optimizeEarly();
   const [{ open, openStandalone }, { letSmallHeapGrow }] = await Promise.all([
     import('@quorate/replica'),
     import('../runtime/heap-growth.js'),
   ]);
+  // These change V8's options for the whole process. Node.js then compiles its own modules anew, so the imports come first.
+  optimizeEarly();
   letSmallHeapGrow();
   return { openMember: openWith(open), openStandalone: (options) => Promise.resolve(openStandalone(options)) };
 }
