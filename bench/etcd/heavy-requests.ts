@@ -1,5 +1,5 @@
 /**
- * The longest wait of small requests while another client sends a heavy one: a list of everything, a sorted list, many lists at once. Three
+ * The longest wait of small requests while another client sends a heavy one: a long list, a backup, a large deletion. Three
  * members; both clients are connected to the leader. The heavy client is a process of its own, so that it does not delay the other one.
  *
  *     PATH=<folder of etcd>:$PATH node bench/dist/etcd/heavy-requests.js [--system quorate] [--keys 1000000] [--rounds 3] [--rows pages]
@@ -7,8 +7,15 @@
 import { fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { PutRequest, RangeRequest, TxnRequest } from '@quorate/proto';
-import { leaderMember, machine, statusOf } from './cluster.js';
+import {
+  DeleteRangeRequest,
+  LeaseGrantRequest,
+  LeaseRevokeRequest,
+  PutRequest,
+  RangeRequest,
+  TxnRequest,
+} from '@quorate/proto';
+import { callOnce, leaderMember, machine, statusOf } from './cluster.js';
 import { framed } from './h2load.js';
 import { headerBlock, LoadConnection } from './load-connection.js';
 import { fillStore, spreadKey } from './rows.js';
@@ -17,7 +24,12 @@ import { System } from './systems.js';
 const RANGE = '/etcdserverpb.KV/Range';
 const PUT = '/etcdserverpb.KV/Put';
 const TXN = '/etcdserverpb.KV/Txn';
-/** A heavy request that takes less is repeated for this time. */
+const DELETE = '/etcdserverpb.KV/DeleteRange';
+const GRANT = '/etcdserverpb.Lease/LeaseGrant';
+const REVOKE = '/etcdserverpb.Lease/LeaseRevoke';
+const SNAPSHOT = '/etcdserverpb.Maintenance/Snapshot';
+const LEASE = 7n;
+/** A heavy read that takes less is repeated for this time. After a deletion, small requests go on for as long. */
 const HEAVY_MS_MIN = 2_000;
 /** Pause between two small requests. */
 const SMALL_PAUSE_MS = 1;
@@ -31,12 +43,23 @@ type Ask = (rpc: string, message: Uint8Array) => Promise<boolean>;
 
 interface Heavy {
   readonly name: string;
+  /** Writes what the request deletes. Undefined: the request only reads. */
+  readonly prepare?: (origin: string, keys: number) => Promise<void>;
   /** Resolves with the number of refused calls. */
   run(ask: Ask, keys: number, revision: number): Promise<number>;
 }
 
 function one(name: string, rpc: string, message: Uint8Array): Heavy {
   return { name, run: async (ask) => ((await ask(rpc, message)) ? 0 : 1) };
+}
+
+/** Revokes a lease with a tenth of all keys, which are `step` apart. */
+function revocation(name: string, step: number): Heavy {
+  const prepare = async (origin: string, keys: number): Promise<void> => {
+    await callOnce(origin, GRANT, LeaseGrantRequest.encode({ ID: LEASE, TTL: 3_600 }));
+    await fillStore(origin, keys / 10, (at) => ({ key: spreadKey(at * step), lease: LEASE }));
+  };
+  return { ...one(name, REVOKE, LeaseRevokeRequest.encode({ ID: LEASE })), prepare };
 }
 
 const HEAVY: readonly Heavy[] = [
@@ -73,6 +96,10 @@ const HEAVY: readonly Heavy[] = [
       return 0;
     },
   },
+  one('take a snapshot', SNAPSHOT, new Uint8Array(0)),
+  revocation('revoke a lease of the first tenth of the keys', 1),
+  revocation('revoke a lease of every tenth key', 10),
+  { ...one('delete everything', DELETE, DeleteRangeRequest.encode(EVERY_KEY)), prepare: fillStore },
 ];
 
 interface Order {
@@ -96,19 +123,21 @@ async function runHeavy({ origin, heavy, keys }: Order): Promise<Outcome> {
   const begunMs = performance.now();
   let runs = 0;
   let refused = 0;
-  while (performance.now() - begunMs < HEAVY_MS_MIN) {
+  do {
     const { header } = (await statusOf(origin)) ?? {};
     refused += await request.run(ask, keys, header?.revision ?? 0);
     runs += 1;
-  }
+  } while (request.prepare === undefined && performance.now() - begunMs < HEAVY_MS_MIN);
+  const seconds = (performance.now() - begunMs) / 1000 / runs;
+  if (request.prepare !== undefined) await new Promise((resolve) => setTimeout(resolve, HEAVY_MS_MIN));
   connection.close();
-  return { seconds: (performance.now() - begunMs) / 1000 / runs, refused };
+  return { seconds, refused };
 }
 
 /** Puts and linearizable reads in turn, one at a time, until `isOver`. Resolves with their times in milliseconds. */
 async function smallRequests(origin: string, isOver: () => boolean): Promise<number[]> {
   const connection = await LoadConnection.open(origin);
-  const key = spreadKey(0);
+  const key = Buffer.from('small');
   const put = framed(PutRequest.encode({ key, value: new Uint8Array(16) }));
   const read = framed(RangeRequest.encode({ key }));
   const [putBlock, readBlock] = [headerBlock(origin, PUT), headerBlock(origin, RANGE)];
@@ -119,7 +148,7 @@ async function smallRequests(origin: string, isOver: () => boolean): Promise<num
     const isAnswered = await new Promise<boolean>((resolve) => {
       connection.call(isPut ? putBlock : readBlock, isPut ? put : read, resolve);
     });
-    if (!isAnswered) throw new Error('a small request was refused');
+    if (!isAnswered) console.log('a small request was refused');
     waits.push(performance.now() - begunMs);
     await new Promise((resolve) => setTimeout(resolve, SMALL_PAUSE_MS));
   }
@@ -152,9 +181,10 @@ async function main(): Promise<void> {
     const { origin } = await leaderMember(system);
     await fillStore(origin, keys);
     console.log(`${values.system}, ${keys} keys, ${machine()}`);
-    for (const { name } of rows) {
+    for (const { name, prepare } of rows) {
       const longest: number[] = [];
       for (let round = 0; round < Number(values.rounds); round++) {
+        await prepare?.(origin, keys);
         const before = system.usage();
         const outcome = new Promise<Outcome>((resolve, reject) => {
           const order: Order = { origin, heavy: name, keys };

@@ -199,7 +199,11 @@ export async function putFixedKey(origin: string): Promise<void> {
 }
 
 /** Puts every key once, so that reads find something. */
-export async function fillStore(origin: string, keys: number): Promise<void> {
+export async function fillStore(
+  origin: string,
+  keys: number,
+  keyAt: (at: number) => { readonly key: Uint8Array; readonly lease?: bigint } = (at) => ({ key: spreadKey(at) }),
+): Promise<void> {
   const block = headerBlock(origin, PUT);
   let next = 0;
   const connections = await Promise.all(Array.from({ length: 16 }, () => LoadConnection.open(origin)));
@@ -207,7 +211,7 @@ export async function fillStore(origin: string, keys: number): Promise<void> {
     connections.flatMap((connection) =>
       Array.from({ length: 16 }, async () => {
         while (next < keys) {
-          const message = framed(PutRequest.encode({ key: spreadKey(next++), value: VALUE }));
+          const message = framed(PutRequest.encode({ value: VALUE, ...keyAt(next++) }));
           const answered = await new Promise<boolean>((resolve) => connection.call(block, message, resolve));
           if (!answered) throw new Error('a put was refused while the store was filled');
         }
