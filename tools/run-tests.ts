@@ -35,6 +35,7 @@ const LONG = [
 
 /** Folders whose tests leave the process as it was. One process for each folder loads the code once, which saves a tenth of all processor time. */
 const SHARED = [
+  'packages/simulator/dist/test',
   'packages/proto/dist/test',
   'packages/raft/dist/test',
   'packages/replica/dist/test/replica',
@@ -101,6 +102,13 @@ const files = [...folders, path.join(ROOT, 'bench')]
   .filter((file) => hasSource(file))
   .filter((file) => wanted.length === 0 || wanted.some((part) => file.includes(part)))
   .toSorted((a, b) => rankOf(a) - rankOf(b) || (a < b ? -1 : 1));
+
+// Test processes inherit this flag. They are too short-lived to gain from inlining, which takes most of the time of V8's compiler.
+process.execArgv.push('--no-turbo-inlining');
+// Each of a thousand processes would parse these certificates for 50 ms. Only npm needs them: see installerEnvironment().
+const { NODE_EXTRA_CA_CERTS: certificates } = process.env;
+if (certificates !== undefined) process.env['INSTALLER_CA_CERTS'] = certificates;
+delete process.env['NODE_EXTRA_CA_CERTS'];
 
 const [idleBeforeMs, allBeforeMs] = processorTimes();
 let passed = 0;

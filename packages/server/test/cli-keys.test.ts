@@ -76,7 +76,7 @@ test('a value that was forgotten is not an empty one', async (t) => {
   assert.equal((await quorate(['get', 'k', '-e', address])).out, '\n');
 });
 
-const BIN = fileURLToPath(new URL('../src/bin.js', import.meta.url));
+const BIN = fileURLToPath(new URL('../programs/quorate.js', import.meta.url));
 const LINUX = process.platform === 'linux' ? false : 'only Linux shows a program its arguments as bytes';
 
 test('arguments are the bytes that were typed', { skip: LINUX }, async (t) => {

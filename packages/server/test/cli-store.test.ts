@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { quorate, type Ran } from './command-line.js';
 import { runEtcd } from './etcd/support.js';
 
-const BIN = fileURLToPath(new URL('../src/bin.js', import.meta.url));
+const BIN = fileURLToPath(new URL('../programs/quorate.js', import.meta.url));
 const folder = mkdtempSync(path.join(tmpdir(), 'quorate-cli-'));
 after(() => rmSync(folder, { recursive: true, force: true }));
 

@@ -18,7 +18,7 @@ import path from 'node:path';
 import { after, before, test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
-import { ProcessCluster } from '@quorate/replica/testing';
+import { installerEnvironment, ProcessCluster } from '@quorate/replica/testing';
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 const INSTALL_MS_MAX = 300_000;
@@ -30,7 +30,12 @@ let archive = '';
 
 async function run(program: string, args: readonly string[], cwd: string): Promise<string> {
   const shell = process.platform === 'win32';
-  const { stdout } = await promisify(execFile)(program, args, { cwd, shell, timeout: INSTALL_MS_MAX });
+  const { stdout } = await promisify(execFile)(program, args, {
+    cwd,
+    shell,
+    env: installerEnvironment(),
+    timeout: INSTALL_MS_MAX,
+  });
   return stdout;
 }
 

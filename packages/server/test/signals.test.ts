@@ -7,7 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { SAME_REQUEST_MS } from '../src/cli/signals.js';
 
-const BIN = fileURLToPath(new URL('../src/bin.js', import.meta.url));
+const BIN = fileURLToPath(new URL('../programs/quorate.js', import.meta.url));
 const SIGNALS = fileURLToPath(new URL('../src/cli/signals.js', import.meta.url));
 const POSIX = process.platform === 'win32' ? 'Windows has no such signals' : false;
 

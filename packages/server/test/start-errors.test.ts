@@ -6,7 +6,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
-const BIN = fileURLToPath(new URL('../src/bin.js', import.meta.url));
+const BIN = fileURLToPath(new URL('../programs/quorate.js', import.meta.url));
 
 function serve(env: Readonly<Record<string, string>>): string {
   const settings = {

@@ -7,6 +7,7 @@ import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { installerEnvironment } from '@quorate/replica/testing';
 
 const MODULES = fileURLToPath(new URL('../../../../node_modules', import.meta.url));
 const INSTALL_MS_MAX = 300_000;
@@ -52,6 +53,7 @@ async function installed(name: string, version: string): Promise<OtherNode> {
     await promisify(execFile)(npm, ['install', '--prefix', folder, ...options, `${name}@${version}`], {
       timeout: INSTALL_MS_MAX,
       cwd: folder,
+      env: installerEnvironment(),
       shell: process.platform === 'win32',
     });
   } catch (error) {

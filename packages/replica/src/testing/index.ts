@@ -3,6 +3,7 @@ export { isOwnFailure, OWN_FAILURE, spoil, spoilt } from './any-value.js';
 export { type ContractClock, clockContract } from './clock-contract.js';
 export { compiled } from './compiled.js';
 export { type ContractDisk, diskContract } from './disk-contract.js';
+export { installerEnvironment } from './installer.js';
 export { type DiskOperation, MemoryDisk, type MemoryDiskOptions } from './memory-disk.js';
 export {
   type ChannelFaults,

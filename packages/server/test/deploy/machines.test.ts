@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { parseEnv } from 'node:util';
 import { ProcessCluster } from '@quorate/replica/testing';
 import { parse } from 'yaml';
-import { expectStatus, serveCommand } from '../processes/support.js';
+import { expectStatus, shortLivedCommand } from '../processes/support.js';
 import { type Env, Place } from './places.js';
 import { DEPLOY, toolFor } from './tools.js';
 
@@ -15,7 +15,7 @@ const options = { skip: process.platform !== 'linux' && 'each member needs a loo
 
 /** By host name. `mount` is the path of the volume. */
 async function livesOn(environments: ReadonlyMap<string, Env>, mount: string): Promise<void> {
-  const cluster = await ProcessCluster.create({ size: 0, command: serveCommand });
+  const cluster = await ProcessCluster.create({ size: 0, command: shortLivedCommand });
   try {
     const { folder } = cluster;
     const places = new Map(

@@ -10,7 +10,7 @@ import { randomInt } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { ProcessMember } from '@quorate/replica/testing';
-import { serveCommand } from '../processes/support.js';
+import { shortLivedCommand } from '../processes/support.js';
 
 export type Env = Readonly<Record<string, string>>;
 
@@ -80,7 +80,7 @@ export class Place {
       address: env['SERVER_ADDRESS'] ?? '',
       peerAddress: env['SERVICE_RAFT_ADDR'] ?? '',
       dataFolder: this.path(data),
-      command: serveCommand(),
+      command: shortLivedCommand(),
       workingFolder: this.#folder,
       env,
     });

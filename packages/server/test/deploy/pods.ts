@@ -10,7 +10,7 @@ import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { ProcessCluster, type ProcessMember } from '@quorate/replica/testing';
 import { parseAllDocuments } from 'yaml';
-import { serveCommand } from '../processes/support.js';
+import { shortLivedCommand } from '../processes/support.js';
 import { type Env, Place } from './places.js';
 
 interface Variable {
@@ -80,7 +80,7 @@ export class Pods {
   /** Starts the pods of a rendered chart. `instead`: variables that replace those of the chart, or are added. */
   static async start(file: string, instead: Env = {}): Promise<Pods> {
     const manifests = parseAllDocuments(readFileSync(file, 'utf8')).map((document) => document.toJS() as unknown);
-    const pods = new Pods(await ProcessCluster.create({ size: 0, command: serveCommand }), manifests, instead);
+    const pods = new Pods(await ProcessCluster.create({ size: 0, command: shortLivedCommand }), manifests, instead);
     await pods.#startApi();
     await pods.scale(pods.#set.spec.replicas);
     return pods;

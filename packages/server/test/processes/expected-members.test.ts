@@ -3,14 +3,14 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { ProcessCluster } from '@quorate/replica/testing';
 import { ProcessCluster as Cluster } from '@quorate/replica/testing';
-import { expectStatus, serveCommand } from './support.js';
+import { expectStatus, shortLivedCommand } from './support.js';
 
 const SETTINGS = { QUORATE_EXPECT: '3', SERVICE_RAFT_LEADER: 'false' };
 
 describe('members that are started with QUORATE_EXPECT=3', () => {
   let cluster: ProcessCluster;
   before(async () => {
-    cluster = await Cluster.create({ size: 3, command: serveCommand, env: SETTINGS });
+    cluster = await Cluster.create({ size: 3, command: shortLivedCommand, env: SETTINGS });
   });
   after(async () => {
     await cluster?.stop();

@@ -10,6 +10,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { ProcessCluster, type ProcessMember } from '@quorate/replica/testing';
+import { SHORT_LIVED_NODE } from './support.js';
 
 /** Tests run from dist, fixtures are not copied there. */
 const PACKAGE = fileURLToPath(new URL('../../..', import.meta.url));
@@ -41,7 +42,7 @@ export class Programs {
     let seats = 0;
     const command = (): readonly string[] => {
       seats += 1;
-      return [process.execPath, path.join(this.#folder, `node${seats}`, PROGRAM), 'serve'];
+      return [...SHORT_LIVED_NODE, path.join(this.#folder, `node${seats}`, PROGRAM), 'serve'];
     };
     const cluster = await ProcessCluster.create({ size: releases.length, command });
     for (const [at, member] of cluster.members.entries()) this.use(member, releases[at] ?? 'present');

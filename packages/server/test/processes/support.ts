@@ -21,13 +21,20 @@ const WRITES = 30;
 /** A light load on few keys: clients still meet on each key, and the members keep the processor for their own work. */
 const LOAD = { keys: 10, thinkMs: 15 } as const;
 
+/** Node.js for members that live for seconds under a light load: V8's optimizing compiler would take a third of their processor time. */
+export const SHORT_LIVED_NODE = [process.execPath, '--no-opt'] as const;
+
 export function serveCommand(): string[] {
   return [process.execPath, QUORATE, 'serve'];
 }
 
+export function shortLivedCommand(): string[] {
+  return [...SHORT_LIVED_NODE, QUORATE, 'serve'];
+}
+
 export function startCluster(
   options: Omit<ProcessClusterOptions, 'command'>,
-  command: ProcessClusterOptions['command'] = serveCommand,
+  command: ProcessClusterOptions['command'] = shortLivedCommand,
 ): Promise<ProcessCluster> {
   return ProcessCluster.start({ ...options, command });
 }
