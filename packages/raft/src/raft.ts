@@ -94,7 +94,7 @@ export class Raft {
     assert(message.from !== core.id, () => `${message.type} from ${core.id} given to itself`);
     assert(Number.isSafeInteger(message.term) && message.term > 0, () => `${message.type} of term ${message.term}`);
     if (message.term > core.term) {
-      if (!this.#admitHigherTerm(message)) return;
+      if (!this.#acceptHigherTerm(message)) return;
     } else if (message.term < core.term) {
       this.#answerLowerTerm(message);
       return;
@@ -326,7 +326,7 @@ export class Raft {
   }
 
   /** Handles the term of a message from a higher one. Returns false if the message is to be ignored. */
-  #admitHigherTerm(message: Message): boolean {
+  #acceptHigherTerm(message: Message): boolean {
     const { core } = this;
     switch (message.type) {
       case 'pre-vote':

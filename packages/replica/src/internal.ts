@@ -6,7 +6,7 @@ export { hashPassword, isPassword, PasswordsBusyError } from './adapters/passwor
 export { nodePlatform } from './adapters/platform.js';
 export { systemClock, systemRandom } from './adapters/system.js';
 export { type Memory, memoryThere } from './arguments/memory-quota.js';
-export { varintBytes, writeVarint } from './codec/integers.js';
+export { readVarint, varintBytes, writeVarint } from './codec/integers.js';
 export { COMPARE_RESULTS, SORT_ORDERS, SORT_TARGETS } from './embedded/etcd-names.js';
 export { randomLeaseId, updateOf } from './embedded/put-updates.js';
 export { type SlicedTask, slicedWork } from './member/sliced-work.js';

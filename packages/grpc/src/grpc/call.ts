@@ -43,7 +43,7 @@ export interface CallOwner {
   readonly certificateName: string | undefined;
   readonly sender: CallSender;
   /** Adds `bytes`, which may be negative, to the connection's held bytes. Returns false, and adds nothing, if that exceeds `heldBytesMax`. */
-  hold(bytes: number): boolean;
+  reserve(bytes: number): boolean;
   /** Lets the client send as many bytes as the call's handler has taken. */
   credit(call: ServerCall): void;
   handlerFailed(error: unknown): void;
@@ -315,8 +315,8 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     this.unhold(this.heldBytes);
   }
 
-  hold(bytes: number): boolean {
-    if (!this.owner.hold(bytes)) return false;
+  reserve(bytes: number): boolean {
+    if (!this.owner.reserve(bytes)) return false;
     this.heldBytes += bytes;
     return true;
   }
@@ -334,7 +334,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   }
 
   private unhold(bytes: number): void {
-    this.owner.hold(-bytes);
+    this.owner.reserve(-bytes);
     this.heldBytes -= bytes;
   }
 
@@ -363,7 +363,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   private gather(bytes: Buffer, start: number, end: number): void {
     this.inbox ??= new Inbox();
     const growth = Math.ceil(this.inbox.capacityFor(end - start)) - this.inbox.buffer.length;
-    if (growth > 0 && !this.hold(growth)) {
+    if (growth > 0 && !this.reserve(growth)) {
       return this.abort(
         GrpcStatus.resourceExhausted,
         'grpc: too many incomplete messages on this connection',

@@ -215,7 +215,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     call.isRemoteClosed = isLast;
     this.calls.add(call);
     let refusal = head.refusal;
-    if (headBytes > FREE_HEAD_BYTES && !call.hold(headBytes)) refusal ??= TOO_MUCH_HELD;
+    if (headBytes > FREE_HEAD_BYTES && !call.reserve(headBytes)) refusal ??= TOO_MUCH_HELD;
     if (refusal !== undefined) {
       this.#owner.counters.callsRefused += 1;
       return this.sender.refuse(call, refusal);
@@ -278,7 +278,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
 
   // Functions for calls and their Sender.
 
-  hold(bytes: number): boolean {
+  reserve(bytes: number): boolean {
     if (bytes > 0 && this.#heldBytes + bytes > this.limits.heldBytesMax) return false;
     this.#heldBytes += bytes;
     return true;

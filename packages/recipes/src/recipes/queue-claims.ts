@@ -82,7 +82,7 @@ export class Claims {
   async begin({ id, job, revision }: Claim): Promise<number | undefined> {
     const at = this.#key('jobs', id);
     if (job.failures >= this.#queue.attempts) {
-      await this.#settle({ id, job, revision }, op.delete(at), op.put(this.#key('failed', id), JSON.stringify(job)));
+      await this.#endClaim({ id, job, revision }, op.delete(at), op.put(this.#key('failed', id), JSON.stringify(job)));
       return undefined;
     }
     const counted: StoredJob = { ...job, failures: job.failures + 1, error: 'the process ended before the job did' };
@@ -111,7 +111,7 @@ export class Claims {
 
   /** Gives a job back to the queue. The attempt does not count. */
   async giveBack(claim: Claim): Promise<void> {
-    await this.#settle(claim, op.put(this.#key('jobs', claim.id), JSON.stringify(claim.job)));
+    await this.#endClaim(claim, op.put(this.#key('jobs', claim.id), JSON.stringify(claim.job)));
   }
 
   /** Records a failed attempt: the job waits for the next one, or is given up. */
@@ -122,11 +122,11 @@ export class Claims {
     const failed: StoredJob = { ...job, failures: job.failures + 1, error: message };
     const at = this.#key('jobs', id);
     if (failed.failures >= attempts) {
-      await this.#settle(claim, op.delete(at), op.put(this.#key('failed', id), JSON.stringify(failed)));
+      await this.#endClaim(claim, op.delete(at), op.put(this.#key('failed', id), JSON.stringify(failed)));
       return;
     }
     const delay = ttlMs === 0 ? [] : [op.put(this.#key('delays', id), '', { ttlMs })];
-    await this.#settle(claim, op.put(at, JSON.stringify(failed)), ...delay);
+    await this.#endClaim(claim, op.put(at, JSON.stringify(failed)), ...delay);
   }
 
   /** Ends a claim whose job could not be recorded. */
@@ -137,7 +137,7 @@ export class Claims {
       .catch(() => {});
   }
 
-  async #settle({ id, revision }: Claim, ...operations: readonly Operation[]): Promise<void> {
+  async #endClaim({ id, revision }: Claim, ...operations: readonly Operation[]): Promise<void> {
     const ended = [op.delete(this.#key('claims', id)), ...operations];
     await this.#surely(() =>
       this.#mine(id, revision)

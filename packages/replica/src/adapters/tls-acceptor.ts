@@ -141,19 +141,19 @@ export class TlsAcceptor {
     const certificate = socket.getPeerX509Certificate();
     const judged = judge(socket, certificate, this.#options);
     if (typeof judged === 'string') this.#refuse(socket, judged);
-    else if (credentials.options.checkSource !== true || certificate === undefined) this.#admit(socket, judged);
+    else if (credentials.options.checkSource !== true || certificate === undefined) this.#handOn(socket, judged);
     else {
       socket.on('error', ignore);
       void mayComeFrom(certificate, socket.remoteAddress ?? '').then((isAllowed) => {
         if (socket.destroyed) return;
         socket.off('error', ignore);
-        if (isAllowed) this.#admit(socket, judged);
+        if (isAllowed) this.#handOn(socket, judged);
         else this.#refuse(socket, `its certificate is not for ${String(socket.remoteAddress)}`);
       });
     }
   }
 
-  #admit(socket: TLSSocket, who: Certified): void {
+  #handOn(socket: TLSSocket, who: Certified): void {
     const { credentials, members, onSecure } = this.#options;
     const issuedFor = who.isMember && members !== undefined ? members : credentials;
     if (issuedFor.options.crlFile !== undefined) {

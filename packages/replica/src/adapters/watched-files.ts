@@ -10,13 +10,13 @@ import { forget, later, repeatedly } from './timers.js';
 
 const LOOK_MS = 60_000;
 /** Time for the other program to write all of its files. */
-const SETTLE_MS = 200;
+const DEBOUNCE_MS = 200;
 
 export class WatchedFiles {
   readonly #onChange: () => void;
   readonly #watchers: FSWatcher[] = [];
   readonly #look: NodeJS.Timeout;
-  #settling: NodeJS.Timeout | undefined;
+  #debouncing: NodeJS.Timeout | undefined;
 
   /** Calls `onChange` when files may have changed, and every minute. */
   constructor(files: readonly string[], onChange: () => void) {
@@ -27,7 +27,7 @@ export class WatchedFiles {
 
   #watch(folder: string): void {
     try {
-      const watcher = watch(folder, { persistent: false }, () => this.#settle());
+      const watcher = watch(folder, { persistent: false }, () => this.#debounce());
       watcher.on('error', () => watcher.close());
       this.#watchers.push(watcher);
     } catch {
@@ -35,14 +35,14 @@ export class WatchedFiles {
     }
   }
 
-  #settle(): void {
-    forget(this.#settling);
-    this.#settling = later(this.#onChange, SETTLE_MS).unref();
+  #debounce(): void {
+    forget(this.#debouncing);
+    this.#debouncing = later(this.#onChange, DEBOUNCE_MS).unref();
   }
 
   close(): void {
     forget(this.#look);
-    forget(this.#settling);
+    forget(this.#debouncing);
     for (const watcher of this.#watchers) watcher.close();
   }
 }

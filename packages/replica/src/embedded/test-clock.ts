@@ -62,7 +62,7 @@ export class TestClock implements Clock {
   }
 
   async #advance(endMs: number): Promise<void> {
-    await this.#settle();
+    await this.#drain();
     for (;;) {
       const next = this.#next();
       const leaseMs = this.#expiry.nextMs();
@@ -75,7 +75,7 @@ export class TestClock implements Clock {
         next.callback();
       }
       this.noteActivity();
-      await this.#settle();
+      await this.#drain();
     }
     this.#nowMs = Math.max(this.#nowMs, endMs);
   }
@@ -87,7 +87,7 @@ export class TestClock implements Clock {
     return first;
   }
 
-  async #settle(): Promise<void> {
+  async #drain(): Promise<void> {
     for (let quiet = 0, seen = this.#activity; quiet < QUIET_TURNS; quiet += 1) {
       await new Promise((resolve) => setImmediate(resolve));
       if (seen !== this.#activity) {

@@ -586,7 +586,7 @@ export class Replica implements NetworkInput {
       sendCommitNotice: (to) => this.#outbox.notices.sendTo(to),
       perform: (request) => this.#duties.perform(request),
       stampMs: () => (this.#state.appliedTerm === this.#raft.term ? this.time.nowMs : undefined),
-      admit: (data) => this.#storeDuties.admit(data),
+      checkQuota: (data) => this.#storeDuties.checkQuota(data),
       requestTurn: () => this.#owner.requestTurn(),
       faulted: (error) => this.#owner.faulted(error),
     });

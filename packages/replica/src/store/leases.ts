@@ -50,7 +50,7 @@ export class Leases {
   /**
    * Set while the keys of a large deletion may still be with their leases (range-deletion.ts): takes a key from its lease if it is deleted.
    */
-  settle: ((key: Key) => void) | undefined;
+  expandAt: ((key: Key) => void) | undefined;
   /** Leases made for a key with a time to live that the present command has taken keys from. See Keyspace.endLeft(). */
   readonly left: LeaseId[] = [];
 
@@ -80,7 +80,7 @@ export class Leases {
   /** Like keys(), in no order and without a copy. */
   keysOf(lease: LeaseId): ReadonlySet<Key> {
     const keys = this.#byId.get(lease)?.keys ?? NO_KEYS;
-    if (this.settle !== undefined) for (const key of keys) this.settle(key);
+    if (this.expandAt !== undefined) for (const key of keys) this.expandAt(key);
     return keys;
   }
 

@@ -15,7 +15,7 @@
  * - Opening a node changes no answer. It only moves keys on the estimates of memory, and takes them from their leases.
  * - The index of changes has one entry for the whole deletion. DeletionWalk finds the keys of it in the tree, in their order.
  *
- * settle() opens all nodes in the background, so that the estimate of the history's memory becomes exact, and compaction can free it. It also
+ * expand() opens all nodes in the background, so that the estimate of the history's memory becomes exact, and compaction can free it. It also
  * lists the deleted keys: then reading them takes no longer when others have been put between them.
  */
 import { Cursor, EVERY_KEY_FROM, isBeforeEnd } from './cursor.js';
@@ -36,12 +36,12 @@ export class RangeDeletion implements Mark, ManyChanges {
   readonly #keyspace: Keyspace;
   /** A reader of its own, because a node may be opened between two steps of another reader. */
   readonly #record: RecordReader;
-  /** The first key that settle() has yet to visit. */
+  /** The first key that expand() has yet to visit. */
   #position: Key;
-  /** The deleted keys that settle() has visited, in order, and their tombstones. */
+  /** The deleted keys that expand() has visited, in order, and their tombstones. */
   readonly #keys: Key[] = [];
   readonly #tombstones: Version[] = [];
-  #isSettled = false;
+  #isExpanded = false;
 
   constructor(keyspace: Keyspace, range: KeyRange, revision: number, order: number) {
     this.#keyspace = keyspace;
@@ -124,7 +124,7 @@ export class RangeDeletion implements Mark, ManyChanges {
   }
 
   /** Opens the nodes of about `keysMax` further keys. True while there are more. */
-  settle(keysMax: number): boolean {
+  expand(keysMax: number): boolean {
     const cursor = new Cursor(this.#keyspace.tree.root, this.#position);
     let { key } = cursor;
     for (let visited = 0; key !== undefined && isBeforeEnd(key, this.#range); visited++) {
@@ -140,7 +140,7 @@ export class RangeDeletion implements Mark, ManyChanges {
       cursor.next();
       key = cursor.key;
     }
-    this.#isSettled = true;
+    this.#isExpanded = true;
     return false;
   }
 
@@ -156,7 +156,7 @@ export class RangeDeletion implements Mark, ManyChanges {
   }
 
   walk(within: KeyRange): ChangesWalk {
-    if (this.#isSettled) return new ListWalk(this.#keys, this.#tombstones, within);
+    if (this.#isExpanded) return new ListWalk(this.#keys, this.#tombstones, within);
     const from = within.key > this.#range.key ? within.key : this.#range.key;
     const isWanted = (key: Key): boolean => isBeforeEnd(key, this.#range) && isBeforeEnd(key, within);
     return new DeletionWalk(this.#keyspace, this, from, isWanted);
@@ -203,7 +203,7 @@ class DeletionWalk implements ChangesWalk {
   }
 }
 
-/** Returns the keys that settle() has listed. */
+/** Returns the keys that expand() has listed. */
 class ListWalk implements ChangesWalk {
   readonly #keys: readonly Key[];
   readonly #tombstones: readonly Version[];

@@ -124,7 +124,7 @@ export class Store {
   readonly #plainPut: PlainPutReader;
   readonly #earlierCounts: EarlierCounts;
   readonly #markedKeysMin: number;
-  /** Deletions of large ranges that are not settled, the oldest first. */
+  /** Deletions of large ranges that are not expanded, the oldest first. */
   readonly #deletions: RangeDeletion[] = [];
   #revision: number;
   #compactRevision: number;
@@ -438,12 +438,12 @@ export class Store {
     return { response, events, isPartial };
   }
 
-  /** Keeps deletions of large ranges until sweep() has settled them. */
+  /** Keeps deletions of large ranges until sweep() has expanded them. */
   #began(deletions: readonly RangeDeletion[]): void {
     if (deletions.length === 0) return;
     this.#deletions.push(...deletions);
     const { leases, tree } = this.#keyspace;
-    leases.settle = (key) => tree.find(key);
+    leases.expandAt = (key) => tree.find(key);
   }
 
   #transaction(writer: Writer, operation: TxnOperation): Response {
@@ -579,8 +579,8 @@ export class Store {
    * after writes, a compaction or the release of a frozen view.
    */
   sweep(keysMax: number): boolean {
-    if (this.#deletions[0]?.settle(keysMax) === false) this.#deletions.shift();
-    if (this.#deletions.length === 0) this.#keyspace.leases.settle = undefined;
+    if (this.#deletions[0]?.expand(keysMax) === false) this.#deletions.shift();
+    if (this.#deletions.length === 0) this.#keyspace.leases.expandAt = undefined;
     // A range whose reader is slow must not keep the history that has been compacted since.
     for (const [walk, { compactRevision }] of this.#walks) {
       if (compactRevision >= this.#compactRevision) continue;

@@ -409,7 +409,7 @@ export class Writer {
     const span = leases.span(lease);
     if (span === undefined) return;
     const live = size < this.#markedKeysMin ? Number.POSITIVE_INFINITY : countLatest(tree.root, span);
-    if (live >= this.#markedKeysMin && live === size && leases.settle === undefined) {
+    if (live >= this.#markedKeysMin && live === size && leases.expandAt === undefined) {
       // No other key is between them.
       this.#deleteMany(span, size);
     } else if (live <= 2 * size) {

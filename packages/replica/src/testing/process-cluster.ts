@@ -167,8 +167,8 @@ export class ProcessCluster {
       async () => {
         const all = [...(await this.statuses()).values()];
         const applied = new Set(all.map((status) => status?.appliedIndex));
-        const isSettled = all.every((status) => status?.appliedIndex === status?.lastIndex);
-        return applied.size === 1 && !applied.has(undefined) && isSettled && (all as MemberStatus[]);
+        const isAllApplied = all.every((status) => status?.appliedIndex === status?.lastIndex);
+        return applied.size === 1 && !applied.has(undefined) && isAllApplied && (all as MemberStatus[]);
       },
       'every member has applied the same log',
       timeoutMs,

@@ -4,7 +4,7 @@ import { describe, it } from 'node:test';
 import { nodePlatform } from '../../src/adapters/platform.js';
 import { historyBytesWithin, type Memory, quotaOptions } from '../../src/arguments/memory-quota.js';
 import { type QuotaOptions } from '../../src/replica/common/options.js';
-import { type Admission, Quota } from '../../src/replica/upkeep/quota.js';
+import { Quota, type QuotaVerdict } from '../../src/replica/upkeep/quota.js';
 import { encodeCommand, putOf, Store } from '../../src/store/index.js';
 import { VirtualCluster, type VirtualMember } from './virtual-cluster.js';
 
@@ -24,31 +24,31 @@ function filled(keys: number, isLongKeyed: boolean): Store {
   return store;
 }
 
-function admission(options: QuotaOptions, store: Store): Admission {
+function verdict(options: QuotaOptions, store: Store): QuotaVerdict {
   const data = encodeCommand(nodePlatform, { operation: putOf('a', Buffer.alloc(1)), limits: undefined });
-  return new Quota(nodePlatform, options, store).admit(store, data);
+  return new Quota(nodePlatform, options, store).check(store, data);
 }
 
 describe('the quota', () => {
   it('counts long keys against the JavaScript heap, but not values', () => {
     const options = { quotaBytes: GiB, heapQuotaBytes: 500 * KiB };
-    assert.equal(admission(options, filled(400, true)), 'admitted');
-    assert.equal(admission(options, filled(500, true)), 'full');
-    assert.equal(admission(options, filled(2_000, false)), 'admitted');
-    assert.equal(admission({ ...options, quotaBytes: -1 }, filled(500, true)), 'admitted');
+    assert.equal(verdict(options, filled(400, true)), 'fits');
+    assert.equal(verdict(options, filled(500, true)), 'full');
+    assert.equal(verdict(options, filled(2_000, false)), 'fits');
+    assert.equal(verdict({ ...options, quotaBytes: -1 }, filled(500, true)), 'fits');
   });
 
   it('grows for a store that was already larger, up to a limit', () => {
     const store = filled(1_000, false);
     const grown = (quotaGrownBytes: number): number =>
       new Quota(nodePlatform, { quotaBytes: 100 * KiB, quotaGrownBytes }, store).bytesMax;
-    assert.equal(admission({ quotaBytes: 100 * KiB }, store), 'full');
-    assert.equal(admission({ quotaBytes: 100 * KiB, quotaGrownBytes: 10 * MiB }, store), 'admitted');
+    assert.equal(verdict({ quotaBytes: 100 * KiB }, store), 'full');
+    assert.equal(verdict({ quotaBytes: 100 * KiB, quotaGrownBytes: 10 * MiB }, store), 'fits');
     assert.ok(grown(10 * MiB) > store.bytes && grown(10 * MiB) < 1.2 * store.bytes);
     assert.equal(grown(500 * KiB), 500 * KiB);
     const heap = { quotaBytes: GiB, heapQuotaBytes: 10 * KiB };
-    assert.equal(admission({ ...heap, heapQuotaGrownBytes: MiB }, filled(500, true)), 'admitted');
-    assert.equal(admission(heap, filled(500, true)), 'full');
+    assert.equal(verdict({ ...heap, heapQuotaGrownBytes: MiB }, filled(500, true)), 'fits');
+    assert.equal(verdict(heap, filled(500, true)), 'full');
   });
 
   it('ends the alarm that one large write raised, once there is room for that write', () => {
@@ -57,7 +57,7 @@ describe('the quota', () => {
     const quota = new Quota(nodePlatform, options, store);
     quota.review(store, true);
     const large = encodeCommand(nodePlatform, { operation: putOf('a', Buffer.alloc(200_000)), limits: undefined });
-    assert.equal(quota.admit(store, large), 'full');
+    assert.equal(quota.check(store, large), 'full');
     assert.equal(quota.review(store, false), undefined);
     const alarm = { member: 1, alarm: 'no-space' } as const;
     store.apply({ operation: { kind: 'alarm', action: 'activate', ...alarm }, limits: undefined });

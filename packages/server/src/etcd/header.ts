@@ -1,6 +1,7 @@
 /** The header of every answer: cluster, member, revision and term. */
 import { ResponseHeader } from '@quorate/proto';
 import type { MemberDoor } from '@quorate/replica';
+import { varintBytes, writeVarint } from '@quorate/replica/internal';
 
 /** Creates headers. The ids of cluster and member are converted to 64-bit integers once. */
 export class Headers {
@@ -53,19 +54,11 @@ export class Headers {
 
 /** Length of an encoded field with its tag. Proto3 omits zeros. */
 function varintFieldBytes(value: number): number {
-  if (value === 0) return 0;
-  let bytes = 2;
-  for (let rest = value; rest > 0x7f; rest = Math.floor(rest / 128)) bytes += 1;
-  return bytes;
+  return value === 0 ? 0 : 1 + varintBytes(value);
 }
 
 function writeVarintField(into: Uint8Array, offset: number, tag: number, value: number): void {
   if (value === 0) return;
   into[offset] = tag;
-  let at = offset + 1;
-  let rest = value;
-  // Shifts work on 32 bits only, so divide larger numbers.
-  for (; rest > 0x7fffffff; rest = Math.floor(rest / 128)) into[at++] = (rest % 128) | 0x80;
-  for (; rest > 0x7f; rest >>>= 7) into[at++] = (rest & 0x7f) | 0x80;
-  into[at] = rest;
+  writeVarint(into, offset + 1, value);
 }

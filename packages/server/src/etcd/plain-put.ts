@@ -6,7 +6,14 @@
  * not in shortest form, and malformed bytes. Tests compare both paths.
  */
 import type { PutWaiter } from '@quorate/replica';
-import { nodePlatform, PLAIN_PUT_HEAD, type Response, type Result } from '@quorate/replica/internal';
+import {
+  nodePlatform,
+  PLAIN_PUT_HEAD,
+  type Response,
+  type Result,
+  readVarint,
+  varintBytes,
+} from '@quorate/replica/internal';
 import { storeFailure, writeFailure } from './errors.js';
 import type { Headers } from './header.js';
 import type { DirectCall } from './service.js';
@@ -27,33 +34,18 @@ const MORE_BYTES = 2;
  */
 export function plainPutCommand(request: Uint8Array): Uint8Array | undefined {
   if (request[0] !== KEY_TAG) return undefined;
-  const keyBytes = shortLength(request, 1);
+  const keyBytes = readVarint(request, 1, request.length);
   // The ordinary path refuses empty keys.
   if (keyBytes <= 0) return undefined;
-  const keyEnd = 1 + lengthBytes(keyBytes) + keyBytes;
+  const keyEnd = 1 + varintBytes(keyBytes) + keyBytes;
   if (request[keyEnd] !== VALUE_TAG) return undefined;
-  const valueBytes = shortLength(request, keyEnd + 1);
-  if (valueBytes < 0 || keyEnd + 1 + lengthBytes(valueBytes) + valueBytes !== request.length) return undefined;
+  const valueBytes = readVarint(request, keyEnd + 1, request.length);
+  if (valueBytes < 0 || keyEnd + 1 + varintBytes(valueBytes) + valueBytes !== request.length) return undefined;
   const command = nodePlatform.allocate(request.length + MORE_BYTES);
   command.set(request, MORE_BYTES);
   command.copyWithin(PLAIN_PUT_HEAD.length, MORE_BYTES + 1, MORE_BYTES + keyEnd);
   for (let at = 0; at < PLAIN_PUT_HEAD.length; at++) command[at] = PLAIN_PUT_HEAD[at] as number;
   return command;
-}
-
-/** Reads a length of at most three bytes in shortest form, which covers every allowed request. -1: any other length. */
-function shortLength(bytes: Uint8Array, at: number): number {
-  const low = bytes[at] as number;
-  if (low < 0x80) return low;
-  const middle = bytes[at + 1] as number;
-  if (middle < 0x80) return middle === 0 ? -1 : (low & 0x7f) | (middle << 7);
-  const high = bytes[at + 2] as number;
-  return high < 0x80 && high > 0 ? (low & 0x7f) | ((middle & 0x7f) << 7) | (high << 14) : -1;
-}
-
-function lengthBytes(length: number): number {
-  if (length < 0x80) return 1;
-  return length < 0x4000 ? 2 : 3;
 }
 
 /** One put under way. */

@@ -123,7 +123,7 @@ export class ServicesByCaller {
           plain.handler(request, call, reply);
           return;
         }
-        const services = this.#admitted(right, request, call);
+        const services = this.#authorized(right, request, call);
         if ('served' in services) {
           serve(services, request, call, reply);
           return;
@@ -131,7 +131,7 @@ export class ServicesByCaller {
         const kept = copyOf(codec, request);
         if (services === UNCHECKED) {
           this.#check(call, reply, () => {
-            const checked = this.#admitted(right, kept, call);
+            const checked = this.#authorized(right, kept, call);
             if ('served' in checked) serve(checked, kept, call, reply);
             else reply.fail(checked);
           });
@@ -139,7 +139,7 @@ export class ServicesByCaller {
         }
         // Another member may have changed users or roles a moment ago: ask for the present state before refusing.
         this.#owner.door.read('linearizable', (result) => {
-          const again = result.ok ? this.#admitted(right, kept, call) : memberFailure(result);
+          const again = result.ok ? this.#authorized(right, kept, call) : memberFailure(result);
           if ('served' in again) serve(again, kept, call, reply);
           else reply.fail(again);
         });
@@ -165,7 +165,7 @@ export class ServicesByCaller {
     return {
       ...plain,
       handler: (duplex: Duplex<unknown, unknown>, call: CallContext) => {
-        const services = this.#callers.isNeeded ? this.#admitted(right, undefined, call) : this.#nobody;
+        const services = this.#callers.isNeeded ? this.#authorized(right, undefined, call) : this.#nobody;
         if ('served' in services) {
           (services.served.get(path) as Stream).handler(duplex, call);
         } else if (path === WATCH) {
@@ -178,7 +178,7 @@ export class ServicesByCaller {
   }
 
   /** The caller's services if the right permits the request. */
-  #admitted(right: Right, request: unknown, call: CallContext): Services | RpcFailure {
+  #authorized(right: Right, request: unknown, call: CallContext): Services | RpcFailure {
     const services = this.#servicesFor(call);
     if (!('served' in services) || typeof right === 'string' || 'answer' in right) return services;
     const code = services.door.refusalOf(right.before(request as never));

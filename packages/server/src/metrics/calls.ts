@@ -4,7 +4,7 @@ import { CALL_BOUNDS, CallTimes, together } from '../etcd/call-times.js';
 import type { CallCount, CallCounts } from '../etcd-transport/call-counts.js';
 import type { Labels, MetricRow, Sample } from './scraped.js';
 
-export interface CallSource {
+export interface CallStats {
   readonly counts: CallCounts;
   readonly authRevision?: number;
   /** Bytes on gRPC connections. */
@@ -38,16 +38,16 @@ const REQUEST_TYPES: ReadonlyMap<string, string> = new Map([
 
 const byMethod =
   (read: (count: CallCount) => Sample['value']) =>
-  ({ counts }: CallSource): readonly Sample[] =>
+  ({ counts }: CallStats): readonly Sample[] =>
     counts.all().map((count) => ({ value: read(count), labels: callLabels(count).all }));
 
 /** Durations of the successful calls of one method. */
 const succeeded =
   (service: string, method: string, bounds: readonly number[]) =>
-  ({ counts }: CallSource): Sample['value'] =>
+  ({ counts }: CallStats): Sample['value'] =>
     (find(counts, service, method)?.succeeded ?? new CallTimes()).within(bounds);
 
-export const CALL_ROWS: readonly MetricRow<CallSource>[] = [
+export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
   ['grpc_server_started_total', 'counter', 'Started calls, over gRPC and as JSON.', byMethod((count) => count.started)],
   [
     'grpc_server_handled_total',

@@ -7,7 +7,7 @@ import type { RequestLimits } from '../auth/request-limits.js';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION, QUORATE_VERSION } from '../common/version.js';
 import type { Health } from '../http-api/health.js';
 import { AUDIT_ROWS } from './audit.js';
-import { CALL_ROWS, type CallSource } from './calls.js';
+import { CALL_ROWS, type CallStats } from './calls.js';
 import { CERTIFICATE_ROWS, type Certificates } from './certificates.js';
 import { LIMIT_ROWS } from './limits.js';
 import { HEALTH_ROWS, MEMBER_ROWS, type MemberReading } from './member.js';
@@ -108,7 +108,7 @@ export class Metrics {
     if (requestLimits !== undefined) this.#metrics.push(...metricsOf(LIMIT_ROWS, () => requestLimits));
   }
 
-  addCalls(source: CallSource): void {
+  addCalls(source: CallStats): void {
     this.#metrics.push(...metricsOf(CALL_ROWS, () => source));
   }
 

@@ -44,7 +44,7 @@ test('a key and a value take the short path, whatever their sizes, with the same
   fc.assert(
     fc.property(key, value, (aKey, aValue) => {
       const isShort = check(PutRequest.encode({ key: aKey, value: aValue }));
-      const isExpected = aKey.length > 0 && aValue.length > 0 && aValue.length < 2 ** 21;
+      const isExpected = aKey.length > 0 && aValue.length > 0;
       assert.equal(isShort, isExpected);
     }),
     { numRuns: 500 },

@@ -126,7 +126,7 @@ class Search {
   #finish(ending: number): readonly Configuration[] | undefined {
     const seen = new Antichains();
     const survivors = new Antichains();
-    const work = this.#configurations.map((configuration) => this.#settled(configuration));
+    const work = this.#configurations.map((configuration) => this.#withFittingReads(configuration));
     for (let current = work.pop(); current !== undefined; current = work.pop()) {
       if (current.known.includes(ending)) {
         survivors.add({ ...current, known: current.known.filter((position) => position !== ending) });
@@ -151,15 +151,15 @@ class Search {
   }
 
   /** Adds every pending step that fits and changes nothing. */
-  #settled(configuration: Configuration): Configuration {
+  #withFittingReads(configuration: Configuration): Configuration {
     const { value, known } = configuration;
-    let settled = known;
+    let advanced = known;
     for (const position of this.#known) {
       const step = this.#step(position);
-      if (changesNothing(step) && fits(step, value) && !settled.includes(position))
-        settled = inserted(settled, position);
+      if (changesNothing(step) && fits(step, value) && !advanced.includes(position))
+        advanced = inserted(advanced, position);
     }
-    return settled === known ? configuration : { ...configuration, known: settled };
+    return advanced === known ? configuration : { ...configuration, known: advanced };
   }
 
   /** Adds one more known step, after the unknown steps that it needs. */
@@ -171,7 +171,7 @@ class Search {
       const before = fits(step, current.value) ? [current] : this.#provided(current, step);
       for (const { value, known, unknown } of before) {
         const left = step.leaves === KEEPS ? value : step.leaves;
-        next.push(this.#settled({ value: left, known: inserted(known, position), unknown }));
+        next.push(this.#withFittingReads({ value: left, known: inserted(known, position), unknown }));
       }
     }
     return next;

@@ -110,7 +110,7 @@ export class Membership {
   }
 
   /** After the storm: leaves joint configurations and promotes every learner. */
-  settle(): void {
+  finishChanges(): void {
     const { schedule, scenario, leader, config } = this.#world;
     if (leader !== undefined && config !== undefined) {
       this.#leaveJoint(leader, config);
@@ -118,7 +118,7 @@ export class Membership {
     }
     // Random, because the leader checks its quorum at fixed intervals, and right after a check every member counts as silent.
     const electionMs = scenario.electionTicks * scenario.tickMs;
-    schedule.after(this.#random.between(electionMs / 2, 2 * electionMs), () => this.settle());
+    schedule.after(this.#random.between(electionMs / 2, 2 * electionMs), () => this.finishChanges());
   }
 
   #leaveJoint(leader: Member, { votersOutgoing, autoLeave }: ConfigState): void {

@@ -56,7 +56,7 @@ export class Nemesis {
       replaceIfRefused(member);
       member.start();
     }
-    this.#membership.settle();
+    this.#membership.finishChanges();
   }
 
   #later(): void {

@@ -270,11 +270,11 @@ class Run {
     yield* this.#until(untilMs, served);
     for (const client of clients) client.stop();
     require(served(), 'liveness', () => `${idle().join()} did not serve without faults`);
-    yield* this.#settle(() => (clients.every((client) => client.isIdle) ? undefined : 'requests wait'));
+    yield* this.#awaitQuiet(() => (clients.every((client) => client.isIdle) ? undefined : 'requests wait'));
   }
 
   /** Waits until everything is well and `other` has no complaint. */
-  *#settle(other: () => string | undefined): Steps {
+  *#awaitQuiet(other: () => string | undefined): Steps {
     const complaint = (): string | undefined => this.#complaint() ?? this.#work?.complaint() ?? other();
     yield* this.#until(this.#world.schedule.nowMs + this.#recoveryMs, () => complaint() === undefined);
     const left = complaint();
@@ -289,7 +289,7 @@ class Run {
     const left = finale.complaint();
     require(left === undefined, 'lease too late', () => `${left} at ${this.#world.schedule.nowMs.toFixed(3)}`);
     finale.stop();
-    yield* this.#settle(() => undefined);
+    yield* this.#awaitQuiet(() => undefined);
   }
 
   /** Requires that the programs of guests end. */
@@ -299,7 +299,7 @@ class Run {
     yield* this.#until(this.#world.schedule.nowMs + GUESTS_LEAVE_MS, () => guests.complaint() === undefined);
     const left = guests.complaint();
     require(left === undefined, 'liveness', () => `${left} after ${GUESTS_LEAVE_MS} ms without faults`);
-    yield* this.#settle(() => undefined);
+    yield* this.#awaitQuiet(() => undefined);
   }
 
   /** Requires equal content at equal revisions. */

@@ -11,43 +11,43 @@ const WORD = 2 ** 32;
 const HIGH_BOUND = 2 ** 21;
 
 export class Stream implements RandomStream {
-  private a: number;
-  private b: number;
-  private c: number;
-  private d: number;
+  #a: number;
+  #b: number;
+  #c: number;
+  #d: number;
 
   constructor(seed: number, name: string) {
     const next = splitmix(seed, name);
-    this.a = next();
-    this.b = next();
-    this.c = next();
-    this.d = next();
+    this.#a = next();
+    this.#b = next();
+    this.#c = next();
+    this.#d = next();
   }
 
   /** 32 random bits. */
-  private word(): number {
-    const scaled = Math.imul(this.b, 5);
+  #word(): number {
+    const scaled = Math.imul(this.#b, 5);
     const result = Math.imul((scaled << 7) | (scaled >>> 25), 9) >>> 0;
-    const shifted = this.b << 9;
-    this.c ^= this.a;
-    this.d ^= this.b;
-    this.b ^= this.c;
-    this.a ^= this.d;
-    this.c ^= shifted;
-    this.d = (this.d << 11) | (this.d >>> 21);
+    const shifted = this.#b << 9;
+    this.#c ^= this.#a;
+    this.#d ^= this.#b;
+    this.#b ^= this.#c;
+    this.#a ^= this.#d;
+    this.#c ^= shifted;
+    this.#d = (this.#d << 11) | (this.#d >>> 21);
     return result;
   }
 
   /** Draws an integer from [0, bound). */
   integer(bound: number): number {
     if (!(Number.isSafeInteger(bound) && bound > 0)) throw new RangeError(`a bound of ${bound}`);
-    if (bound <= WORD) return Math.floor((this.word() / WORD) * bound);
-    return ((this.word() % HIGH_BOUND) * WORD + this.word()) % bound;
+    if (bound <= WORD) return Math.floor((this.#word() / WORD) * bound);
+    return ((this.#word() % HIGH_BOUND) * WORD + this.#word()) % bound;
   }
 
   /** Draws a number from [0, 1). */
   fraction(): number {
-    return this.word() / WORD;
+    return this.#word() / WORD;
   }
 
   chance(probability: number): boolean {

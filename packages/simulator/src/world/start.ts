@@ -22,7 +22,7 @@ import type { Resident, Surroundings } from './resident.js';
 /** Ticks after which a member whose join request got no answer asks again. */
 const JOIN_RETRY_TICKS = 20;
 
-export interface StartHost {
+export interface StartOwner {
   readonly member: Resident;
   readonly life: Life;
   readonly seams: Parameters<typeof boot>[1];
@@ -38,18 +38,18 @@ export interface StartHost {
 
 export class Start {
   readonly #world: Surroundings;
-  readonly #host: StartHost;
+  readonly #owner: StartOwner;
   #beginning: Beginning = { kind: 'ask' };
 
-  constructor(world: Surroundings, host: StartHost) {
+  constructor(world: Surroundings, owner: StartOwner) {
     this.#world = world;
-    this.#host = host;
+    this.#owner = owner;
   }
 
   /** Must be called within an input of the member. */
   begin(beginning: Beginning): void {
     const { scenario, releases } = this.#world;
-    const { member, seams, isForced, booted } = this.#host;
+    const { member, seams, isForced, booted } = this.#owner;
     this.#beginning = beginning;
     const about = {
       versions: releases.versionsOf(member),
@@ -66,7 +66,7 @@ export class Start {
 
   #carryOut(step: WaitingStep, next: (answer?: BootAnswer) => void): void {
     const { founding, schedule } = this.#world;
-    const { member, life, halted, joining } = this.#host;
+    const { member, life, halted, joining } = this.#owner;
     const enter = (answer?: BootAnswer): void => member.enter(life, () => next(answer));
     switch (step.kind) {
       case 'write':
@@ -97,7 +97,7 @@ export class Start {
 
   #join(joining: JoiningMember, done: (answer: JoinAnswer) => void): void {
     const { scenario, schedule } = this.#world;
-    const { member, life, random } = this.#host;
+    const { member, life, random } = this.#owner;
     const again = (): void =>
       schedule.after(JOIN_RETRY_TICKS * scenario.tickMs, () => member.enter(life, () => this.#join(joining, done)));
     const request = {
@@ -122,14 +122,14 @@ export class Start {
 
   /** An operator has the member added to the cluster instead of founding it. */
   #askInstead(why: string): void {
-    const { member, life } = this.#host;
+    const { member, life } = this.#owner;
     this.#world.log.note('member', member.name, `is added anew: ${why}`);
     this.#world.founding.leave(life);
     this.begin({ kind: 'ask' });
   }
 
   #try(step: () => void): void {
-    const { member, refuse } = this.#host;
+    const { member, refuse } = this.#owner;
     try {
       step();
     } catch (error) {

@@ -85,7 +85,7 @@ export interface RequestRouterOwner {
   /** At the leader: the cluster time to write into a command; undefined until an entry of its term is applied (cluster-time.ts). */
   stampMs(): number | undefined;
   /** At the leader: the refusal of a command for which the store has no room. */
-  admit(data: Uint8Array): ErrorResponse | undefined;
+  checkQuota(data: Uint8Array): ErrorResponse | undefined;
   requestTurn(): void;
   faulted(error: unknown): void;
 }
@@ -359,7 +359,7 @@ export class RequestRouter {
       this.#owner.requestTurn();
       return;
     }
-    const refusal = this.#owner.admit(request.data);
+    const refusal = this.#owner.checkQuota(request.data);
     if (refusal !== undefined) {
       request.done(success(refusal));
       return;

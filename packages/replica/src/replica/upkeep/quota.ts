@@ -19,7 +19,7 @@ import { QUOTA_CLEAR, QUOTA_GROWTH, QUOTA_PUT_OVERHEAD_BYTES } from '../common/l
 import type { QuotaOptions } from '../common/options.js';
 
 /** `full`: there is no room for the command, and no alarm yet. */
-export type Admission = 'admitted' | 'refused' | 'full';
+export type QuotaVerdict = 'fits' | 'refused' | 'full';
 
 export const NO_SPACE: ErrorResponse = { kind: 'error', code: 'no-space' };
 
@@ -49,14 +49,14 @@ export class Quota {
   }
 
   /** Checks an encoded command. */
-  admit(store: Store, data: Uint8Array): Admission {
-    if (this.#bytesMax < 0) return 'admitted';
+  check(store: Store, data: Uint8Array): QuotaVerdict {
+    if (this.#bytesMax < 0) return 'fits';
     const addedBytes = data.length + QUOTA_PUT_OVERHEAD_BYTES;
     const isFull =
       store.bytes + addedBytes > this.#bytesMax || store.heapBytes + QUOTA_PUT_OVERHEAD_BYTES > this.#heapBytesMax;
     const isAlarmed = noSpaceAlarms(store).length > 0;
-    if (!isFull && !isAlarmed) return 'admitted';
-    if (!adds(decodeCommand(this.#platform, data).operation)) return 'admitted';
+    if (!isFull && !isAlarmed) return 'fits';
+    if (!adds(decodeCommand(this.#platform, data).operation)) return 'fits';
     if (isAlarmed) return 'refused';
     // A write that never fits must not keep the alarm for ever.
     this.#lackedBytes = Math.min(addedBytes, this.#bytesMax / 2);

@@ -124,11 +124,11 @@ export class StoreDuties {
    * At the leader: refuses a command for which there is no room. The first one raises the alarm and is proposed after it: the state
    * machine refuses it.
    */
-  admit(data: Uint8Array): ErrorResponse | undefined {
+  checkQuota(data: Uint8Array): ErrorResponse | undefined {
     const store = this.#owner.store();
-    const admission = this.#quota.admit(store, data);
-    if (admission === 'refused') return NO_SPACE;
-    if (admission === 'full') this.#changeAlarm(store, 'activate', this.#options.memberId);
+    const verdict = this.#quota.check(store, data);
+    if (verdict === 'refused') return NO_SPACE;
+    if (verdict === 'full') this.#changeAlarm(store, 'activate', this.#options.memberId);
     return undefined;
   }
 
