@@ -155,7 +155,8 @@ describe("a connection's life", () => {
     listener.close();
   });
 
-  it('leaves a client the time to read its answers when the server stops', async () => {
+  it('leaves a client the time to read its answers when the server stops', async (t) => {
+    const clock = new TestClock(t);
     server = await startEchoServer({ lingerMs: 40 });
     client = await RawClient.connect(server.port, [4, 0x7fffffff]);
     client.send(frame(FrameType.windowUpdate, 0, 0, u32(0x7fff0000 - 65_535)), headers(1, requestFields('Open')));
@@ -166,11 +167,11 @@ describe("a connection's life", () => {
     for (let count = 0; count < 30; count++) call?.send(large);
     call?.end(GrpcStatus.ok);
     const closed = server.grpc.close(60_000);
-    await new Promise((resolve) => setTimeout(resolve, 100));
+    clock.pass(100);
     client.socket.resume();
-    // The server may end a call with a reset when it was answered and its client has not ended its side.
-    assert.ok(/ 0(?: reset:noError)?$/.test(await client.outcome(1)));
-    assert.ok(client.bytesRead > 30_000_000);
+    await until(() => client.bytesRead > 30_000_000);
+    client.send(frame(FrameType.data, 1, 1, Buffer.alloc(0)));
+    assert.ok((await client.outcome(1)).endsWith(' 0'));
     client.send(frame(FrameType.ping, 1, 0, (await client.next(FrameType.ping)).payload));
     await closed;
   });

@@ -139,7 +139,7 @@ describe('Progress: refusals', () => {
     assert.equal(progress.describe(), 'StateReplicate match=5 next=10 inflight=1');
   });
 
-  it('of an entry in flight move next back to match', () => {
+  it('refusals of an entry in flight move next back to match', () => {
     for (const rejected of [6, 9, 30]) {
       const progress = progressAt({ state: 'replicate', match: 5, next: 10 });
       assert.ok(progress.maybeDecrementTo(rejected, 8));

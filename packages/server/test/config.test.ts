@@ -46,7 +46,7 @@ function refused(given: Given): readonly string[] {
   return result.errors;
 }
 
-test("the seed's file gives the seed's values, with its defaults for the rest", () => {
+test('the example file gives its values, with defaults for the rest', () => {
   const config = accepted();
   assert.equal(config.serverAddress, 'localhost:8889');
   assert.equal(config.shutdownTimeoutMs, 5000);

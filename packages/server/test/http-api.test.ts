@@ -88,7 +88,7 @@ const LETTER: readonly (readonly [
   ['GET', '/key/a?other=1', undefined, 200, '{ "a" : "b" }'],
 ];
 
-test("every answer of the seed's page is met to the letter", async () => {
+test("every answer of the key API's page is met to the letter", async () => {
   for (const [method, path, body, status, answer] of LETTER) {
     const { api } = setUp();
     await call(api, 'POST', '/key', entry('a'));

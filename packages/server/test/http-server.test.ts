@@ -1,7 +1,7 @@
 /** The HTTP interface on real sockets: limits, deadlines, pipelining, and a close that finishes what is under way. */
 import assert from 'node:assert/strict';
 import { Socket } from 'node:net';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { formatAddress } from '../src/config/address.js';
 import { PIPELINED_MAX } from '../src/listen/pipelines.js';
 import { run } from './http-servers.js';
@@ -10,6 +10,17 @@ import { RawConnection, waitFor } from './sockets.js';
 const post = (body: string, more = ''): string =>
   `POST /key HTTP/1.1\r\nHost: x\r\nContent-Length: ${Buffer.byteLength(body)}\r\n${more}\r\n${body}`;
 const get = (path: string): string => `GET ${path} HTTP/1.1\r\nHost: x\r\n\r\n`;
+
+/** Stops the clock and the timeouts for one test. Returns a function that lets time pass. */
+function stopClock({ mock }: TestContext): (ms: number) => void {
+  let nowMs = 0;
+  mock.method(performance, 'now', () => nowMs);
+  mock.timers.enable({ apis: ['setTimeout'] });
+  return (ms) => {
+    nowMs += ms;
+    mock.timers.tick(ms);
+  };
+}
 
 test('answers are whole: status, type, length, body', async (t) => {
   const { address } = await run(t);
@@ -139,10 +150,13 @@ test('GET and DELETE do not wait for a body', async (t) => {
 });
 
 test('a write that takes too long is answered with 504 that says that the outcome is unknown, a read is not', async (t) => {
+  const pass = stopClock(t);
   const { address, member, observed } = await run(t, { requestTimeoutMs: 60_000, writeTimeoutMs: 20 });
   member.trouble = 'slow';
   const write = await RawConnection.open(address);
   write.write(post('{"key":"a","value":"b"}'));
+  await waitFor(() => member.waiting === 1);
+  pass(20);
   assert.match(
     await write.until(/\n$/),
     /^HTTP\/1\.1 504 [^]*outcome unknown: the write may or may not have been applied\n$/,
@@ -152,6 +166,8 @@ test('a write that takes too long is answered with 504 that says that the outcom
   other.trouble = 'slow';
   const read = await RawConnection.open(quick);
   read.write(get('/key/a'));
+  await waitFor(() => other.waiting === 1);
+  pass(20);
   assert.match(await read.until(/timed out\n$/), /^HTTP\/1\.1 504 [^]*\r\n\r\nrequest timed out\n$/);
   assert.deepEqual(observed, ['POST /key 504']);
   // The connection is still good, and what the member says late is dropped.
@@ -161,9 +177,12 @@ test('a write that takes too long is answered with 504 that says that the outcom
 });
 
 test('a body that does not come is not waited for beyond the deadline', async (t) => {
-  const { address } = await run(t, { requestTimeoutMs: 20 });
+  const pass = stopClock(t);
+  const { address, ordinary } = await run(t, { requestTimeoutMs: 20 });
   const connection = await RawConnection.open(address);
   connection.write('POST /key HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\n{');
+  await waitFor(() => ordinary.length === 1);
+  pass(20);
   assert.match(await connection.until(/timed out\n$/), /^HTTP\/1\.1 504 /);
   connection.socket.end();
   await connection.ended;
@@ -252,10 +271,12 @@ test("a proxy's absolute target is taken as its path", async (t) => {
 });
 
 test('a request that was answered early must send the rest of its body in time', async (t) => {
+  const pass = stopClock(t);
   const { address } = await run(t, { requestTimeoutMs: 30 });
   const connection = await RawConnection.open(address);
   connection.write('GET /hello HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\nx');
   await connection.until(/world!/);
+  pass(30);
   await connection.ended;
 });
 
@@ -277,16 +298,18 @@ test('a request that is refused whatever its body says is refused before that is
 
 test('answers announce a little less than the time after which an idle connection is closed', async (t) => {
   const { address } = await run(t, { keepAliveMs: 1000 });
-  // node:http answers one of them.
-  const requests = [get('/key/a'), get('/hello')].map(async (request) => {
+  // No test clock reaches the timeouts of sockets, so this test reads the timeout and fires it.
+  const { mock } = t.mock.method(Socket.prototype, 'setTimeout');
+  // node:http answers one of the requests.
+  for (const request of [get('/key/a'), get('/hello')]) {
     const connection = await RawConnection.open(address);
-    const askedMs = performance.now();
     connection.write(request);
     assert.match(await connection.until(/(?:found\n|world!)$/), /keep-alive: timeout=1\r\n/i);
+    const socket = mock.calls.at(-1)?.this as Socket;
+    assert.ok((socket.timeout ?? 0) > 1500);
+    socket.emit('timeout');
     await connection.ended;
-    assert.ok(performance.now() - askedMs > 1500);
-  });
-  await Promise.all(requests);
+  }
 });
 
 test('TCP asks whether the machine of a silent client is still there', async (t) => {

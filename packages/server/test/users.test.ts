@@ -187,7 +187,7 @@ describe('a JSON Web Token', () => {
     }
   });
 
-  it('of another issuer may have a longer salt', () => {
+  it('another issuer may use a longer salt', () => {
     const { publicKey, privateKey: key } = pairs.PS384;
     const publicPem = Buffer.from(publicKey.export({ type: 'spki', format: 'pem' }));
     const jwt = new Jwt({ method: 'PS384', publicKey: publicPem, privateKey: undefined, ttlMs: 1 });

@@ -37,8 +37,8 @@ import { toDiskError } from './to-disk-error.js';
 const OPEN_FILES_MAX = 32;
 /** Longest write that the main thread does itself. */
 const BRIEF_WRITE_BYTES_MAX: number = 16 * 1024;
-/** The disk's share of a short write in the thread pool. The rest is waiting for both threads, which must not make the disk look slow. */
-const DISK_SHARE = 0.5;
+/** Milliseconds that a write in the thread pool waits for the two threads. They must not make the disk look slow. */
+const HAND_OVER_MS = 0.2;
 
 interface OpenFile {
   readonly fd: number;
@@ -331,7 +331,7 @@ export class FileDisk implements Disk {
     const begunMs = performance.now();
     if (!this.#pace.isQuick || !this.#waiting.mayWait()) {
       writeAll(fd, offset, chunks, (error) => {
-        this.#pace.add((performance.now() - begunMs) * DISK_SHARE);
+        this.#pace.add(Math.max(0, performance.now() - begunMs - HAND_OVER_MS));
         finished(error);
       });
       return;

@@ -59,6 +59,7 @@ export class TurnMeter {
   begin(): void {
     this.#isRunning = true;
     this.#begunMs = this.#clock.nowMs();
+    if (this.#begunMs - this.#workedMs > QUIET_MS) this.#quietTurns = QUIET_TURNS;
     this.entriesAppended = 0;
     this.entriesApplied = 0;
     this.messagesSent = 0;
@@ -76,7 +77,6 @@ export class TurnMeter {
     else this.#quietTurns += work;
     const endedMs = this.#clock.nowMs();
     if (work > 0) this.#workedMs = endedMs;
-    else if (endedMs - this.#workedMs > QUIET_MS) this.#quietTurns = QUIET_TURNS;
     const milliseconds = endedMs - this.#begunMs;
     this.#observe(milliseconds);
     if (milliseconds <= SLOW_TURN_MS) return;

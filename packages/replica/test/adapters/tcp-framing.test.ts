@@ -208,7 +208,7 @@ describe('addresses', () => {
     }
   });
 
-  test('of other forms are refused, with the right form in the error', () => {
+  test('other forms are refused, with the right form in the error', () => {
     for (const address of [
       '',
       'localhost',

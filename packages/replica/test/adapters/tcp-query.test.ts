@@ -88,7 +88,7 @@ describe('a query', () => {
     await assert.rejects(ask(typeof bound === 'object' && bound !== null ? bound.port : 0, 7, 50), /no answer in time/);
   });
 
-  it('of another version is refused with the version, in both directions', async () => {
+  it('another version is refused with the version, in both directions', async () => {
     const view = Buffer.from(encodeView(platform, Buffer.from('view')));
     view[12] = 99;
     view.writeUInt32LE(platform.crc32(view.subarray(12), 0), 8);

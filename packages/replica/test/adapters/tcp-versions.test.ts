@@ -119,7 +119,7 @@ describe('members of different releases', () => {
     visitor.socket.destroy();
   });
 
-  test('of consecutive releases connect to each other', async () => {
+  test('consecutive releases connect to each other', async () => {
     const present = await member(1);
     const next = await member(2, { versions: later });
     next.network.setPeers([present]);

@@ -156,7 +156,7 @@ describe('a snapshot', () => {
     assert.equal(copy.stateHash(), store.stateHash());
   });
 
-  it('of a later format needs a newer release', () => {
+  it('a later format needs a newer release', () => {
     const later = streamOf(new Store(nodePlatform)).slice();
     later[4] = 5;
     assert.throws(() => Store.loader(nodePlatform).push(later), StoreVersionError);

@@ -27,7 +27,7 @@ describe('a departure', () => {
     assert.equal(leader.replica?.raft.role, 'follower');
   });
 
-  it('of all members, one after the other, does not hand leadership on in a circle', () => {
+  it('stopping all members, one after the other, does not hand leadership on in a circle', () => {
     for (const pauseMs of [0, 5, 20, 40, 150]) {
       const cluster = new VirtualCluster(3);
       const before = highestTerm(cluster);
@@ -57,7 +57,7 @@ describe('a departure', () => {
     cluster.until(() => cluster.leader === staying);
   });
 
-  it('of a member whose peers are gone ends while it still leads', () => {
+  it('the stop of a member whose peers are gone ends while it still leads', () => {
     const cluster = new VirtualCluster(3);
     const leader = cluster.theLeader;
     for (const follower of cluster.followers) follower.kill();

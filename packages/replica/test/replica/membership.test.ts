@@ -99,7 +99,7 @@ describe('planAdd', () => {
     assert.deepEqual([plan.kind, plan.kind === 'exists' && plan.member.id], ['exists', 2]);
   });
 
-  it("answers the seed's call, which names no folder, with the member of that name and address", () => {
+  it("answers the key API's call, which names no folder, with the member of that name and address", () => {
     const plan = planAdd(cluster(), request({ name: 'node2', peerAddress: 'host2:1', instance: '' }), NEW_ID);
     assert.equal(plan.kind, 'exists');
   });

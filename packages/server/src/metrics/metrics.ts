@@ -1,7 +1,7 @@
 /** The page `/metrics`, in Prometheus' text format. A new metric is a row in one of the tables of this folder. */
 
 import type { Member } from '@quorate/replica';
-import type { Registry } from 'prom-client';
+import { collectDefaultMetrics, Registry } from 'prom-client';
 import type { AuditLog } from '../auth/audit.js';
 import type { RequestLimits } from '../auth/request-limits.js';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION, QUORATE_VERSION } from '../common/version.js';
@@ -68,7 +68,9 @@ export interface UserSources {
 
 export class Metrics {
   readonly requests: RequestMetrics = new RequestMetrics();
-  readonly contentType: string = 'text/plain; version=0.0.4; charset=utf-8';
+  readonly contentType: string;
+  /** prom-client's own metrics of the process. */
+  readonly #registry: Registry = new Registry();
   readonly #metrics: Metric[] = [];
   readonly #member: () => Member | undefined;
   /** Read once per scrape; undefined while the server starts. */
@@ -76,11 +78,12 @@ export class Metrics {
   readonly #scrapes: Scrapes = { underWay: 0, successes: 0, failures: 0 };
 
   readonly #hasProcess: boolean;
-  /** prom-client's own metrics of the process, once they have values. Undefined before the first scrape. */
-  #registry: Promise<Registry> | undefined;
+  /** Resolves when the metrics of the process have values. Undefined before the first scrape. */
+  #begun: Promise<void> | undefined;
 
   /** `process: false` omits memory, processor, garbage collection and event loop, which are measured per process. */
   constructor(member: () => Member | undefined, options: { readonly process?: boolean } = {}) {
+    this.contentType = this.#registry.contentType;
     this.#member = member;
     this.#metrics.push(
       ...metricsOf(MEMBER_ROWS, () => this.#reading),
@@ -112,26 +115,20 @@ export class Metrics {
     this.#metrics.push(...metricsOf(CALL_ROWS, () => source));
   }
 
-  /**
-   * Begins with the first scrape. Loading prom-client would take a fifth of each start, and measuring the event loop's lag wakes the process
-   * a hundred times a second.
-   */
-  async #collectOfProcess(): Promise<Registry> {
-    const library = await import('prom-client');
-    const register = new library.Registry();
-    library.collectDefaultMetrics({ register });
+  /** Begins with the first scrape, because measuring the event loop's lag wakes the process a hundred times a second. */
+  async #collectOfProcess(): Promise<void> {
+    collectDefaultMetrics({ register: this.#registry });
     // Without a measured value, the lowest lag would be the highest number.
     await new Promise((resolve) => setTimeout(resolve, FIRST_LAG_MS));
-    return register;
   }
 
   async render(): Promise<string> {
     this.#scrapes.underWay += 1;
     try {
-      const registry = this.#hasProcess ? await (this.#registry ??= this.#collectOfProcess()) : undefined;
+      if (this.#hasProcess) await (this.#begun ??= this.#collectOfProcess());
       const member = this.#member();
       this.#reading = member && { metrics: member.metrics(), status: member.cluster.status() };
-      const ofProcess = (await registry?.metrics()) ?? '\n';
+      const ofProcess = await this.#registry.metrics();
       const texts = [];
       let sinceMs = performance.now();
       for (const metric of this.#metrics) {

@@ -49,7 +49,7 @@ test('every call by every caller', async (t) => {
 });
 
 describe('streams', () => {
-  it('of watches are refused in an answer, as etcd does', async (t) => {
+  it('watches are refused in an answer, as etcd does', async (t) => {
     const server = await runEtcd(t);
     const tokens = await guard(server);
     const expectations: readonly (readonly [CallerName, string])[] = [
@@ -77,7 +77,7 @@ describe('streams', () => {
     greedy.stream.cancel();
   });
 
-  it('of watches end when their right has gone', async (t) => {
+  it('watches end when their right has gone', async (t) => {
     const server = await runEtcd(t);
     const tokens = await guard(server);
     const watching = new Watching(server, { token: tokens.reader });
@@ -95,7 +95,7 @@ describe('streams', () => {
     watching.stream.cancel();
   });
 
-  it('of renewals need the right to write the keys of the lease', async (t) => {
+  it('renewals need the right to write the keys of the lease', async (t) => {
     const server = await runEtcd(t);
     const tokens = await guard(server);
     const renewals = new Conversation(server, SERVICES['etcdserverpb.Lease'].LeaseKeepAlive, { token: tokens.writer });

@@ -288,13 +288,16 @@ test('progress is reported regularly to watches that asked for it and had no eve
   const server = await runEtcd(t, { progressIntervalMs: 10 });
   const watching = new Watching(server);
   watching.create({ key: bytes('a') });
+  await watching.next();
+  t.mock.timers.enable({ apis: ['setTimeout'] });
   watching.create({ key: bytes('a'), progressNotify: true });
   await watching.next();
-  await watching.next();
   for (const _ of [0, 1]) {
+    t.mock.timers.tick(11);
     const { watchId, header, events } = await watching.next();
     assert.deepEqual([watchId, header?.revision, events.length], [1, 1, 0]);
   }
+  t.mock.timers.reset();
   watching.stream.cancel();
 });
 

@@ -63,7 +63,8 @@ export class SpareHeartbeats {
     }
     const isNeeded = this.#quorum.length === 0 || this.#quorum.includes(to);
     const isSpare = !isNeeded && readContext > 0 && follower.tick === tick && follower.commit === commit;
-    follower.tick = tick;
+    // The first read after a tick asks all members, so that the fastest ones form the next quorum.
+    if (readContext > 0) follower.tick = tick;
     follower.commit = commit;
     // The answer to a later round confirms the earlier ones too.
     follower.spare = isSpare ? message : undefined;
