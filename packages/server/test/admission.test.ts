@@ -84,6 +84,7 @@ test('a page whose host name leads here reads nothing, and programs may use any 
   await member.kv.put('a', 'secret');
   const rows: readonly (readonly [host: string, fields: readonly string[], status: number])[] = [
     ['evil.example', BROWSER, 421],
+    ['evil.example', ['Accept-Encoding: identity', 'Accept-Language: en', 'Range: bytes=0-'], 421],
     ['evil.example:8888', ['Sec-Fetch-Site: same-origin', 'Sec-Fetch-Mode: cors'], 421],
     ['127.0.0.1:8888', BROWSER, 200],
     ['localhost:8888', BROWSER, 200],

@@ -1,11 +1,13 @@
 /** `quorate certificates`, and commands that use what it makes. */
 import assert from 'node:assert/strict';
+import { X509Certificate } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { TlsAcceptor, TlsCredentials } from '@quorate/replica/tls';
 import { formatAddress } from '../src/config/address.js';
+import { checkTlsRelations } from '../src/config/tls-relations.js';
 import { quorate } from './command-line.js';
 import { run } from './http-servers.js';
 
@@ -76,4 +78,58 @@ test('a second run renews certificates, keeps the CAs, and lets nobody else read
   }
   const wrong = await quorate(['certificates', '../a', '--dir', dir]);
   assert.match(wrong.err, /"\.\.\/a" cannot be the name of a file/);
+});
+
+/** Runs the command, and returns its exit code and the certificates that it has written. */
+async function written(dir: string, ...words: readonly string[]): Promise<readonly [number, ...string[]]> {
+  const text = (name: string): string => readFileSync(path.join(dir, name), 'utf8');
+  const before = new Set(readdirSync(dir).map(text));
+  const { code } = await quorate(['certificates', '--dir', dir, ...words]);
+  return [
+    code,
+    ...readdirSync(dir)
+      .filter((name) => name.endsWith('.crt') && !before.has(text(name)))
+      .toSorted(),
+  ];
+}
+
+test('a new client changes no other certificate, and a renewal keeps names, hosts and validity', async (t) => {
+  const dir = folder(t);
+  const terms = (): unknown[] => {
+    const { subjectAltName, validFrom, validTo } = new X509Certificate(readFileSync(path.join(dir, 'kv1.crt')));
+    return [subjectAltName, Date.parse(validTo) - Date.parse(validFrom)];
+  };
+  await quorate(['certificates', 'kv1', '--dir', dir, '--host', 'kv.example.org,10.0.0.7,fd00::7', '--days', '30']);
+  const first = terms();
+  assert.deepEqual(await written(dir, '--client', 'alice'), [0, 'alice.crt']);
+  // Another CA comes first in the file, as during a change of the CA.
+  const both = ['members-ca.crt', 'ca.crt'].map((name) => readFileSync(path.join(dir, name), 'utf8'));
+  writeFileSync(path.join(dir, 'ca.crt'), both.join(''));
+  assert.deepEqual(await written(dir), [0, 'alice.crt', 'client.crt', 'kv1.crt', 'kv1.member.crt']);
+  assert.deepEqual(terms(), first);
+});
+
+test('no name overwrites a certificate of another kind', async (t) => {
+  const dir = folder(t);
+  await quorate(['certificates', 'kv1', '--client', 'alice', '--dir', dir]);
+  for (const name of ['ca', 'CA', 'members-ca', 'client', 'kv1.member']) {
+    for (const words of [[name], ['--client', name]]) assert.deepEqual(await written(dir, ...words), [2], name);
+  }
+  for (const words of [['alice'], ['--client', 'kv1'], ['x', '--client', 'x']]) {
+    assert.deepEqual(await written(dir, ...words), [2], words.join(' '));
+  }
+});
+
+test('settings that protect less than they seem to cause a warning', () => {
+  for (const [config, expected] of [
+    [{ tlsAllowedHosts: ['a'] }, /^QUORATE_TLS_ALLOWED_HOSTS .* set QUORATE_TLS_CA_FILE/],
+    [{ peerTlsAllowedNames: ['a'] }, /^QUORATE_PEER_TLS_ALLOWED_NAMES /],
+    [{ tlsCaFile: 'ca', peerTlsCaFile: 'ca' }, /share a CA/],
+    [{ tlsClientCertAuth: true }, /any public CA/],
+    [{ tlsDir: 'made', tlsClientCertAuth: true, tlsAllowedHosts: ['a'] }, /^$/],
+  ] as const) {
+    const warnings: string[] = [];
+    checkTlsRelations(config, [], warnings);
+    assert.match(warnings.join(), expected);
+  }
 });

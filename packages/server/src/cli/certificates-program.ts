@@ -2,14 +2,13 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { CliIo } from './io.js';
 
-const DAYS = 365;
 const DAYS_MAX = 36_500;
 
 interface Flags {
   readonly dir: string;
   readonly host: readonly string[];
   readonly client: readonly string[];
-  readonly days: number;
+  readonly days?: number;
   readonly json?: boolean;
 }
 
@@ -17,7 +16,7 @@ export function addCertificates(program: Command, io: CliIo): void {
   program
     .command('certificates')
     .description('Make a CA, and certificates for members and clients. Run it again to renew them, or to add more.')
-    .argument('[members...]', 'SERVICE_RAFT_NODE_ID of each member', ['node1', 'node2', 'node3'])
+    .argument('[members...]', 'SERVICE_RAFT_NODE_ID of each member (default: those in the folder, or node1 to node3)')
     .option('--dir <folder>', 'folder for the files, which QUORATE_TLS_DIR then names', 'certificates')
     .addOption(
       new Option('--host <name>', 'host name or IP address at which members are reached; may be repeated')
@@ -29,7 +28,9 @@ export function addCertificates(program: Command, io: CliIo): void {
         .argParser(gather)
         .default([], 'only client.crt, for the user root'),
     )
-    .addOption(new Option('--days <n>', 'validity, except that of the CA').argParser(parseDays).default(DAYS))
+    .addOption(
+      new Option('--days <n>', 'validity, except that of the CA (default: as before, or 365)').argParser(parseDays),
+    )
     .option('--json', 'answer as JSON')
     .addHelpText(
       'after',

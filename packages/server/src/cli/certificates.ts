@@ -11,6 +11,7 @@ import { type CertificateRequest, type KeyPair, makeCertificate } from '@quorate
 import { hostList } from '../config/kinds.js';
 import { FOLDER_FILES } from '../tls/plan.js';
 import { CliFailure, type CliIo, EXIT } from './io.js';
+import { type Issued, issuedIn } from './issued-certificates.js';
 
 export interface CertificatesOptions {
   readonly dir: string;
@@ -20,59 +21,106 @@ export interface CertificatesOptions {
   readonly hosts: readonly string[];
   /** Names of users. */
   readonly clients: readonly string[];
-  readonly days: number;
+  /** Validity. Default: that of the certificate which is renewed, or DAYS. */
+  readonly days?: number;
   readonly json: boolean;
 }
 
+const DEFAULT_MEMBERS: readonly string[] = ['node1', 'node2', 'node3'];
+const DAYS = 365;
 const CA_DAYS = 3650;
 /** User of the certificate that commands use. */
 const ROOT = 'root';
 const OWN_HOSTS: readonly string[] = ['localhost', '127.0.0.1', '::1'];
 const NAME = /^[^./\\\s][^/\\\s]{0,127}$/u;
 
+/** Names whose files belong to the CAs, to root, or to the port between members. */
+const RESERVED = /^(?:ca|members-ca|client|.*\.member)$/iu;
+
+type Names = Pick<CertificatesOptions, 'members' | 'clients'>;
+
 export async function certificates(io: CliIo, options: CertificatesOptions): Promise<void> {
-  const { dir, members, clients, days, json } = options;
-  const wrong = [...members, ...clients].find((name) => !NAME.test(name));
-  if (wrong !== undefined) throw new CliFailure(EXIT.usage, `${JSON.stringify(wrong)} cannot be the name of a file`);
-  const foreign = clients.find((name) => members.includes(name) || name === FOLDER_FILES.client);
-  if (foreign !== undefined) throw new CliFailure(EXIT.usage, `${foreign} cannot be a client: its files exist already`);
+  const { dir, days = DAYS, json } = options;
+  checkNames(options);
   const hosts = [...new Set([...OWN_HOSTS, hostname(), ...options.hosts])];
   if (hostList.parse(hosts.join(',')) === undefined || hosts.includes('*')) {
     throw new CliFailure(EXIT.usage, `--host: ${hostList.allowed} are allowed`);
   }
   try {
     await mkdir(dir, { recursive: true, mode: 0o700 });
-    const ca = await authority(dir, 'Quorate CA', FOLDER_FILES.ca, FOLDER_FILES.caKey);
-    const memberCa = await authority(dir, 'Quorate members CA', FOLDER_FILES.memberCa, FOLDER_FILES.memberCaKey);
-    const issue = async (issuer: KeyPair, request: CertificateRequest, cert: string, key: string): Promise<void> =>
-      store(dir, makeCertificate(request, issuer), cert, key);
-    for (const name of members) {
-      const request: CertificateRequest = {
-        commonName: name,
-        use: 'server',
-        hosts: [...new Set([name, ...hosts])],
-        days,
-      };
-      await issue(ca, request, FOLDER_FILES.certificate(name), FOLDER_FILES.key(name));
-      await issue(memberCa, request, FOLDER_FILES.memberCertificate(name), FOLDER_FILES.memberKey(name));
-    }
-    for (const [file, commonName] of [
-      [FOLDER_FILES.client, ROOT] as const,
-      ...clients.map((name) => [name, name] as const),
-    ]) {
-      await issue(ca, { commonName, use: 'client', days }, FOLDER_FILES.certificate(file), FOLDER_FILES.key(file));
-    }
+    const issued = await issuedIn(dir);
+    const names = namesToIssue(options, issued);
+    checkKinds(names, issued);
+    await issueAll({ ...options, ...names, hosts }, issued);
+    io.out(json ? `${JSON.stringify({ dir, ...names, hosts, days })}\n` : adviceFor(dir, names));
   } catch (error) {
+    if (error instanceof CliFailure) throw error;
     throw new CliFailure(EXIT.failed, (error as Error).message, { cause: error });
   }
-  io.out(json ? `${JSON.stringify({ dir, members, clients, hosts, days })}\n` : adviceFor(options));
+}
+
+function checkNames({ members, clients }: Names): void {
+  for (const name of [...members, ...clients]) {
+    if (!NAME.test(name)) throw new CliFailure(EXIT.usage, `${JSON.stringify(name)} cannot be the name of a file`);
+    if (RESERVED.test(name)) {
+      throw new CliFailure(
+        EXIT.usage,
+        `${name} is reserved: choose any name except ca, members-ca, client and *.member`,
+      );
+    }
+  }
+}
+
+/** Without names, everything in the folder is renewed. A new client leaves the certificates of running members alone. */
+function namesToIssue({ members, clients, hosts }: CertificatesOptions, issued: ReadonlyMap<string, Issued>): Names {
+  if (members.length > 0) return { members, clients };
+  const known = (kind: Issued['kind']): string[] =>
+    [...issued].filter(([name, one]) => one.kind === kind && !RESERVED.test(name)).map(([name]) => name);
+  if (known('member').length === 0) return { members: DEFAULT_MEMBERS, clients };
+  if (clients.length === 0) return { members: known('member'), clients: known('client') };
+  return { members: hosts.length > 0 ? known('member') : [], clients };
+}
+
+function checkKinds({ members, clients }: Names, issued: ReadonlyMap<string, Issued>): void {
+  for (const [kind, names] of [['member', members] as const, ['client', clients] as const]) {
+    const kindOf = (name: string): string => issued.get(name)?.kind ?? (members.includes(name) ? 'member' : 'client');
+    const taken = names.find((name) => kindOf(name) !== kind);
+    if (taken !== undefined) {
+      throw new CliFailure(EXIT.usage, `${taken} cannot be a ${kind}: ${taken}.crt is another kind of certificate`);
+    }
+  }
+}
+
+async function issueAll(options: CertificatesOptions, issued: ReadonlyMap<string, Issued>): Promise<void> {
+  const { dir, members, clients } = options;
+  const { client, certificate, key, memberCertificate, memberKey } = FOLDER_FILES;
+  const ca = await authority(dir, 'Quorate CA', FOLDER_FILES.ca, FOLDER_FILES.caKey);
+  const memberCa = await authority(dir, 'Quorate members CA', FOLDER_FILES.memberCa, FOLDER_FILES.memberCaKey);
+  const daysOf = (name: string): number => options.days ?? issued.get(name)?.days ?? DAYS;
+  for (const name of members) {
+    const hosts = [...new Set([name, ...options.hosts, ...(issued.get(name)?.hosts ?? [])])];
+    const request: CertificateRequest = { commonName: name, use: 'server', hosts, days: daysOf(name) };
+    await store(dir, makeCertificate(request, ca), certificate(name), key(name));
+    await store(dir, makeCertificate(request, memberCa), memberCertificate(name), memberKey(name));
+  }
+  for (const name of members.length > 0 ? [client, ...clients] : clients) {
+    const request: CertificateRequest = {
+      commonName: name === client ? ROOT : name,
+      use: 'client',
+      days: daysOf(name),
+    };
+    await store(dir, makeCertificate(request, ca), certificate(name), key(name));
+  }
 }
 
 /** The CA of the folder. A new one would make all earlier certificates useless, so it is made only if neither file is there. */
 async function authority(dir: string, commonName: string, certFile: string, keyFile: string): Promise<KeyPair> {
   const [cert, key] = await Promise.all([certFile, keyFile].map((file) => textIn(path.join(dir, file))));
   if (cert !== undefined && key !== undefined) {
-    if (new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))) return { cert, key };
+    // While one CA replaces another, the file has both.
+    const all = cert.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [];
+    const own = all.find((one) => new X509Certificate(one).checkPrivateKey(createPrivateKey(key)));
+    if (own !== undefined) return { cert: own, key };
     throw new Error(`${keyFile} does not belong to ${certFile} in ${dir}`);
   }
   if (cert !== undefined || key !== undefined) {
@@ -103,10 +151,11 @@ async function store(dir: string, { cert, key }: KeyPair, certFile: string, keyF
   }
 }
 
-function adviceFor({ dir, members }: CertificatesOptions): string {
+function adviceFor(dir: string, { members, clients }: Names): string {
+  if (members.length === 0) return `made certificates for ${clients.join(', ')} in ${dir}\n`;
   const file = (name: string): string => path.join(dir, name);
   const { ca, client, certificate, key } = FOLDER_FILES;
-  return `made certificates for ${members.join(', ')} and a client in ${dir}
+  return `made certificates for ${[...members, ...clients].join(', ')} and a client in ${dir}
 
 Members and commands take all of them from one setting:
   export QUORATE_TLS_DIR=${path.resolve(dir)}

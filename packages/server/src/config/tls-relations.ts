@@ -36,11 +36,36 @@ export function checkTlsRelations(config: Partial<TlsConfig>, errors: string[], 
       'new members cannot prove themselves where clients connect without TLS: set QUORATE_JOIN_TOKEN, or QUORATE_TLS_CERT_FILE',
     );
   }
+  warnOfAuthorities(config, warnings);
   if (tlsMinVersion > tlsMaxVersion) {
     errors.push(`QUORATE_TLS_MIN_VERSION ${tlsMinVersion} is above QUORATE_TLS_MAX_VERSION ${tlsMaxVersion}`);
   }
   if (tlsMinVersion === '1.3' && tlsCipherSuites.some((name) => name.includes('_WITH_'))) {
     errors.push('QUORATE_TLS_CIPHER_SUITES names suites of TLS 1.2, which QUORATE_TLS_MIN_VERSION 1.3 refuses');
+  }
+}
+
+function warnOfAuthorities(config: Partial<TlsConfig>, warnings: string[]): void {
+  const { tlsCaFile, peerTlsCaFile, tlsDir } = config;
+  if (tlsCaFile !== undefined && tlsCaFile === peerTlsCaFile) {
+    const isLimited = [config.peerTlsAllowedNames, config.peerTlsAllowedHosts].some((list = []) => list.length > 0);
+    if (!isLimited)
+      warnings.push(
+        'clients and members share a CA, so a client may pass for a member: use two CAs, or set QUORATE_PEER_TLS_ALLOWED_NAMES',
+      );
+  }
+  if (tlsDir !== undefined) return;
+  if (config.tlsClientCertAuth === true && tlsCaFile === undefined) {
+    warnings.push('QUORATE_TLS_CA_FILE is not set: a certificate from any public CA can name a user');
+  }
+  for (const [prefix, name, list = [], ca] of [
+    ['QUORATE_TLS', 'HOSTS', config.tlsAllowedHosts, tlsCaFile],
+    ['QUORATE_PEER_TLS', 'HOSTS', config.peerTlsAllowedHosts, peerTlsCaFile],
+    ['QUORATE_PEER_TLS', 'NAMES', config.peerTlsAllowedNames, peerTlsCaFile],
+  ] as const) {
+    if (list.length > 0 && ca === undefined) {
+      warnings.push(`${prefix}_ALLOWED_${name} keeps out nobody who needs no certificate: set ${prefix}_CA_FILE too`);
+    }
   }
 }
 

@@ -44,6 +44,7 @@ export function hostOf(authority: string): string {
  */
 export function isBrowser(headers: IncomingHttpHeaders): boolean {
   if (headers['sec-fetch-site'] !== undefined) return true;
-  const hasEncoding = headers['accept-encoding']?.startsWith('gzip, deflate') === true;
+  // A page that sets `Range` makes the browser ask for `identity`.
+  const hasEncoding = /^(?:gzip, deflate|identity)/.test(headers['accept-encoding'] ?? '');
   return hasEncoding && headers['accept-language'] !== undefined && headers['sec-fetch-mode'] === undefined;
 }

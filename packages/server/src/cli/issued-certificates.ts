@@ -1,0 +1,45 @@
+/** Finds the certificates that earlier runs of `quorate certificates` left in a folder, so that a renewal keeps their hosts and validity. */
+import { X509Certificate } from 'node:crypto';
+import { readdir, readFile } from 'node:fs/promises';
+import path from 'node:path';
+import { FOLDER_FILES } from '../tls/plan.js';
+
+const DAY_MS = 86_400_000;
+
+export interface Issued {
+  readonly kind: 'member' | 'client' | 'other';
+  readonly hosts: readonly string[];
+  readonly days: number;
+}
+
+/** Certificates by the name of their file without `.crt`. Damaged files are left out, so that a new certificate can replace them. */
+export async function issuedIn(dir: string): Promise<ReadonlyMap<string, Issued>> {
+  const files = (await readdir(dir)).toSorted();
+  const issued = new Map<string, Issued>();
+  for (const file of files.filter((one) => one.endsWith('.crt'))) {
+    const name = path.basename(file, '.crt');
+    const certificate = parsed(await readFile(path.join(dir, file)));
+    if (certificate === undefined) continue;
+    const { ca, subject, subjectAltName, validFrom, validTo } = certificate;
+    const hosts = subjectAltName?.split(', ').map(hostOf) ?? [];
+    const isOwn = !ca && (subject.replaceAll('\\', '') === `CN=${name}` || name === FOLDER_FILES.client);
+    const kind = hosts.length > 0 ? 'member' : 'client';
+    const days = Math.max(1, Math.round((Date.parse(validTo) - Date.parse(validFrom)) / DAY_MS));
+    issued.set(name, { kind: isOwn ? kind : 'other', hosts, days });
+  }
+  return issued;
+}
+
+function parsed(bytes: Buffer): X509Certificate | undefined {
+  try {
+    return new X509Certificate(bytes);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Node.js writes IPv6 addresses in full. Their short form keeps a renewal from listing an address twice. */
+function hostOf(altName: string): string {
+  const host = altName.slice(altName.indexOf(':') + 1);
+  return altName.startsWith('IP') && host.includes(':') ? new URL(`http://[${host}]`).hostname.slice(1, -1) : host;
+}
