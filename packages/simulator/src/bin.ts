@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-/** The command by itself: node packages/simulator/dist/src/bin.js --seed N --runs K | --minutes M [--json] */
+/** Standalone entry point: node packages/simulator/dist/src/bin.js --seed N --runs K | --minutes M [--json] */
 import path from 'node:path';
 import { main } from './cli/main.js';
 

@@ -1,11 +1,8 @@
-/**
- * Values of every JavaScript type, as programs without types may pass them. They are functions, because some values change when they are
- * inspected.
- */
+/** Values of every JavaScript type, as untyped callers may pass them. Each comes from a factory, because using a value can change it. */
 
 import { types } from 'node:util';
 
-/** Weight of leaving out and of misspelling a field, compared with one of the values. */
+/** How many times more likely a field is to be omitted (or misspelled) than to be replaced by a given entry of ANY_VALUES. */
 const FIELD_WEIGHT = 6;
 
 function detached(): Uint8Array {
@@ -20,7 +17,7 @@ function cyclic(): object {
   return object;
 }
 
-/** Message of errors thrown by functions that stand for the caller's code. */
+/** Message of the errors thrown by stubs of user code. */
 export const OWN_FAILURE = 'a caller’s own code fails';
 
 function fail(): never {
@@ -58,7 +55,7 @@ function sparse(): unknown[] {
   return list;
 }
 
-/** Values for any argument. None names a host, an absolute path or a parent folder, because it may be used as one. */
+/** Values to try as any argument. None is a host name, absolute path or parent folder, since the code under test might access it. */
 export const ANY_VALUES: readonly (() => unknown)[] = [
   () => undefined,
   () => null,
@@ -150,7 +147,7 @@ function fieldsIn(value: unknown, depth = 0): Field[] {
   return Object.keys(within).flatMap((name) => [{ within, name }, ...fieldsIn(within[name], depth + 1)]);
 }
 
-/** Returns a copy of plain data with one field spoilt. */
+/** Returns a deep copy of `value` with one field corrupted by spoil(). */
 export function spoilt<Value extends object>(value: Value, where: number, what: number): Value {
   const copy = structuredClone(value);
   spoil(copy, where, what);

@@ -1,13 +1,13 @@
 /**
- * Memory for the bytes of one simulated world, cut from blocks that the next world reuses.
+ * Arena allocator for the byte arrays of one simulation. The next simulation reuses the blocks.
  *
- * Without it, each array would be an allocation outside of the heap. V8 collects the whole heap after every 64 MB of those, and drops optimized
- * code with it.
+ * Otherwise each array would be an off-heap allocation. V8 runs a full GC after every 64 MB of off-heap allocations, which also discards
+ * optimized code.
  */
 const BLOCK_BYTES = 1024 * 1024;
-/** Largest array that is cut from a block; larger ones would waste too much of it. */
+/** Largest array allocated from a block. Larger arrays would waste too much of the block. */
 const CUT_BYTES_MAX: number = BLOCK_BYTES / 4;
-/** Most blocks kept for reuse. */
+/** Maximum number of blocks kept for reuse. */
 const FREE_BLOCKS_MAX = 64;
 const freeBlocks: ArrayBuffer[] = [];
 /** Keeps arrays aligned, so that they can be viewed as numbers. */
@@ -29,7 +29,7 @@ export class Arena {
     return cut;
   };
 
-  /** Ends the world. Its arrays must not be read afterwards, because another arena reuses their memory. */
+  /** Frees all arrays of this arena. They must not be read afterwards, because another arena reuses their memory. */
   release(): void {
     for (const block of this.#blocks.splice(0)) if (freeBlocks.length < FREE_BLOCKS_MAX) freeBlocks.push(block);
     this.#usedBytes = BLOCK_BYTES;

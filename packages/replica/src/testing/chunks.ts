@@ -11,7 +11,7 @@ export type Allocate = (bytes: number) => Uint8Array;
 
 export const allocate: Allocate = (bytes) => nodePlatform.allocate(bytes);
 
-/** Returns a copy in memory from `allocateCopy`. */
+/** Concatenates the chunks into a new array from `allocateCopy`. */
 export function join(chunks: readonly Uint8Array[], allocateCopy: Allocate = allocate): Uint8Array {
   let length = 0;
   for (const chunk of chunks) length += chunk.length;

@@ -1,6 +1,6 @@
 /**
- * Clusters of processes that take etcd's flags: a real etcd's, or those of a program that stands in its place. They listen on free
- * ports and keep their data in a temporary folder, which stop() removes.
+ * Runs a cluster of etcd processes, or of any program that accepts etcd's flags. The processes listen on free ports and keep their data in
+ * a temporary folder, which stop() removes.
  */
 import { mkdtempSync } from 'node:fs';
 import { get as getPlain } from 'node:http';
@@ -13,24 +13,24 @@ import { keepTemporaryFolder, ProcessMember, removeTemporaryFolder } from './pro
 
 const ASK_TIMEOUT_MS = 2_000;
 const LOG_LINES = 40;
-/** An etcd that was built for another processor than x64 starts only with this variable. */
+/** etcd needs this environment variable to start on architectures other than x64. */
 const ANY_PROCESSOR = { ETCD_UNSUPPORTED_ARCH: process.arch };
 
-/** Flags without their dashes, by name. */
+/** Flag values by flag name, without the leading dashes. */
 export type EtcdFlags = Readonly<Record<string, string>>;
 
 export interface EtcdServersOptions {
-  /** The program, and what comes before etcd's flags. */
+  /** The program and any arguments that precede etcd's flags. */
   readonly command: readonly string[];
-  /** Default 1. */
+  /** Number of members; default 1. */
   readonly members?: number;
-  /** Further flags, or others in place of those that say who is where. A list has words as on a command line. */
+  /** Extra flags, which may override the generated names and addresses. An array is appended to the command line as is. */
   readonly flags?: EtcdFlags | readonly string[];
-  /** How clients reach it. Default http. */
+  /** Scheme of the client URLs; default http. */
   readonly scheme?: 'http' | 'https';
-  /** How members reach each other. Default http. */
+  /** Scheme of the peer URLs; default http. */
   readonly peerScheme?: 'http' | 'https';
-  /** Runs before the members start, with each one's name, its folder, and the cluster's list: fills folders, say. */
+  /** Called for each member before the cluster starts, for example to populate its data folder. */
   readonly prepare?: (name: string, dir: string, initialCluster: string) => Promise<void>;
 }
 
@@ -76,12 +76,12 @@ export class EtcdServers {
     this.endpoints = seats.map(({ address }) => (scheme === 'http' ? address : `${scheme}://${address}`));
   }
 
-  /** Members with their places; no process runs yet. */
+  /** Assigns ports and folders to the members without starting them. */
   static async create(options: EtcdServersOptions): Promise<EtcdServers> {
     return new EtcdServers(options, await freePorts(2 * (options.members ?? 1)));
   }
 
-  /** Starts them and waits until they are healthy. Stop them after the test. */
+  /** Starts the members and waits until they are healthy. The caller must call stop(). */
   static async start(options: EtcdServersOptions): Promise<EtcdServers> {
     const servers = await EtcdServers.create(options);
     try {

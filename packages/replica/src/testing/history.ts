@@ -1,6 +1,6 @@
 /**
- * Requests that clients sent through HTTP, with their results, and the same as a history for a check of linearizability. docs/simulation.md
- * describes its lines.
+ * Records of HTTP requests and their results, and their conversion to a history for the linearizability checker. docs/simulation.md
+ * describes the format.
  */
 
 export type OperationKind = 'create' | 'put' | 'delete' | 'read';
@@ -38,7 +38,7 @@ export function hasWritten({ kind, outcome, status }: Operation): boolean {
   return kind !== 'read' && outcome === 'acknowledged' && status !== CONFLICT && status !== NOT_FOUND;
 }
 
-/** One operation per line, in the order of their returns. */
+/** Formats the operations as JSON lines, in order of completion. */
 export function historyLines(operations: readonly Operation[]): string {
   return operations.map((operation) => `${JSON.stringify(historyLine(operation))}\n`).join('');
 }

@@ -1,4 +1,4 @@
-/** One HTTP call to a member. Without an answer, the result shows whether the member can have received it. */
+/** Makes one HTTP call to a member. If no response arrives, the result says whether the member may have received the request. */
 import { type Agent, type RequestOptions, request } from 'node:http';
 
 export interface HttpCall {
@@ -23,7 +23,7 @@ export type HttpResult =
 
 export const HTTP_TIMEOUT_MS = 10_000;
 
-/** Resolves in every case. */
+/** Sends the request. Network errors and timeouts are returned as results, not thrown. */
 export function httpCall(call: HttpCall): Promise<HttpResult> {
   const { address, method, path, timeoutMs = HTTP_TIMEOUT_MS } = call;
   const body = call.body === undefined ? undefined : JSON.stringify(call.body);
@@ -67,7 +67,7 @@ export function httpCall(call: HttpCall): Promise<HttpResult> {
   });
 }
 
-/** The error for a name with several addresses contains one reason for each. */
+/** Returns the error message. If a host name resolved to several addresses, joins the errors of all connection attempts. */
 function reasonOf(error: Error): string {
   if (error instanceof AggregateError) return error.errors.map((one: unknown) => String(one)).join('; ');
   return error.message;

@@ -9,7 +9,7 @@
  * - latency: operations on different paths overtake each other
  * - hang: no operation ends before resume()
  * flipBit(), loseSector() and loseFile() damage durable data, which the seam does not allow.
- * A chunk that its owner changes before `done` makes the disk throw.
+ * The disk throws if the caller modifies a chunk before `done` is called.
  */
 import { PathOrder } from '../adapters/path-order.js';
 import { type Disk, type DiskDone, DiskError, type DiskErrorCode } from '../seams/disk.js';
@@ -44,7 +44,7 @@ interface FolderChange {
   readonly apply: (medium: Medium) => void;
 }
 
-/** Files and folders, as they are durable or as the system shows them. */
+/** One view of the file system: either the durable state or the state visible to reads. */
 interface Medium {
   readonly files: Map<string, MemoryFile>;
   readonly folders: Set<string>;
@@ -74,7 +74,7 @@ export class MemoryDisk implements Disk {
     this.#shown = { files: new Map(), folders: new Set(['']) };
   }
 
-  /** Cuts the power. This disk never answers again, and the returned one has what survived. `isTorn`: see MemoryFile.tear(). */
+  /** Simulates a power loss: stops this disk and returns a new disk with the surviving data. For `isTorn`, see MemoryFile.tear(). */
   crash(isTorn: boolean = false): MemoryDisk {
     const { random } = this.#options;
     for (const change of this.#changes) if (random.integer(2) === 0) change.apply(this.#durable);
@@ -96,7 +96,7 @@ export class MemoryDisk implements Disk {
     return next;
   }
 
-  /** Kills the process. Operations in progress are done or not, and the returned disk keeps everything else. */
+  /** Simulates a killed process. The returned disk keeps all data, synced or not; operations in flight may or may not have taken effect. */
   kill(): MemoryDisk {
     const next = this.#successor();
     for (const folder of this.#durable.folders) next.#durable.folders.add(folder);
@@ -107,7 +107,7 @@ export class MemoryDisk implements Disk {
     return next;
   }
 
-  /** Another process goes on with a copy of every file, all of it durable; this disk goes on as well. */
+  /** Returns an independent, fully durable copy of all files, for use by another process. This disk keeps working. */
   copy(): MemoryDisk {
     const next = new MemoryDisk(this.#options);
     for (const folder of this.#shown.folders) next.#bothFolders(folder);
@@ -119,7 +119,7 @@ export class MemoryDisk implements Disk {
     return next;
   }
 
-  /** Lets the next operation of this kind, on a matching path, fail. A write stores a part of its data. */
+  /** Makes the next operation of this kind on a matching path fail. A failed write stores part of its data. */
   failNext(
     operation: DiskOperation,
     code: DiskErrorCode = 'io',
@@ -133,12 +133,12 @@ export class MemoryDisk implements Disk {
     this.#capacityBytes = capacityBytes;
   }
 
-  /** Stops all answers until resume(). */
+  /** Suspends all operations until resume(). */
   hang(): void {
     this.#hanging = true;
   }
 
-  /** Continues all operations since hang(). */
+  /** Resumes the operations suspended by hang(). */
   resume(): void {
     this.#hanging = false;
     for (const run of this.#held.splice(0)) run();
@@ -155,7 +155,7 @@ export class MemoryDisk implements Disk {
     for (let i = 0; i < MEMORY_SECTOR_BYTES; i += 1) file.alter(begin + i, () => 0);
   }
 
-  /** Removes a file at once, also after a crash. */
+  /** Removes a file immediately and durably. */
   loseFile(path: string): void {
     this.#file('lose', path);
     for (const { files } of [this.#durable, this.#shown]) files.delete(path);
@@ -324,7 +324,7 @@ export class MemoryDisk implements Disk {
     });
   }
 
-  /** True if the operation must not go on now: never after a crash, and not before resume() while the disk hangs. */
+  /** Returns true if the disk has crashed or is hanging. A hanging disk queues `run` until resume(). */
   #isStill(run: () => void): boolean {
     if (this.#hanging && !this.#over) this.#held.push(run);
     return this.#over || this.#hanging;
@@ -360,7 +360,7 @@ export class MemoryDisk implements Disk {
     return room < sizeBytes ? this.#error('full', operation, path) : undefined;
   }
 
-  /** Room for data in a file after its first `beforeBytes` bytes. */
+  /** Bytes that can be written: the disk's free space plus `beforeBytes`, which the file already occupies. */
   #room(beforeBytes: number): number {
     if (this.#capacityBytes === Number.POSITIVE_INFINITY) return this.#capacityBytes;
     return Math.max(0, beforeBytes + this.#capacityBytes - this.usedBytes);

@@ -1,11 +1,11 @@
 /**
- * One file of the simulated disk: its durable content, the content that the system shows, and what a crash may leave of it.
+ * One file of the simulated disk. Tracks the durable content, the content visible to reads, and the possible outcomes of a crash.
  *
- * Each write since the last sync adds a version of every sector that it touches. After a crash, each sector has one of these versions or its
- * durable one, as with a page cache over a disk.
+ * Each write since the last sync adds a version of every sector that it touches. After a crash, each sector has one of these versions or
+ * its durable version, as with a page cache over a disk.
  *
- * Crashes are rare, so writes are kept as they came and split into sectors only for a crash. Data that was cut off and overgrown before a sync
- * may come back at a crash; real disks are kinder.
+ * Crashes are rare, so writes are stored whole and split into sectors only for a crash. If a file is truncated and extended again before a
+ * sync, a crash may bring the truncated data back. This is harsher than real disks.
  */
 import type { RandomStream } from '../seams/random.js';
 import { type Allocate, allocate, isAt } from './chunks.js';
@@ -13,7 +13,7 @@ import { type Allocate, allocate, isAt } from './chunks.js';
 export const MEMORY_SECTOR_BYTES = 512;
 
 const NO_BYTES = new Uint8Array(0);
-/** Number of sectors that an image has room for at first. */
+/** Initial capacity of an image, in sectors. */
 const SECTORS_MIN = 4;
 
 /** Content of a file in sectors. Sectors that were never written read as zeros. */
@@ -22,7 +22,7 @@ class Image {
   #bytes: Uint8Array = NO_BYTES;
   /** 1 for each sector that exists. */
   #there = new Uint8Array(0);
-  /** Number of the first sector after all that exist. */
+  /** One past the highest existing sector number. */
   end = 0;
 
   constructor(allocateBytes: Allocate) {
@@ -85,14 +85,14 @@ class Image {
   }
 }
 
-/** A write, or a new end of the file if `sizeBytes` is given. */
+/** A write, or a truncation if `sizeBytes` is set. */
 interface Change {
   readonly offset: number;
   readonly bytes: Uint8Array;
   readonly sizeBytes: number | undefined;
 }
 
-/** Most bytes of unmerged durable writes, beyond the size of the file. */
+/** Durable writes are merged into the image once their total size exceeds the file size by this many bytes. */
 const UNMERGED_BYTES_MAX = 64 * 1024;
 
 export class MemoryFile {
@@ -105,10 +105,10 @@ export class MemoryFile {
   /** Changes since the last sync, oldest first. */
   #changes: Change[] = [];
   #hasShrunk = false;
-  /** Content that the system shows, without the changes from #shownChanges on. Undefined if it is the durable content with the changes. */
+  /** Content visible to reads, with the first #shownChanges changes applied. Built lazily from the durable content. */
   #shown: Image | undefined;
   #shownChanges = 0;
-  /** Content shown at the last sync, if it differed from the durable content. #shown is then defined. */
+  /** Visible content as of the last sync, if it differed from the durable content. When this field is set, so is #shown. */
   #base: Image | undefined;
 
   /** `allocateBytes` provides the memory for the content and for results of reads. */
@@ -116,7 +116,7 @@ export class MemoryFile {
     this.#durable = new Image(allocateBytes);
   }
 
-  /** A file of its own with what is shown, all of it durable. */
+  /** Returns an independent, fully durable copy of the visible content. */
   copy(allocateBytes?: Allocate): MemoryFile {
     const copy = new MemoryFile(allocateBytes);
     copy.write(0, this.read(0, this.sizeBytes));
@@ -148,8 +148,8 @@ export class MemoryFile {
 
   sync(): void {
     const end = Math.ceil(this.sizeBytes / MEMORY_SECTOR_BYTES);
-    // Write only sectors with known changes: data that an earlier sync failed to write is not tried again. Merged writes are inside the file,
-    // because truncations merge them first.
+    // Persist only dirty sectors: data that an earlier sync failed to write is not retried. Unmerged writes never extend past the end of
+    // the file, because syncing a truncation merges them first.
     if (this.#base === undefined && !this.#hasShrunk && this.#durable.end <= end) {
       this.#markDurable();
     } else {
@@ -163,7 +163,7 @@ export class MemoryFile {
     this.#forget();
   }
 
-  /** A sync that fails: some sectors are written and the others never will be, though the system treats them as written. */
+  /** Simulates a failed sync: only some dirty sectors are persisted, but all are marked clean. */
   failSync(random: RandomStream): void {
     const shown = this.#shownImage();
     for (const [number, versions] of this.#versions()) {
@@ -173,7 +173,7 @@ export class MemoryFile {
     this.#forget();
   }
 
-  /** Cuts the power after the writes have reached the disk in order, the last one in part. */
+  /** Simulates a power loss with a torn write: a random prefix of the unsynced bytes reaches the disk. */
   tear(random: RandomStream): void {
     const written = this.#changes.reduce((sum, { bytes }) => sum + bytes.length, 0);
     let left = random.integer(written + 1);
@@ -203,7 +203,7 @@ export class MemoryFile {
     this.sizeBytes = this.#durableSizeBytes;
   }
 
-  /** Damages the durable content, and with it the shown one. */
+  /** Corrupts one byte in both the durable and the visible content. */
   alter(offset: number, change: (byte: number) => number): void {
     for (const image of [this.#shownImage(), this.#durableImage(), this.#base]) {
       image?.write(offset, Uint8Array.of(change(image.read(offset, 1)[0] as number)));
@@ -227,7 +227,7 @@ export class MemoryFile {
     return this.#durable;
   }
 
-  /** Content that the system shows, separate from the durable one. */
+  /** Returns the content visible to reads, as an image separate from the durable image. */
   #shownImage(): Image {
     this.#shown ??= this.#durableImage().copy();
     for (; this.#shownChanges < this.#changes.length; this.#shownChanges += 1) {

@@ -30,7 +30,7 @@ export interface MemoryEndpointOptions {
   /** Members of different clusters refuse each other. */
   readonly clusterId?: number;
   readonly isRemoved?: (id: number) => boolean;
-  /** The member's former process may go on: it sends as before, and gets nothing more. */
+  /** Keeps the member's previous endpoint open. That endpoint can still send, but no longer receives. */
   readonly isBesideFormer?: boolean;
   /** Protocol versions of this member; default VERSIONS. */
   readonly versions?: Versions | undefined;
@@ -74,8 +74,8 @@ export class MemoryNetwork {
   }
 
   /**
-   * Makes the network side of a member, which must then be started. An earlier one with the same id is closed, as in a restart, unless
-   * `isBesideFormer`.
+   * Creates a member's endpoint, which the caller must start. Closes the previous endpoint with the same id, as a restart would, unless
+   * `isBesideFormer` is set.
    */
   endpoint(id: number, options: MemoryEndpointOptions = {}): MemoryEndpoint {
     if (options.isBesideFormer !== true) this.#endpoints.get(id)?.close();
@@ -144,7 +144,7 @@ export class MemoryNetwork {
     }
   }
 
-  /** Connects without a frame, so that the other member learns the address of this one. */
+  /** Connects without sending a frame, so that `to` learns the address of `from`. */
   #dial(from: MemoryEndpoint, to: number): void {
     this.#options.schedule(this.#latencyMs(), () => this.#connect(from, to));
   }
@@ -179,12 +179,12 @@ export class MemoryNetwork {
       this.#droppedFrames += 1;
       return;
     }
-    // The run of the peer at the time of sending: frames are not delivered after its restart.
+    // Remember the peer's current endpoint, so that the frame is dropped if the peer restarts before delivery.
     const life = this.#endpoints.get(to);
     const frame = { chunks, bytes: frameBytes(chunks), copy: join(chunks), life };
     this.#droppedFrames += queue.push(frame);
     this.#options.schedule(this.#latencyMs(), () => {
-      // Take the first frame of the queue instead of this one, which keeps the order.
+      // Deliver the oldest queued frame, so that random latencies do not reorder the channel.
       const head = queue.shift() as typeof frame | undefined;
       if (head !== undefined) this.#deliver(from, to, channel, head);
     });
@@ -246,7 +246,7 @@ interface Switchboard {
   readonly lost: (frames: number) => void;
 }
 
-/** One run of a member on the simulated network. */
+/** A member's endpoint on the simulated network. Each restart creates a new endpoint. */
 export class MemoryEndpoint implements Network {
   readonly self: PeerAddress;
   readonly #options: MemoryEndpointOptions;
@@ -255,7 +255,7 @@ export class MemoryEndpoint implements Network {
   readonly #addresses = new Map<number, string>();
   #input: NetworkInput | undefined;
   #closed = false;
-  /** Runs of other members that know this one. */
+  /** Endpoints to which this endpoint has already introduced itself. */
   readonly #introducedTo = new WeakSet<MemoryEndpoint>();
 
   /** Use MemoryNetwork.endpoint(). */
@@ -340,7 +340,7 @@ export class MemoryEndpoint implements Network {
     return this.#options.isRemoved?.(other.id) === true ? 'removed' : undefined;
   }
 
-  /** Notes that `other` knows this member. False if it did before. */
+  /** Records that this member has introduced itself to `other`. Returns true only the first time. */
   introduceTo(other: MemoryEndpoint): boolean {
     if (this.#introducedTo.has(other)) return false;
     this.#introducedTo.add(other);

@@ -141,7 +141,7 @@ async function pair(cluster: ContractCluster): Promise<readonly [ContractMember,
   one.network.setPeers([one, two]);
   two.network.setPeers([one, two]);
   await cluster.until(() => one.introduced.length > 0 && two.introduced.length > 0, 'both have met');
-  // introduced() shows only that the other member's connection works, and a frame that this one's does.
+  // introduced() confirms only the inbound connection. Exchange frames to confirm that each member can also send.
   await cluster.until(() => {
     if (one.received.length === 0) two.network.send(1, 'control', [bytesOf('hello')]);
     if (two.received.length === 0) one.network.send(2, 'control', [bytesOf('hello')]);

@@ -38,7 +38,7 @@ export interface AddMemberOptions {
   readonly env?: Readonly<Record<string, string>>;
 }
 
-/** Milliseconds after which a graceful stop ends in SIGKILL. */
+/** Timeout of a graceful stop in milliseconds, after which the process gets SIGKILL. */
 const STOP_TIMEOUT_MS = 10_000;
 const LOG_LINES_IN_ERRORS = 25;
 

@@ -153,7 +153,7 @@ export class ProcessMember {
     const isReady = await waitUntil(
       async () => {
         if (!this.isRunning) return 'ended';
-        // Not /readyz itself, which fails for learners: they serve linearizable reads, too.
+        // Plain /readyz would fail for learners, although they serve linearizable reads too.
         const result = await this.call({
           method: 'GET',
           path: '/readyz/linearizable_read',
@@ -176,12 +176,12 @@ export class ProcessMember {
     return this.#exited;
   }
 
-  /** Number of log lines so far; later calls can start from here. */
+  /** Number of log lines so far. Pass it to logLines() or waitLog() to skip earlier lines. */
   get logPosition(): number {
     return this.#linesDropped + this.#lines.length;
   }
 
-  /** Lines since a position in the log, as far as they are kept. */
+  /** Returns the buffered log lines starting at `sincePosition`. */
   logLines(sincePosition = 0): readonly string[] {
     return this.#lines.slice(Math.max(0, sincePosition - this.#linesDropped));
   }
@@ -237,7 +237,7 @@ export function removeTemporaryFolder(folder: string): void {
   rmSync(folder, { recursive: true, force: true, maxRetries: 5, retryDelay: 20 });
 }
 
-/** Kills the members when this process ends, except by SIGKILL. */
+/** Installs handlers that kill the members when this process exits. The handlers cannot run on SIGKILL. */
 function guard(): void {
   if (isGuarded) return;
   isGuarded = true;
@@ -245,7 +245,7 @@ function guard(): void {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
     process.once(signal, () => {
       leaveNothing();
-      // Without the handler, the signal ends this process.
+      // Re-raise the signal. The handler is gone now, so the default action terminates this process.
       process.kill(process.pid, signal);
     });
   }

@@ -5,7 +5,7 @@ import type { Random } from '../seams/random.js';
 
 const BOUNDS: readonly number[] = [1, 2, 7, 2 ** 16, 2 ** 32, 2 ** 32 + 1, 2 ** 48, Number.MAX_SAFE_INTEGER];
 const NO_BOUNDS: readonly number[] = [0, -1, 1.5, Number.NaN];
-/** Enough throws to see each of FACES numbers with near certainty. */
+/** Enough dice rolls for each of the FACES values to appear with near certainty. */
 const THROWS = 1000;
 const FACES = 6;
 

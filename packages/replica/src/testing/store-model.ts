@@ -33,7 +33,7 @@ export interface ModelValue {
 
 type State = ReadonlyMap<string, ModelValue>;
 
-/** Replaces states that compaction has discarded. */
+/** Placeholder for states that compaction has discarded. */
 const GONE: State = new Map();
 
 export interface ModelEvent {
@@ -163,7 +163,7 @@ export class StoreModel {
     return this.log
       .filter(({ key, revision }) => inRange(key, range) && revision >= from && revision <= to)
       .filter((event, index, all) => {
-        // Compaction keeps only the last event of a key at its revision.
+        // At the compaction revision itself, only the last event of each key survives.
         const isLast = !all.some(
           ({ key, revision }, other) => other > index && key === event.key && revision === event.revision,
         );
@@ -429,7 +429,7 @@ export class StoreModel {
   }
 
   #writes(branch: readonly Operation[]): { puts: string[]; deletes: KeyRange[] } {
-    // etcd ignores deletes of all keys from one on.
+    // etcd's duplicate-key check ignores deletes of open-ended ranges.
     const deletes: KeyRange[] = branch
       .filter((operation) => operation.kind === 'delete')
       .filter(({ rangeEnd }) => rangeEnd !== '\0');
@@ -461,7 +461,7 @@ class Run {
   readonly events: ModelEvent[] = [];
   /** Leases that the command has granted or renewed. */
   readonly leases: Map<LeaseId, LeaseInfo> = new Map();
-  /** Leases that puts and deletions of single keys have taken a key from. */
+  /** Leases that lost a key to a put or a single-key delete. */
   readonly left: Set<LeaseId> = new Set();
   readonly #model: StoreModel;
   readonly #limits: WriteLimits | undefined;
@@ -481,7 +481,7 @@ class Run {
   }
 
   execute(operation: Operation): unknown {
-    // Check everything that depends on the state before the command first: puts, then ranges.
+    // Validate against the current state before changing anything: first the puts, then the ranges.
     this.#check(operation, 'put', 0);
     this.#check(operation, 'range', 0);
     return this.#run(operation, 0);
@@ -519,7 +519,7 @@ class Run {
     const hasLease = this.#model.leases.has(operation.lease);
     const lacksLease = update === undefined && operation.lease !== 0n && !hasLease;
     const lacksKey = (operation.ignoreValue || operation.ignoreLease) && !this.#model.latest.has(operation.key);
-    // A single put reports the missing lease first, one in a transaction the missing key.
+    // If both key and lease are missing, a standalone put reports the lease and a put in a transaction reports the key.
     if (lacksKey && (depth > 0 || !lacksLease)) {
       throw new Refusal('key-not-found');
     }

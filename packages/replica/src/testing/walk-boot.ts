@@ -1,10 +1,10 @@
-/** Runs a member's start for an owner with callbacks, such as a simulated member. */
+/** Drives a member's boot sequence with callbacks instead of promises, as simulated members require. */
 import type { Booted } from '../replica/boot/boot.js';
 import type { BootAnswer, Booting, BootStep } from '../replica/boot/boot-steps.js';
 
 export type WaitingStep = Exclude<BootStep, { readonly kind: 'breathe' }>;
 
-/** `carryOut` calls `next` later with the answer to the step, or never. Errors of the start are thrown by the current call. */
+/** `carryOut` executes a step and may later pass its result to `next`. Boot errors are thrown from walkBoot() or from `next`. */
 export function walkBoot(
   booting: Booting<Booted>,
   carryOut: (step: WaitingStep, next: (answer?: BootAnswer) => void) => void,

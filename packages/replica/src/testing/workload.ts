@@ -32,7 +32,7 @@ export interface WorkloadOptions {
 
 const DEFAULTS = { clients: 4, keys: 40, thinkMs: 4, requestTimeoutMs: 2000, valueBytes: 24 } as const;
 
-/** Longest history; a longer one is a mistake in the test. */
+/** Maximum length of a history. Exceeding it indicates a bug in the test. */
 const OPERATIONS_MAX = 2_000_000;
 /** Milliseconds between a refusal and the next request. */
 const REFUSED_PAUSE_MS = 10;
@@ -65,7 +65,7 @@ export class Workload {
     this.#keys = Array.from({ length: this.#options.keys }, (_, i) => `${options.prefix}-${i + 1}`);
   }
 
-  /** Operations so far, in the order of their returns. */
+  /** Operations so far, in order of completion. */
   get operations(): readonly Operation[] {
     return this.#operations;
   }
@@ -102,7 +102,7 @@ export class Workload {
     this.#throwFault();
   }
 
-  /** Time at which the first acknowledged write that started after `momentMs` returned; undefined if there is none. */
+  /** Earliest completion time among the acknowledged writes that started after `momentMs`; undefined if there are none. */
   firstWriteAfter(momentMs: number): number | undefined {
     let firstMs: number | undefined;
     for (const operation of this.#operations) {

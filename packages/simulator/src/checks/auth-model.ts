@@ -1,8 +1,8 @@
 /**
- * The rule `rights`: no member carries out a command without a right at the command's place in the log, or refuses one that has it.
+ * Checks the rule `rights`: members execute a command if and only if its author has permission at the command's log index.
  *
- * The model keeps users and roles as plain lists and looks at every key. It applies the committed log to StoreModel, without the commands
- * that had no right. A member that decided otherwise then has another revision or other keys.
+ * The model keeps users and roles in plain lists and checks permissions key by key. It applies the committed log to StoreModel, skipping
+ * unauthorized commands. A member that decides differently ends up with a different revision or different keys.
  */
 import type { Entry, MemberId } from '@quorate/raft';
 import {
@@ -27,9 +27,9 @@ import { tell } from './questions.js';
 import { require } from './violation.js';
 
 export const RIGHTS = 'rights';
-/** Every key and every bound of a range in a run with users is one of these. */
+/** The keys and range bounds used in runs with authentication. */
 export const AUTH_KEYS = ['a', 'b', 'c', 'd', 'e', 'f'] as const;
-/** One point for each key, and one for everything up to the next. */
+/** Sample keys for permission checks: each of AUTH_KEYS, plus one key in the gap after it. */
 const POINTS = AUTH_KEYS.flatMap((key) => [key, `${key}\0`]);
 
 interface Mark {
@@ -44,12 +44,12 @@ export class AuthModel {
   readonly #users = new Map<string, Set<string>>();
   readonly #roles = new Map<string, Permission[]>();
   readonly #waiting = new Map<number, Entry>();
-  /** States by the index of the entry that led to them. */
+  /** The model's revisions after each entry, by log index. */
   readonly #marks: (Mark | undefined)[] = [];
   #isEnabled = false;
   #authRevision = 1;
   #index = 0;
-  /** Commands of users. */
+  /** Numbers of user commands that were permitted and refused. */
   readonly counts = { permitted: 0, refused: 0 };
 
   constructor(platform: Platform) {
@@ -116,7 +116,7 @@ export class AuthModel {
     );
   }
 
-  /** Refuses nothing but repetitions: the administrators of a run ask for nothing else that is wrong. */
+  /** Applies an auth change, ignoring no-ops. Simulated administrators send no other invalid changes, so nothing else is validated. */
   #change(operation: AuthOperation): void {
     if (this.#changed(operation)) this.#authRevision += 1;
   }

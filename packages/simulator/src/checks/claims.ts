@@ -4,10 +4,10 @@
  *
  *   committed index     a member's commit index names an entry that some leader has committed by counting
  *   committed entry     a member never drops a committed entry
- *   early durability    what a member counts as durable grows only when one of its writes has ended
- *   matched log         what a leader believes a follower of its term to have is on that follower's disk
+ *   early durability    a member's persisted index advances only when one of its writes completes
+ *   matched log         a follower in the leader's term has all entries up to its match index on disk
  *   configuration       the core uses the configuration of its member's state
- *   farewell            the members that let a removed leader go know of its removal, also after a restart
+ *   farewell            members that acknowledged a leader's removal still know of it after a restart
  *   honest vote         a member votes only for candidates whose log is at least as up to date as its own
  *   fit to campaign     a candidate has applied every committed configuration that it knows, and the start of its log is durable
  *   newest snapshot     an older snapshot never replaces a member's newest one
@@ -19,14 +19,14 @@ import type { MemberId, Message, Raft, VoteResponseMessage } from '@quorate/raft
 import type { Replica } from '@quorate/replica/internal';
 import { require, violated } from './violation.js';
 
-/** The members' disks as the rules know them: the durable entries of member `id`, and its last durable term. */
+/** The checker's view of each member's durable entries and term. */
 export interface DurableLogs {
   holds(id: MemberId, index: number, term: number | undefined): boolean;
   /** The highest term on the member's disk; 0 if nothing is known. */
   termOf(id: MemberId): number;
 }
 
-/** Last observations of a member in its present life. */
+/** The most recently observed state of a member's current process. */
 export interface Seen {
   readonly replica: Replica;
   term: number;
@@ -49,13 +49,13 @@ export interface Seen {
 export class Claims {
   readonly #disks: DurableLogs;
   readonly #seen = new Map<MemberId, Seen>();
-  /** The term in which a member's last life ended. Its disk may hold an earlier one. */
+  /** Each member's term when its process last ended. The term on its disk may be lower. */
   readonly #endedIn = new Map<MemberId, number>();
   /** Term of each committed entry by index. */
   readonly #committed: number[] = [];
   #highestCommit = 0;
   readonly #writes = new Map<string, number>();
-  /** The index of the change that removed a leader's vote, by each member that the leader believes to have it on disk. */
+  /** For each member that has acknowledged a leader's removal or demotion as durable, the log index of that change. */
   readonly #farewells = new Map<MemberId, number>();
   /** Called when a leader has committed entries. */
   onCommit: (leader: MemberId, term: number) => void = () => {};
@@ -200,7 +200,7 @@ export class Claims {
     });
   }
 
-  /** Logs that agree at an index also agree before it, so one index is enough. */
+  /** Checks that the member has dropped no committed entry. Comparing one index suffices: logs that match there also match before it. */
   #checkAgreed(id: MemberId, seen: Seen, raft: Raft): void {
     const { agreed } = seen;
     if (raft.lastIndex < agreed) {
@@ -214,12 +214,12 @@ export class Claims {
   }
 
   /**
-   * Checks what a leader believes about the others. A member of a later term may have lost entries that it had acknowledged. If it died
-   * while it replaced them, its disk holds either version.
+   * Checks the leader's match indexes against the followers' disks. Followers in a later term are exempt: they may have overwritten
+   * acknowledged entries, and a crash during the overwrite can leave either version on disk.
    */
   #checkMatches(id: MemberId, { matches }: Seen, raft: Raft): void {
     const { peers, progress } = raft.core;
-    // No iterator, which would allocate an object for each peer after each step.
+    // Use an indexed loop: an iterator would allocate an object per peer on every step.
     for (let place = 0; place < peers.length; place += 1) {
       const peer = peers[place] as MemberId;
       const match = progress.get(peer)?.match ?? 0;
@@ -262,7 +262,7 @@ export class Claims {
     }
   }
 
-  /** Raft paper 5.4.1. A candidate's log does not change while it campaigns. */
+  /** Checks that the candidate's log is up to date (Raft paper 5.4.1). Relies on that log not changing during the campaign. */
   #checkVote(id: MemberId, { core }: Raft, { type, to, term }: VoteResponseMessage): void {
     const candidate = this.#seen.get(to)?.replica.raft;
     const isVote = type === 'vote-response';
@@ -286,7 +286,7 @@ export class Claims {
   }
 }
 
-/** The two may differ between the arrival of a snapshot and its installation. */
+/** Checks that the core and the state machine have the same configuration, except while a received snapshot awaits installation. */
 function checkConfig(id: MemberId, { raft, state }: Replica): void {
   const { config } = state.position;
   if (raft.config === config || raft.appliedIndex !== state.appliedIndex) return;

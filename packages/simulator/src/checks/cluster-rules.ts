@@ -4,12 +4,12 @@
  *
  *   election safety        at most one leader in a term
  *   leader completeness    a leader has every entry that an earlier term committed
- *   state machine safety   the entry applied at an index is the same at every member, in every life
+ *   state machine safety   the entry applied at an index is the same at every member, across restarts
  *   commit of own term     a leader commits by counting only entries of its own term (Raft paper 5.4.2, figure 8)
  *   durable quorum         committed entries are durable at a majority of each half of the leader's configuration
  *   kept promises          what a member counted as durable is there after its restart
  *   early promise          no vote and no acknowledgement is sent before it is durable
- *   monotonic              term, commit index, applied index and revision never go back within a life
+ *   monotonic              term, commit index, applied index and revision never decrease while a process runs
  *
  * claims.ts checks what members believe of each other and of themselves.
  */
@@ -43,7 +43,7 @@ interface Decided {
   readonly knownInTerm: number;
 }
 
-/** The part of its log and votes that a member counts as durable. */
+/** The term, vote and last log entry that a member considers durable. */
 interface Promised {
   term: number;
   vote: MemberId;
@@ -51,7 +51,7 @@ interface Promised {
   lastTerm: number;
 }
 
-/** A member's present life. */
+/** The checker's state for a member's current process. */
 interface Watched {
   readonly replica: Replica;
   readonly promised: Promised;
@@ -61,13 +61,13 @@ interface Watched {
   revision: number;
   commitSeen: number;
   stepsUnchecked: number;
-  /** The configuration before the step, which may have changed it. */
+  /** The configuration as of the previous step. */
   config: ConfigState;
 }
 
-/** Entries per checked step. checkState() reads every entry in memory, so long logs are checked less often. */
+/** Average number of log entries checked per step. checkState() reads every entry in memory, so long logs are checked less often. */
 const FULL_CHECK_ENTRIES = 8;
-/** Bytes of a command in its fingerprint, in addition to its length and checksum. */
+/** Number of leading bytes of a command included in its fingerprint, along with its length and checksum. */
 const FINGERPRINT_BYTES = 40;
 
 export class ClusterRules {
@@ -78,7 +78,7 @@ export class ClusterRules {
   readonly #revisions = new Map<number, number>();
   readonly #promised = new Map<MemberId, Promised>();
   readonly #watched = new Map<MemberId, Watched>();
-  /** Members that died within a call and have not returned. */
+  /** Members that crashed in the middle of a step and have not restarted. Their durable state is unknown. */
   readonly #unsure = new Set<MemberId>();
   #lastDecided = 0;
   #lastConfig = 0;
@@ -106,7 +106,7 @@ export class ClusterRules {
     return this.#lastConfig;
   }
 
-  /** Called at the start of a life. Compares the recovered data with the promises of the former life. */
+  /** Called when a member starts. Checks that it has recovered everything that its previous process considered durable. */
   recovered(id: MemberId, found: RecoveredState): void {
     const promised = this.#promised.get(id);
     const { hardState, entries, compacted, applied } = found.initial;
@@ -125,7 +125,7 @@ export class ClusterRules {
     for (const entry of entries) {
       if (entry.index > applied.index) break;
       this.#compare(id, entry);
-      // The member that applied the entry may have died in the same step.
+      // Record the entry as committed: the member may have crashed in the step that applied it, before the checker saw it.
       this.#decide(entry, hardState.term);
     }
   }
@@ -154,8 +154,8 @@ export class ClusterRules {
   }
 
   /**
-   * Called at the end of a life. `withinCall`: the member may have promised more since its last step. Clients and watchers may know what
-   * it has applied since then, so those entries count as committed even if no other member ever applies them.
+   * Called when a member's process ends. `withinCall` means that it crashed mid-step, so more may be durable than was last recorded.
+   * Clients and watchers may have seen entries applied in that step, so these count as committed even if no other member applies them.
    */
   forget(id: MemberId, withinCall: boolean): void {
     const watched = this.#watched.get(id);
@@ -257,7 +257,7 @@ export class ClusterRules {
     this.onDecided(entry);
   }
 
-  /** Values are unique, so no two writes are equal. Deletes and compactions may be. */
+  /** Checks that no put or transaction commits twice; their values are unique. Deletes and compactions may legitimately repeat. */
   #noteWrite({ index, type, data }: Entry, checksum: number): void {
     if (type === 'config' || !holdsCommand(data)) return;
     const { kind } = decodeCommand(this.#platform, data).operation;
@@ -328,7 +328,7 @@ export class ClusterRules {
     if (promised === undefined || promised.lastIndex < index) return false;
     const raft = this.#watched.get(member)?.replica.raft;
     const own = raft?.entryTerm(index);
-    // An entry that one of the two has compacted away is committed, and therefore equal.
+    // An undefined term means that the entry was compacted. Such an entry is committed, so both logs agree on it.
     return own === undefined || term === undefined || own === term;
   }
 }
@@ -347,7 +347,7 @@ function notePromised(promised: Promised, raft: Raft): void {
   promised.term = hardStatePersisted.term;
   promised.vote = hardStatePersisted.vote;
   const lastTerm = raft.entryTerm(log.persistedIndex);
-  // While the start of the log after a snapshot is being written, the snapshot's own file is already durable.
+  // Right after a snapshot is installed, the log may not be persisted yet. Use the snapshot's position, since its file is already durable.
   promised.lastIndex = lastTerm === undefined ? log.compactedIndex : log.persistedIndex;
   promised.lastTerm = lastTerm ?? log.compactedTerm;
 }

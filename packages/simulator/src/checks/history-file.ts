@@ -1,5 +1,5 @@
 /**
- * Reads a recorded history, to judge it like a simulated one: JSON, one operation a line, in any order.
+ * Reads a recorded history, to check it like a simulated one. The format is JSON, one operation per line, in any order.
  *
  *     {"client":1,"key":"a","kind":"put","value":"1.7","invokedMs":10.5,"endedMs":12.25,"outcome":"ok","existed":false}
  *

@@ -32,8 +32,8 @@ export interface Operation {
 }
 
 /**
- * An operation that ended before another one began must not have a later revision. All keys are checked together, which finds more than
- * each key alone.
+ * Checks that revisions respect real time: if operation A ends before B begins, A's revision must not exceed B's. Checking all keys
+ * together finds more violations than checking each key separately.
  */
 export function checkRevisions(
   history: readonly Operation[],
@@ -80,7 +80,7 @@ export function describeOperation(operation: Operation): string {
   return `c${client} ${invokedMs.toFixed(3)}-${end} via ${via}: ${kind} ${key}${wanted}: ${answer}`;
 }
 
-/** The beginning of a value, which is unique. */
+/** Shortens a value to its unique prefix by removing the padding. */
 export function brief(value: string | null | undefined): string {
   return typeof value === 'string' ? value.replace(/x+$/, '') : String(value);
 }

@@ -31,12 +31,12 @@ export interface AppliedCommand {
   readonly response: unknown;
   /** Term of the entry. */
   readonly term: number;
-  /** True time at which the first member applied it. */
+  /** True time at which the command was first applied by any member. */
   readonly nowMs: number;
 }
 
 interface Extended {
-  /** True time at which it was requested. */
+  /** True time at which the grant or renewal was requested. */
   readonly askedMs: number;
   readonly ttlSeconds: number;
 }
@@ -44,16 +44,16 @@ interface Extended {
 export class LeaseRules {
   readonly #options: LeaseRulesOptions;
   readonly #extended = new Map<LeaseId, Extended>();
-  /** Leases that have ended by themselves. */
+  /** Leases that have expired. */
   readonly #expired = new Map<LeaseId, Extended>();
-  /** The smallest difference so far between a time stamp and the true time of its request, at the rate of the fastest clock. */
+  /** Minimum over all requests so far of (time stamp - true request time * #rateMax), in milliseconds. */
   #leastLead = Number.POSITIVE_INFINITY;
 
   constructor(options: LeaseRulesOptions) {
     this.#options = options;
   }
 
-  /** Milliseconds of the fastest clock in a true millisecond. */
+  /** Speed of the fastest clock relative to true time. */
   get #rateMax(): number {
     return 1 / (1 - this.#options.clockSkew);
   }
@@ -95,7 +95,7 @@ export class LeaseRules {
     return askedMs + (ttlSeconds * MS) / this.#rateMax;
   }
 
-  /** See cluster-time.ts of @quorate/replica, (1). */
+  /** Checks that cluster time runs no faster than the fastest clock. See (1) in cluster-time.ts of @quorate/replica. */
   #checkStamp({ question, nowMs, command }: AppliedCommand, stampMs: number): void {
     const leadMs = stampMs - nowMs * this.#rateMax;
     require(leadMs <= this.#leastLead + ROUNDING_MS, 'cluster time', () => {

@@ -1,5 +1,5 @@
 /**
- * Searches an order of the operations on one key that explains all answers, where each operation takes effect at one moment between its
+ * Searches for an order of the operations on one key that explains all answers, where each operation takes effect at one moment between its
  * beginning and its end (Herlihy and Wing, 1990). Keys are independent, so each key is checked alone.
  *
  * The search is that of Wing and Gong (1993) in the just-in-time form of Lowe (2017), with memoisation. It goes through the history in
@@ -20,7 +20,7 @@
  */
 import type { Operation } from './history.js';
 
-/** Most configurations while one operation ends. Beyond that the search gives up, and reports it. */
+/** Maximum number of configurations explored per completed operation. Beyond that, the verdict is `undecided`. */
 const CONFIGURATIONS_MAX = 100_000;
 const HASH_PRIME = 0x01000193;
 
@@ -29,9 +29,9 @@ export type KeyVerdict =
   | { readonly kind: 'violation'; readonly at: Operation }
   | { readonly kind: 'undecided' };
 
-/** Values are numbered; 0: no key. */
+/** The search maps values to numbers. This number means that the key does not exist. */
 const ABSENT = 0;
-/** The operation changes nothing. */
+/** Value of Step.leaves for an operation that does not change the key. */
 const KEEPS = -1;
 /** Matches no value. Used for answers that contradict themselves. */
 const NOTHING = -2;
@@ -40,16 +40,16 @@ const NOTHING = -2;
 interface Step {
   readonly operation: Operation;
   readonly isKnown: boolean;
-  /** The value that the operation finds; undefined: any value except `findsNot`. */
+  /** The value that the key must have before the operation. If undefined, any value except `findsNot` is allowed. */
   readonly finds: number | undefined;
   readonly findsNot: number | undefined;
   /** The value after the operation. */
   readonly leaves: number;
-  /** Unknown steps with the same name have the same effect, so only the first remaining one is tried. Undefined: no other step is equal. */
+  /** Label shared by interchangeable steps of unknown outcome, so that the search tries only one of them. Undefined for unique steps. */
   readonly alike: string | undefined;
 }
 
-/** Positions of pending steps that have taken effect, ascending: those that will end, and those with an unknown outcome. */
+/** A search state: the key's value, and the sorted positions of pending steps that have taken effect, split by known or unknown outcome. */
 interface Configuration {
   readonly value: number;
   readonly known: readonly number[];
@@ -65,8 +65,8 @@ export function checkKey(history: readonly Operation[]): KeyVerdict {
 interface Moment {
   readonly atMs: number;
   /**
-   * At equal times, beginnings come before ends, because operations that touch count as overlapping. Steps are forgotten after ends,
-   * which may still need them.
+   * Tie-breaker for equal times: 0 begins a step, 1 ends it, 2 discards a step of unknown outcome. Operations that touch thus overlap, and
+   * a step is discarded only after the operations that may need it have ended.
    */
   readonly order: 0 | 1 | 2;
   readonly position: number;
@@ -140,7 +140,7 @@ class Search {
     return survivors.all();
   }
 
-  /** Forgets an unknown step whose value no remaining step has found. */
+  /** Discards a step of unknown outcome once no remaining step can have observed its value. */
   #forget(position: number): void {
     if (!this.#configurations.some(({ unknown }) => unknown.includes(position))) return;
     const left = new Antichains();
@@ -150,7 +150,7 @@ class Search {
     this.#configurations = left.all();
   }
 
-  /** Adds every pending step that fits and changes nothing. */
+  /** Applies every pending read-only step that is consistent with the current value. */
   #withFittingReads(configuration: Configuration): Configuration {
     const { value, known } = configuration;
     let advanced = known;
@@ -162,7 +162,7 @@ class Search {
     return advanced === known ? configuration : { ...configuration, known: advanced };
   }
 
-  /** Adds one more known step, after the unknown steps that it needs. */
+  /** Returns the successor configurations. Each applies one step of known outcome, preceded by any unknown steps that it needs. */
   #continuations(current: Configuration): readonly Configuration[] {
     const next: Configuration[] = [];
     for (const position of this.#known) {
@@ -177,7 +177,7 @@ class Search {
     return next;
   }
 
-  /** Returns the configurations that unknown steps can reach from here and in which the step fits. */
+  /** Returns the configurations that satisfy `wanted` and are reachable from `from` by applying steps of unknown outcome. */
   #provided(from: Configuration, wanted: Pick<Step, 'finds' | 'findsNot'>): readonly Configuration[] {
     const found: Configuration[] = [];
     const tried = new Set<string>();
@@ -189,7 +189,7 @@ class Search {
         tried.add(step.alike);
       }
       const unknown = inserted(from.unknown, position);
-      // A swap may need another one before it. No step is used twice.
+      // Recurse, because a swap may depend on another unknown step for its expected value. No step is used twice.
       const before = fits(step, from.value) ? [{ ...from, unknown }] : this.#provided({ ...from, unknown }, step);
       for (const configuration of before) found.push({ ...configuration, value: step.leaves });
     }
@@ -197,13 +197,13 @@ class Search {
   }
 }
 
-/** A set of configurations without those that another one makes superfluous. */
+/** A set of configurations that drops any configuration subsumed by another (see canDoAll()). */
 class Antichains {
   /** Configurations by a hash of their value and known steps. */
   readonly #byHash = new Map<number, Configuration[]>();
   added = 0;
 
-  /** Returns false if a present configuration can do as much. */
+  /** Adds the configuration. Returns false if an existing configuration subsumes it. */
   add(configuration: Configuration): boolean {
     const hash = hashOf(configuration);
     const others = this.#byHash.get(hash);
@@ -230,7 +230,7 @@ function hashOf({ value, known }: Configuration): number {
   return hash;
 }
 
-/** The configurations differ at most in their unknown steps, and `one` has no more of them. */
+/** Whether `one` subsumes `other`: it has the same value and known steps, and a subset of the unknown steps. */
 function canDoAll(one: Configuration, other: Configuration): boolean {
   if (one.value !== other.value || one.known.length !== other.known.length) return false;
   if (one.known.some((position, place) => position !== other.known[place])) return false;
@@ -241,7 +241,7 @@ function fits({ finds, findsNot }: Pick<Step, 'finds' | 'findsNot'>, value: numb
   return (finds === undefined || finds === value) && (findsNot === undefined || findsNot !== value);
 }
 
-/** Whether the step changes nothing at any moment. */
+/** Whether the step always leaves the value unchanged. */
 function changesNothing({ finds, leaves }: Step): boolean {
   return leaves === KEEPS || leaves === finds;
 }
@@ -302,7 +302,7 @@ function knownStep(operation: Operation, numberOf: (value: string | null) => num
   return { operation, isKnown: true, finds, findsNot, leaves, alike: undefined };
 }
 
-/** Returns how long an unknown step may be needed: until the last step that may have found its value has ended. */
+/** Returns a function that gives the time until which an unknown step is needed: the end of the last step that may have read its value. */
 function neededUntil(steps: readonly Step[]): (step: Step) => number {
   let anyMs = Number.NEGATIVE_INFINITY;
   const byValue = new Map<number, number>();
@@ -312,7 +312,7 @@ function neededUntil(steps: readonly Step[]): (step: Step) => number {
     if (finds !== undefined) byValue.set(finds, Math.max(operation.endedMs, untilMs(finds)));
     else if (findsNot !== undefined) anyMs = Math.max(anyMs, operation.endedMs);
   }
-  // An unknown swap needs the value that it expects for as long as its own value is needed.
+  // Propagate through swaps of unknown outcome: while a swap's new value is needed, its expected value is needed too.
   const swaps = steps.filter(({ isKnown, finds }) => !isKnown && finds !== undefined);
   for (let isNew = true; isNew; ) {
     isNew = false;

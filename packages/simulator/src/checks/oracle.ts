@@ -32,7 +32,7 @@ import { require } from './violation.js';
 
 const RULE = 'model';
 
-/** The state after an entry, as far as it can be compared quickly. */
+/** A summary of the state after an entry that is cheap to compare. */
 interface Mark {
   readonly revision: number;
   readonly compactRevision: number;
@@ -47,7 +47,7 @@ export interface RangeRead {
   readonly operation: RangeOperation;
   readonly invokedMs: number;
   readonly endedMs: number;
-  /** Index of the member's state. */
+  /** The member's applied index at the time of the read. */
   readonly index: number;
   readonly revision: number;
   readonly compactRevision: number;
@@ -66,7 +66,7 @@ export class Oracle {
   readonly #leases: LeaseRules;
   /** All events in order. */
   readonly #events: ModelEvent[] = [];
-  /** States by index, from 1. */
+  /** State summaries by log index, starting at 1. */
   readonly #marks: (Mark | undefined)[] = [];
   readonly #waiting = new Map<number, Entry>();
   readonly #reads: RangeRead[] = [];
@@ -142,7 +142,7 @@ export class Oracle {
     require(held === kept, RULE, () => `${name} has the leases ${held}, the model ${kept}`);
   }
 
-  // ---- what happened ---------------------------------------------------------------------------------------------
+  // ---- event history ---------------------------------------------------------------------------------------------
 
   /** Returns the changes of a range between two revisions, in order. `previous` is set even where it is compacted. */
   history(range: KeyRange, from: number, to: number): ModelEvent[] {
@@ -167,7 +167,7 @@ export class Oracle {
 
   // ---- reads -----------------------------------------------------------------------------------------------------
 
-  /** Not within the step that has answered, because the model may be behind until its end. */
+  /** Checks a read against the model. Call it only after the step that answered the read, because the model may lag until then. */
   read(read: RangeRead): void {
     this.#reads.push(read);
     const mark = this.#marks[read.index];
@@ -180,7 +180,7 @@ export class Oracle {
     require(tell(read.answer) === tell(expected), RULE, () => `${describeRead(read)}; the model: ${tell(expected)}`);
   }
 
-  /** Returns undefined if the model has dropped that revision. */
+  /** Returns the expected answer, or undefined if the model does not have the requested revision. */
   #expected({ operation, revision, compactRevision }: RangeRead): unknown {
     const at = operation.revision > 0 ? operation.revision : revision;
     if (at > revision) return { kind: 'error', code: 'future-revision' };
@@ -207,7 +207,7 @@ export class Oracle {
     }
   }
 
-  /** Compares the order of the log with the times at which requests ended and later ones began. */
+  /** Checks that log order respects real time: a request that ended before another began must come first. */
   #judgeOrder(): void {
     const written = this.questions.all.flatMap((question) => {
       const { index, outcome, invokedMs, endedMs } = question;
@@ -256,7 +256,7 @@ function describeRead({ client, via, operation, invokedMs, endedMs, index, revis
 
 export type { Command, Response };
 
-/** The fields of a lease in one order: a lease that was read from a snapshot has them in another. */
+/** Lists a lease's fields in a fixed order, because leases loaded from a snapshot have a different property order. */
 function fieldsOf(lease: LeaseInfo | undefined): readonly unknown[] {
   return [lease?.lease, lease?.ttlSeconds, lease?.ttlMs, lease?.deadlineMs];
 }

@@ -1,7 +1,7 @@
 /**
- * Checks reads of a member's own state, present (serializable) and past. They may be old but must be true: a key has one value at a
- * revision, at every member and at any time, until it is compacted; a client has written this value; and a client that reads one member
- * again sees no older state.
+ * Checks serializable and historical reads of a member's local state. Results may be stale, but three rules apply. A key has the same value
+ * at a given revision on every member until it is compacted. Some client wrote that value. Repeated reads from one member never go back in
+ * time.
  */
 import type { KeyValue, RangeResponse, Store, StoreErrorCode } from '@quorate/replica/internal';
 import { brief, type Operation } from './history.js';
@@ -33,7 +33,7 @@ export class PastReads {
     this.#values = values;
   }
 
-  /** Records a read of one member's present state. `before`: the revision that the same client saw there last, in the same life. */
+  /** Records a read of a member's current state. `before` is the last revision that this client saw from the same process. */
   present(who: string, key: string, store: Store, before: number): void {
     const { revision } = store;
     require(revision >= before, RULE, () => `${who} shows revision ${revision} after ${before}`);

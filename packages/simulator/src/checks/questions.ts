@@ -1,10 +1,9 @@
 /**
- * Keeps the requests of clients of the whole store: any command, and reads of ranges. Each command can be recognised in the log, where it
- * may occur only once.
+ * Records the requests of StoreClients and matches them to log entries. Each command may appear in the log only once.
  *
- * Puts, deletes, transactions and compactions carry a number in the place of limits that have no effect. Lease operations have no room
- * for a number. One client makes all requests about a lease, one after the other, and stops using a lease when the outcome of a request
- * is unknown. So the next operation of a kind in the log belongs to the next request that was not refused.
+ * Puts, deletes, transactions and compactions carry a request number, encoded as a write limit too large to have any effect. Lease
+ * operations have no such field, so they are matched in order to the requests of the same kind that were not refused. This works because
+ * one client sends all requests for a lease, one at a time, and abandons the lease after an unknown outcome.
  */
 import type { Command, LeaseId, WriteLimits } from '@quorate/replica/internal';
 import { Violation } from './violation.js';
@@ -31,11 +30,11 @@ export interface Question {
 
 /** The arrival of a request at a paused member. */
 export interface Arrival {
-  /** Term that the member led; 0: none. */
+  /** The member's term if it was the leader, otherwise 0. */
   readonly term: number;
   readonly arrivedMs: number;
   readonly pausedMs: number;
-  /** Time when the member went on; undefined while it is paused. */
+  /** Time when the member resumed; undefined while it is paused. */
   resumedMs: number | undefined;
 }
 
@@ -99,7 +98,7 @@ function leaseKey({ kind, lease }: Timed): string {
   return `${kind} of ${lease}`;
 }
 
-/** Converts big integers, which JSON does not have, and shortens bytes. */
+/** JSON replacer that converts bigints and byte arrays to strings. */
 function replace(_key: string, item: unknown): unknown {
   if (typeof item === 'bigint') return `${item}n`;
   return item instanceof Uint8Array ? new TextDecoder().decode(item) : item;

@@ -1,7 +1,7 @@
 /**
- * The values that clients write: `client.number.`, which makes each value unique, and then x up to the wanted length.
+ * Generates the values that clients write: a unique prefix `client.number.`, padded with "x" to the requested length.
  *
- * Values may be long, and checks compare them often. So histories contain a short text instead: `3.17.(500)` is the value `3.17.` with 500 x.
+ * Values may be long and are compared often, so histories use a short form: `3.17.(500)` means `3.17.` followed by 500 "x" characters.
  */
 import { isAt, nodePlatform } from '@quorate/replica/internal';
 
@@ -33,7 +33,7 @@ export class Values {
     return text;
   }
 
-  /** The value with this text, or the text's own bytes if make() did not return it. Never change the bytes. */
+  /** Expands a short form from make() to the full value. Any other text is encoded as is. Do not modify the result. */
   bytesOf(text: string): Uint8Array {
     const known = this.#byText.get(text);
     if (known === undefined) return bytesOf(text, text.length);
@@ -41,7 +41,7 @@ export class Values {
     return known.bytes;
   }
 
-  /** The value's text. A value that no client has written, such as a damaged one, is returned as it is. */
+  /** Returns the value's short form, or its full text if no client wrote it (for example, if it is corrupt). */
   textOf(value: Uint8Array): string {
     const known = this.#byName.get(nameOf(value));
     const bytes = known?.bytes;
@@ -56,7 +56,7 @@ function bytesOf(beginning: string, length: number): Uint8Array {
   return bytes;
 }
 
-/** Client and number at the beginning of a value, as one number; -1 if it does not begin with them. */
+/** Packs a value's `client.number.` prefix into one number. Returns -1 if there is no such prefix. */
 function nameOf(value: Uint8Array): number {
   const point = digitsEnd(value, 0);
   const end = digitsEnd(value, point + 1);

@@ -12,7 +12,7 @@ export function require(condition: boolean, rule: string, detail: () => string):
   if (!condition) violated(rule, detail());
 }
 
-/** For checks after every step: unlike require(), it needs no closure for the detail. */
+/** Throws a Violation. Used on hot paths to avoid the closure that require() needs for its message. */
 export function violated(rule: string, detail: string): never {
   throw new Violation(rule, detail);
 }

@@ -1,6 +1,6 @@
 /**
- * Checks what one watcher received from all its members: every change of its range from its start on that passes its filter, in order,
- * once, with all changes of a revision together. A member that reports progress must have sent everything up to then.
+ * Checks the events that one watcher receives, across reconnects. It must get every matching change since its start revision exactly once,
+ * in order, with the changes of a revision in one batch. A member that reports progress must have sent all events up to that revision.
  */
 import {
   type ModelEvent,
@@ -14,12 +14,12 @@ import { require } from './violation.js';
 
 const RULE = 'watch';
 
-/** One call of a sink. */
+/** One batch of events delivered to the watcher. */
 interface Told {
   readonly events: readonly { readonly revision: number; readonly text: string }[];
   /** Revision up to which everything was sent. */
   readonly revision: number;
-  /** Compact revision of the member that sent it. */
+  /** Compact revision of the member that sent the batch. */
   readonly compactRevision: number;
   readonly via: string;
 }
@@ -28,13 +28,13 @@ export class WatchRecord {
   readonly options: WatchOptions;
   readonly #name: string;
   readonly #oracle: Oracle;
-  /** Everything up to this revision was received; at first, everything before the start. */
+  /** Revision up to which all events were received. Initially the start revision minus 1. */
   #through: number;
   /** Everything up to this revision was checked. */
   #checked: number;
   readonly #told: Told[] = [];
 
-  /** `startRevision` of the options: the first revision that the watcher wants. */
+  /** `options.startRevision` is the first revision that the watcher expects. */
   constructor(name: string, oracle: Oracle, options: WatchOptions) {
     this.#name = name;
     this.#oracle = oracle;
@@ -43,19 +43,19 @@ export class WatchRecord {
     this.#checked = this.#through;
   }
 
-  /** The first revision that the watcher has not received. It continues there at another member. */
+  /** The first revision not received yet, from which the watch resumes after reconnecting. */
   get next(): number {
     return this.#through + 1;
   }
 
-  /** Called within a step of the member, when the oracle may be behind. So the events are only recorded. */
+  /** Records events for a later check(). This runs during a member's step, when the oracle may still lag. */
   told(via: string, events: readonly StoreEvent[], revision: number, compactRevision: number): void {
     const shown = events.map((event) => ({ revision: event.keyValue.modRevision, text: showEvent(event) }));
     this.#told.push({ events: shown, revision, compactRevision, via });
     this.#through = Math.max(this.#through, revision);
   }
 
-  /** Called between steps. */
+  /** Checks the recorded events against the oracle. Call it between steps. */
   check(): void {
     for (const told of this.#told.splice(0)) this.#check(told);
   }

@@ -67,7 +67,7 @@ const OPTIONS = {
 } as const satisfies ParseArgsConfig['options'];
 
 const MINUTE_MS = 60_000;
-/** Milliseconds between two lines of progress. Long runs report a share of their time, so that they print few lines. */
+/** Minimum milliseconds between progress lines. The interval grows to PROGRESS_SHARE of the elapsed time, so long runs print few lines. */
 const PROGRESS_MS = 5_000;
 const PROGRESS_SHARE = 1 / 30;
 
@@ -122,7 +122,7 @@ async function simulate(values: Values, io: SimulateIo): Promise<number> {
   return totals.failures === 0 ? 0 : 1;
 }
 
-/** Without a recipe, the clients of the simulator do all the work. */
+/** Runs one seed with the given recipe, or with only the simulator's built-in clients if there is none. */
 function runOne(recipe: RecipeName | undefined, options: RunOptions): RunResult | Promise<RunResult> {
   return recipe === undefined ? run(options) : runRecipe(recipe, options);
 }
@@ -152,7 +152,7 @@ interface Values {
   readonly runs: number;
   readonly minutes: number | undefined;
   readonly without: readonly string[];
-  /** One of these runs with each seed. Empty: none does. */
+  /** Recipes to cycle through, one per seed. Empty for runs without recipes. */
   readonly recipes: readonly RecipeName[];
   readonly change: Partial<Scenario>;
   readonly lines: number;

@@ -1,9 +1,9 @@
-/** Totals of many runs: a line of progress, the final figures, and the same as data. */
+/** Accumulates statistics over many runs, for progress lines, the final report and JSON output. */
 import type { RunResult } from '../swarm/run.js';
 
 const MEBIBYTE = 1024 * 1024;
 const KIBIBYTE = 1024;
-/** Most failures that are listed by name. */
+/** Maximum number of failures listed individually. */
 const NAMED_MAX = 20;
 
 export interface Summary {
@@ -19,7 +19,7 @@ export interface Summary {
   readonly crashes: number;
   /** Number of faults by kind. */
   readonly faults: Readonly<Record<string, number>>;
-  /** Resident memory of the process, now and at most. */
+  /** Current and peak resident memory of the process. */
   readonly residentBytes: number;
   readonly residentBytesMax: number;
 }
@@ -78,7 +78,7 @@ export class Totals {
   }
 }
 
-/** Returns one line. */
+/** Formats the summary as one line. */
 export function describeSummary(summary: Summary): string {
   const { runs, failures, virtualMs, realMs, speed, operations, faults, crashes, events } = summary;
   const asked = operations.ok + operations.rejected + operations.unknown;
@@ -89,7 +89,7 @@ export function describeSummary(summary: Summary): string {
   );
 }
 
-/** Returns the figures that the line leaves out. */
+/** Formats the figures that describeSummary() omits. */
 export function describeDetails(summary: Summary): string {
   const { operations, faults, failures, failed, residentBytesMax } = summary;
   const { ok, rejected, unknown } = operations;

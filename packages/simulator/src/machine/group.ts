@@ -1,6 +1,6 @@
 /**
- * The members that replicate a user's machine, and the network between them, in virtual time. Their cores, disks and rules (Raft paper,
- * figure 3) are those of the core's own tests.
+ * Simulates the members that replicate a user's state machine, and their network, in virtual time. Reuses the Raft core's test harness for
+ * the cores, disks and safety checks (Raft paper, figure 3).
  */
 import { describeMessage } from '@quorate/raft';
 import { Cluster, type Envelope, type MachineState } from '@quorate/raft/testing';
@@ -22,14 +22,14 @@ export class Group implements HostOwner {
   readonly cluster: Cluster;
   readonly hosts: readonly Host[];
   readonly calls: Call[] = [];
-  /** Directions in which frames are lost. */
+  /** Directed links ("from>to") that drop all frames. */
   readonly cuts: Set<string> = new Set<string>();
   /** Additional latency of frames in milliseconds. */
   slowMs = 0;
-  /** Faults may happen; afterwards everything heals. */
+  /** True during the storm, the phase of a run in which faults are injected. */
   isStorm = true;
   crashes = 0;
-  /** Snapshot bytes by the state on the core's test disk. */
+  /** Maps each snapshot on the core's test disk to the serialized state of the user's machine. */
   readonly #snapshots = new WeakMap<MachineState, Uint8Array>();
   /** Response to each entry by index, from the member that applied it first. */
   readonly #responses = new Map<number, Uint8Array>();
@@ -125,7 +125,7 @@ export class Group implements HostOwner {
     return this.#snapshots.get(state)?.slice();
   }
 
-  /** Every member, in every life, must respond to the entry at an index alike. */
+  /** Checks that the entry at `index` produces the same response on every member, including after restarts. */
   responded(host: Host, index: number, response: Uint8Array): void {
     const known = this.#responses.get(index);
     if (known === undefined) this.#responses.set(index, response.slice());

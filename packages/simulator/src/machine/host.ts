@@ -1,5 +1,5 @@
 /**
- * One member's process, life after life. It performs the owner's duties for a core (README of @quorate/raft), keeps on disk what was
+ * One member's process, across restarts. It drives a Raft core (see the README of @quorate/raft), keeps on disk what was
  * written before a crash, and applies committed entries to the user's machine.
  *
  *   turn    takes one Ready: sends its messages, starts its write, queues its committed entries
@@ -16,7 +16,7 @@ import type { MachineScenario } from './machine-scenario.js';
 
 export type Answer =
   | { readonly kind: 'response'; readonly response: Uint8Array }
-  /** Not carried out; `leader` is the known leader. */
+  /** The command was not executed. `leader` is the leader known to this member. */
   | { readonly kind: 'refused'; readonly leader: MemberId };
 
 interface Pending {
@@ -34,12 +34,12 @@ export interface HostOwner {
   readonly cluster: Cluster;
   readonly isStorm: boolean;
   crashes: number;
-  /** Sends what the host's core has just produced; a snapshot holds the machine's present state. */
+  /** Sends the messages that the host's core has produced. Snapshot messages carry the machine's current state. */
   flush(host: Host): void;
   keep(state: MachineState, snapshot: Uint8Array): void;
   /** The bytes of a snapshot; undefined for the state that the group was founded with. */
   snapshotOf(state: MachineState): Uint8Array | undefined;
-  /** Checks that every member, in every life, responds to the entry at an index alike. */
+  /** Checks that the entry at `index` produces the same response on every member, including after restarts. */
   responded(host: Host, index: number, response: Uint8Array): void;
 }
 
@@ -82,7 +82,7 @@ export class Host {
     return this.isRunning && !this.#isPaused;
   }
 
-  // ---- life and death --------------------------------------------------------------------------------------------
+  // ---- lifecycle ---- --------------------------------------------------------------------------------------------
 
   crash(): void {
     if (!this.isRunning) return;
@@ -125,9 +125,9 @@ export class Host {
     if (snapshot !== undefined) this.#machine.restore(snapshot);
   }
 
-  // ---- what comes in ---------------------------------------------------------------------------------------------
+  // ---- inputs ------ ---------------------------------------------------------------------------------------------
 
-  /** Runs an input of a life: now, later if the process is paused, or never if the life is over. */
+  /** Runs a callback in the member's process. The callback is deferred while the process is paused, and dropped if `life` has ended. */
   enter(run: () => void, life: number = this.#life): void {
     if (life !== this.#life || !this.isRunning) return;
     if (this.#isPaused) {
@@ -188,7 +188,7 @@ export class Host {
     this.#turnRequested = false;
     const { schedule, cluster, scenario, isStorm } = this.#owner;
     const ready = cluster.take(this.member.id);
-    // First, because a snapshot message must hold the state before further entries are applied.
+    // Flush first: a snapshot message must capture the state before further entries are applied.
     this.#owner.flush(this);
     const received = this.member.writing.at(-1)?.state;
     if (received !== undefined) {
@@ -244,7 +244,7 @@ export class Host {
     log.note('trace', this.name, `snapshot at ${snapshot.metadata.index}`);
   }
 
-  /** The entry at this index is not the one that the client proposed. */
+  /** Refuses the proposal pending at `index`, if any, because a different entry has taken that index. */
   #refuse(index: number): void {
     const pending = this.#pending.get(index);
     this.#pending.delete(index);

@@ -4,7 +4,7 @@ import { type Group, show } from './group.js';
 import type { Answer, Host } from './host.js';
 import type { Call, Caller } from './machine.js';
 
-/** Ticks before a refused call is sent again, until its time is up. */
+/** Ticks between retries of a refused call. Retries stop when the call times out. */
 const RETRY_TICKS = 2;
 
 export class MachineClient {
@@ -91,7 +91,7 @@ export class MachineClient {
     schedule.after(this.#group.latencyMs(this.#random), arrive);
   }
 
-  /** An attempt that was sent and not refused may still be carried out, so its outcome is unknown. */
+  /** Records the call's outcome. A call that times out in flight may still be executed, so its outcome is unknown. */
   #end(call: Call, attempt: Attempt, answer: Extract<Answer, { kind: 'response' }> | undefined): void {
     if (attempt.isOver) return;
     attempt.isOver = true;

@@ -1,4 +1,4 @@
-/** The scenario of a run of a user's machine: the settings that do not concern our own store, drawn from the seed. */
+/** Scenarios for simulating a user's state machine. They are drawn from the seed and omit the settings specific to Quorate's store. */
 import type { SeededRandom } from '../world/random.js';
 import { drawChanceScenario, type FaultName, type Scenario } from '../world/scenario.js';
 

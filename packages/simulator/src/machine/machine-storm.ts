@@ -1,4 +1,4 @@
-/** Causes faults among the members of a user's machine, each for a while. */
+/** Injects temporary faults into the members that replicate a user's state machine. */
 import type { Stream } from '../world/random.js';
 import type { Group } from './group.js';
 import type { Host } from './host.js';

@@ -11,7 +11,7 @@ export interface Machine {
   apply(command: Uint8Array): Uint8Array;
   /** Returns the whole state. Equal states have equal bytes. */
   snapshot(): Uint8Array;
-  /** Continues from a snapshot of any replica. Called at most once, on a new machine. */
+  /** Restores the state from a snapshot taken on any replica. Called at most once, on a new machine. */
   restore(snapshot: Uint8Array): void;
 }
 
@@ -39,10 +39,10 @@ export interface Caller {
 }
 
 export interface MachineUnderTest<M extends Machine = Machine> {
-  /** Makes an empty machine. Each life of each member begins with one. */
+  /** Creates an empty state machine. Called each time a member starts or installs a snapshot. */
   machine(): M;
   /** Returns the client's next command. Reads are commands too. */
   workload(caller: Caller): Uint8Array;
-  /** Throws if the calls of a run, in the order in which they began, or the final state are wrong. `machine` is not used afterwards. */
+  /** Verifies a run's calls (ordered by start time) and final state, and throws if they are wrong. `machine` is not used afterwards. */
   check?(calls: readonly Call[], machine: M): void;
 }

@@ -25,11 +25,11 @@ export interface MachineRun extends Omit<RunResult, 'scenario'> {
   readonly scenario: MachineScenario;
 }
 
-/** Election timeouts after the storm within which everything must be well. */
+/** Time limit for recovery after faults stop, in election timeouts. */
 const RECOVERY_ELECTIONS = 200;
 /** Calls of each client that must be answered after the storm. */
 const SERVED_MIN = 2;
-/** A run with more events counts as endless. */
+/** Maximum number of events per run, to catch infinite loops. */
 const EVENTS_MAX = 5_000_000;
 
 export function runMachine<M extends Machine>(options: MachineRunOptions<M>): MachineRun {
@@ -122,7 +122,7 @@ class Run {
     }
   }
 
-  /** Runs events until that time, or until `isEnough`. */
+  /** Runs events until `untilMs`, or until `isEnough` returns true. */
   #until(untilMs: number, isEnough: () => boolean): void {
     const { schedule, scenario } = this.#group;
     while (schedule.nowMs < untilMs && !isEnough()) {

@@ -1,4 +1,4 @@
-/** Runs a user's machine with many seeds, and makes the first failure small and readable. */
+/** Simulates a user's state machine with many seeds, then shrinks and reports the first failure. */
 import { shrinkBy } from '../swarm/shrink.js';
 import type { Machine, MachineUnderTest } from './machine.js';
 import type { MachineScenario } from './machine-scenario.js';
@@ -7,7 +7,7 @@ import { type MachineRun, runMachine } from './run-machine.js';
 export interface SimulateOptions<M extends Machine = Machine> extends MachineUnderTest<M> {
   /** The first seed; default 1. */
   readonly seed?: number;
-  /** Most seeds that are run; default 100. */
+  /** Maximum number of seeds to run; default 100. */
   readonly runs?: number;
   /** Replaces parts of the drawn scenarios. */
   readonly change?: Partial<MachineScenario>;
@@ -15,7 +15,7 @@ export interface SimulateOptions<M extends Machine = Machine> extends MachineUnd
   readonly linesMax?: number;
 }
 
-/** Totals of all runs. `failed` is the first failed run, made smaller. */
+/** Totals of all runs. `failed` is the first failed run, after shrinking. */
 export interface Simulated {
   readonly runs: number;
   readonly virtualMs: number;
@@ -27,7 +27,7 @@ export interface Simulated {
 
 export interface FailedSimulation {
   readonly seed: number;
-  /** Passed to simulate() with this seed and `runs: 1`, it repeats the failure exactly. */
+  /** Scenario overrides that reproduce the failure when passed to simulate() with `seed` and `runs: 1`. */
   readonly change: Partial<MachineScenario>;
   readonly rule: string;
   readonly message: string;

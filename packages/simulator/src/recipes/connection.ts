@@ -1,9 +1,9 @@
 /**
- * A process's connection to the simulated cluster: to one member after the other, as a client has it. It offers the parts of a member's door
- * that a store needs.
+ * A client process's connection to the simulated cluster. It talks to one member at a time and implements the parts of MemberDoor that a
+ * store needs.
  *
- * A call to a member that dies ends with an unknown outcome, and so does one that takes too long. The next call goes to another member.
- * Watches continue there after the last revision that they have reported.
+ * If a call times out or its member dies, the outcome is unknown and the next call picks a member again. Watches resume after the last
+ * revision that they reported.
  */
 import type { MemberDoor } from '@quorate/replica';
 import {
@@ -24,7 +24,7 @@ import type { Stream } from '../world/random.js';
 import type { World } from '../world/world.js';
 import { RoamingWatcher } from './roaming-watcher.js';
 
-/** Milliseconds between two looks at whether the member still lives. */
+/** Milliseconds between checks that the member is still alive. */
 const LOOK_MS = 50;
 /** Longest wait for an answer, in milliseconds. */
 const PATIENCE_MS = 5_000;
@@ -42,9 +42,9 @@ type Answer<Value> = (result: Result<Value>) => void;
 export interface ConnectionOwner {
   /** Name of the process. */
   readonly name: string;
-  /** Called whenever something has arrived. */
+  /** Called whenever a response or watch event arrives. */
   woken(): void;
-  /** Returns another number for each write of all processes. */
+  /** Returns a write number that is unique across all processes. */
   nextNumber(): number;
   /** Number of calls by outcome. */
   readonly counts: { ok: number; rejected: number; unknown: number };
@@ -69,7 +69,7 @@ export class Connection
 
   execute({ operation }: Command, done: Answer<Response>): void {
     const isWrite = operation.kind === 'put' || operation.kind === 'txn';
-    // Limits without effect make each write different. So the rule `at most once` can recognise it in the log.
+    // Tag each write with a unique limit, too large to have any effect, so that the rule `at most once` can identify it in the log.
     const limits = { keyBytesMax: NO_LIMIT, valueBytesMax: NO_LIMIT, keysMax: NO_LIMIT + this.#owner.nextNumber() };
     const data = encodeCommand(this.#world.platform, { operation, limits: isWrite ? limits : undefined });
     this.#ask(

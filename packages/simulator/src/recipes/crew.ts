@@ -13,21 +13,21 @@ import type { World } from '../world/world.js';
 import { Connection } from './connection.js';
 import { ProcessClock } from './process-clock.js';
 
-/** The surroundings of a program. */
+/** The environment in which a simulated program runs. */
 export interface Setting {
   /** Returns a number from 0 to below 1. */
   random(): number;
   /** Virtual time in milliseconds. */
   nowMs(): number;
-  /** Waits in one process, longer if it is paused. */
+  /** Sleeps on the clock of the process that owns `store`. Pausing the process extends the sleep. */
   sleep(store: Store, delayMs: number): Promise<void>;
   /** Whether the storm is over and the program should end. */
   readonly isOver: boolean;
-  /** Whether the clocks of all processes and members have nearly the same speed. Without that, only fences protect from former holders. */
+  /** Whether all clocks run at nearly the same speed. If they do not, only fencing protects against former lock holders. */
   readonly areClocksRight: boolean;
 }
 
-/** Runs again and again. After the storm it must return once without a StoreError. */
+/** A program that each process runs in a loop. After faults stop, it must complete once without a StoreError. */
 export type Program = (store: Store, setting: Setting) => Promise<void>;
 
 export interface Crew {
@@ -37,15 +37,15 @@ export interface Crew {
   judge?(state: StoreState): void;
 }
 
-/** Largest difference between the speed of a clock and the right one, with which leases end in time at their holders. */
+/** Maximum relative clock drift at which a holder still notices the expiry of its lease in time. */
 export const RIGHT_CLOCK = 0.004;
 /** Mean milliseconds between two faults of processes. */
 const FAULT_MS = 3_000;
 const PAUSE_MS_MAX = 8_000;
 const KILL_CHANCE = 0.3;
-/** Largest difference between the date of a process and the right one, in milliseconds. */
+/** Maximum offset of a process's wall clock, in milliseconds. */
 const DATE_MS = 2_000;
-/** Pause of a program after an error of the store. */
+/** Milliseconds before a program retries after a store error. */
 const AGAIN_MS = 100;
 
 export class Processes implements Guests {
@@ -106,7 +106,7 @@ export class Processes implements Guests {
     wake();
     const skew = Math.min(scenario.clockSkew, RIGHT_CLOCK);
     const clock = new ProcessClock(schedule, random.between(1 - skew, 1 + skew), random.between(0, DATE_MS), wake);
-    // A store uses no other part of the door.
+    // The cast is safe: a store uses only the parts of MemberDoor that Connection implements.
     const door = new Connection(this.#world, random, {
       name: `process-${this.#started + 1}`,
       woken: wake,
@@ -134,7 +134,7 @@ export class Processes implements Guests {
         await this.#crew.program(store, this.#setting);
         isDone = this.#setting.isOver;
       } catch (error) {
-        // A program would report these and go on.
+        // Log operational store errors and retry, as a real program would. Rethrow everything else.
         if (!(error instanceof StoreError) || error.kind === 'invalid') throw error;
         this.#world.log.note('client', store.processName, `${error.code}: ${error.message}`);
         await this.#setting.sleep(store, AGAIN_MS);

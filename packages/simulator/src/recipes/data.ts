@@ -1,10 +1,10 @@
-/** Crews for the recipes that change and read data: counter, update, idempotent write, rate limit and cache. */
+/** Workloads for the recipes that change and read data: counter, update, idempotent write, rate limit and cache. */
 import { op, type Store, StoreError } from '@quorate/recipes';
 import { require } from '../checks/violation.js';
 import type { Crew, Setting } from './crew.js';
 import { entriesOf } from './judges.js';
 
-/** Every acknowledged addition counts once, and every other one at most once. */
+/** Checks that acknowledged increments are applied exactly once, and unacknowledged increments at most once. */
 export function counter(setting: Setting): Crew {
   let [sure, unsure] = [0, 0];
   return {
@@ -25,7 +25,7 @@ export function counter(setting: Setting): Crew {
   };
 }
 
-/** Every acknowledged update is in the value once, and every other one at most once. */
+/** Checks that acknowledged updates are applied exactly once, and unacknowledged updates at most once. */
 export function update(setting: Setting): Crew {
   const sure: number[] = [];
   let last = 0;
@@ -48,7 +48,7 @@ export function update(setting: Setting): Crew {
   };
 }
 
-/** Writes a key: as a put, as a value that a process must know afterwards, or as one that the store computes. */
+/** Writes a key idempotently. `kind` selects a put, an increment whose result is checked, or an append in a transaction. */
 async function writeOnce(store: Store, name: string, kind: number): Promise<void> {
   if (kind === 0) await store.kv.put(name, '', { once: name });
   else if (kind === 1) {
@@ -68,7 +68,7 @@ export function once(setting: Setting): Crew {
       const kind = names % 3;
       for (let isDone = false; !isDone; ) {
         isDone = await writeOnce(store, name, kind).then(
-          // Sent again although it was acknowledged.
+          // Sometimes resend the write even though it was acknowledged.
           () => setting.random() < 0.7,
           (error: unknown) => {
             if (!(error instanceof StoreError) || error.kind === 'invalid') throw error;
@@ -86,7 +86,7 @@ export function once(setting: Setting): Crew {
   };
 }
 
-/** No window has more calls than allowed. A call counts where it surely was: between its beginning and its end. */
+/** Checks that no time window exceeds the rate limit. A call counts toward a window only if it both began and ended in that window. */
 export function rateLimit(setting: Setting): Crew {
   const [count, perMs] = [5, 4_000];
   const allowed: { readonly beginMs: number; readonly endMs: number }[] = [];
@@ -99,7 +99,7 @@ export function rateLimit(setting: Setting): Crew {
       if (result.allowed) allowed.push({ beginMs, endMs: setting.nowMs() });
     },
     judge: () => {
-      // The leader's clock decides, and may be fast.
+      // Skip the check under clock skew: the limit is measured on the leader's clock, which may run fast.
       if (!setting.areClocksRight) return;
       const windowMs = perMs * 0.99;
       for (const { beginMs } of allowed) {

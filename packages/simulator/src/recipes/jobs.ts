@@ -1,4 +1,4 @@
-/** Crews for the recipes that give work to one of many processes: queue and schedule. */
+/** Workloads for the recipes that give work to one of many processes: queue and schedule. */
 import { require } from '../checks/violation.js';
 import type { Crew, Setting } from './crew.js';
 import { entriesOf, Holders } from './judges.js';
@@ -42,14 +42,14 @@ export function queue(setting: Setting): Crew {
       for (let id = 0; id < jobs; id += 1) {
         const name = String(id);
         require(done.has(name), 'queue', () => `job ${name} was never done`);
-        // The process may have died between the work and its record.
+        // A finished job may still be queued if its process died before recording the completion.
         require(left.has(name) !== ended.has(name), 'queue', () => `job ${name} is both done and waiting, or neither`);
       }
     },
   };
 }
 
-/** Runs do not overlap, and go on after the storm. */
+/** Checks that scheduled runs never overlap and that they continue after faults stop. */
 export function schedule(setting: Setting): Crew {
   const holders = new Holders('schedule', 1);
   /** Number of runs that have ended after the storm. */

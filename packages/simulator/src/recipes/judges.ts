@@ -1,4 +1,4 @@
-/** Judges of the crews: they check who holds something at the same time, and the keys at the end. */
+/** Helpers for checking recipes: a limit on concurrent holders, and access to the final keys. */
 import { type KeyValue, rangeOf, type Store as StoreState } from '@quorate/replica/internal';
 import { require } from '../checks/violation.js';
 
@@ -6,7 +6,7 @@ interface Held {
   readonly signal: AbortSignal;
 }
 
-/** Checks that at most `places` hold something at the same time: no more of their signals may be unaborted. */
+/** Checks that a resource has at most `places` concurrent holders. A holder stops counting when its signal is aborted. */
 export class Holders {
   readonly #rule: string;
   readonly #places: number;
@@ -18,7 +18,7 @@ export class Holders {
   }
 
   async during(held: Held, work: () => Promise<void>): Promise<void> {
-    // The signals of killed processes stay until their leases have ended.
+    // Remove aborted holders. A killed process counts as a holder until its lease expires.
     for (const one of this.#held) if (one.signal.aborted) this.#held.delete(one);
     if (held.signal.aborted) return;
     this.#held.add(held);

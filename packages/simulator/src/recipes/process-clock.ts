@@ -1,9 +1,9 @@
-/** The clock of a process in the simulation: virtual time at its own speed. Its date may differ from the others' dates. */
+/** The clock of a simulated process: virtual time with a per-process speed and wall-clock offset. */
 import type { MovableClock } from '@quorate/replica/test-store';
 import type { Schedule } from '../world/schedule.js';
 
 const START_DATE_MS = Date.UTC(2030, 0, 1);
-/** Added to each wait, because the conversion of times must not make a timer early. */
+/** Added to each delay so that rounding errors cannot make a timer fire early. */
 const ROUNDING_MS = 0.001;
 
 export class ProcessClock implements MovableClock {
@@ -12,7 +12,7 @@ export class ProcessClock implements MovableClock {
   readonly #aheadMs: number;
   readonly noteActivity: () => void;
 
-  /** `rate`: milliseconds of this clock in a virtual one. `aheadMs`: difference of its date. */
+  /** `rate` is the clock's speed relative to virtual time. `aheadMs` is its wall-clock offset. */
   constructor(schedule: Schedule, rate: number, aheadMs: number, woken: () => void) {
     this.#schedule = schedule;
     this.#rate = rate;
@@ -40,7 +40,7 @@ export class ProcessClock implements MovableClock {
     };
   }
 
-  /** The simulation moves the time: this only waits. */
+  /** Waits for `byMs` to pass. Only the simulation itself can advance time. */
   advance(byMs: number): Promise<void> {
     return new Promise((resolve) => void this.after(byMs, resolve));
   }

@@ -1,13 +1,13 @@
-/** A watch that continues at another member when its member dies, and now and then for no reason. */
+/** A watch that reconnects to another member when its member dies, and occasionally at random. */
 import type { Watcher, WatchOptions, WatchSink } from '@quorate/replica/internal';
 import type { Life } from '../world/life.js';
 import type { Member } from '../world/member.js';
 import type { Stream } from '../world/random.js';
 import type { World } from '../world/world.js';
 
-/** Milliseconds between two looks at the member. */
+/** Milliseconds between checks that the member is still alive. */
 const LOOK_MS = 100;
-/** Probability at each look that the watch moves to another member. */
+/** Probability at each check that the watch moves to another member. */
 const MOVE_CHANCE = 0.02;
 
 interface Open {

@@ -37,7 +37,7 @@ const CREWS: Readonly<Record<RecipeName, (setting: Setting) => Crew>> = {
 
 export const RECIPE_NAMES = Object.keys(CREWS) as readonly RecipeName[];
 
-/** Shortest election timeout in milliseconds. Shorter ones cost time: a run lasts many leases. */
+/** Minimum election timeout in milliseconds. A run spans many lease TTLs, so shorter timeouts would make it slow to simulate. */
 const ELECTION_MS_MIN = 100;
 const PLAN_CHANCE = 0.5;
 /** Share of runs whose clocks may differ more than leases allow for. */
@@ -57,7 +57,7 @@ export function recipeScenarioOf(seed: number): Scenario {
     ...planned,
     stormMs: random.between(15, 45) * SECOND_MS,
     clockSkew: reads === 'lease' ? 0 : isWrong ? clockSkew : random.pick([0, RIGHT_CLOCK]),
-    // Recipes need many calls one after the other. With faults all the time, none would get far.
+    // Space the faults out: recipes need many consecutive calls to make progress.
     faultIntervalMs: Math.max(planned.faultIntervalMs, random.between(1, 10) * electionMs),
     crashPointChance: 1 / random.magnitude(4_096, 5),
     clients: 1,
@@ -65,7 +65,7 @@ export function recipeScenarioOf(seed: number): Scenario {
   };
 }
 
-/** Lets promises go on until all of them wait for the next event. Reads of many keys need several passes of the event loop. */
+/** Yields to the event loop until all promises are blocked on simulated events. Large reads need several iterations. */
 async function rest(): Promise<void> {
   do await new Promise((resolve) => void setImmediate(resolve));
   while (!slicedWork.isIdle);
@@ -77,7 +77,7 @@ export function runRecipe(name: RecipeName, options: RunOptions): Promise<RunRes
 }
 
 export async function runCrew(makeCrew: (setting: Setting) => Crew, options: RunOptions): Promise<RunResult> {
-  // Schedules load this when they begin. That would take real time.
+  // Preload the module that schedules import lazily, because an import during the run would take real time.
   await import('@quorate/recipes/times');
   const steps = runInSteps(options, recipeScenarioOf(options.seed), (world) => new Processes(world, makeCrew));
   for (;;) {

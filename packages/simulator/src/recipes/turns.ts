@@ -1,4 +1,4 @@
-/** Crews for the recipes in which processes wait for each other: lock, semaphore, election and barrier. */
+/** Workloads for the recipes in which processes wait for each other: lock, semaphore, election and barrier. */
 import { type Fence, type Lock, StoreError } from '@quorate/recipes';
 import { require } from '../checks/violation.js';
 import type { Crew, Setting } from './crew.js';
@@ -6,7 +6,7 @@ import { entriesOf, Holders } from './judges.js';
 
 const TTL_MS = 3_000;
 
-/** Work of a holder: writes in the name of its lock. Each write has a key of its own, so that the end shows the order of all writes. */
+/** Writes made while holding a lock. Each write creates a new key, so the final state shows the order of all writes. */
 class LockedWrites {
   readonly #setting: Setting;
   readonly #holders: Holders;
@@ -76,7 +76,7 @@ export function semaphore(setting: Setting): Crew {
   };
 }
 
-/** One process leads and writes, and all see the leaders in their order. */
+/** Checks that only one process leads and writes at a time, and that observers see the leaders in order. */
 export function election(setting: Setting): Crew {
   const writes = new LockedWrites(setting, 'election');
   return {
@@ -101,12 +101,12 @@ export function election(setting: Setting): Crew {
   };
 }
 
-/** The others may have gone on without this process, or have died. */
+/** Ignores a conflict at the barrier, which is expected if the other processes have moved on or died. Rethrows other errors. */
 function unlessAlone(error: unknown): undefined {
   if (!(error instanceof StoreError) || error.kind !== 'conflict') throw error;
 }
 
-/** Nobody passes before enough processes have come. */
+/** Checks that no process passes the barrier before enough processes have arrived. */
 export function barrier(setting: Setting): Crew {
   const count = 3;
   /** Processes that have come to each barrier. */

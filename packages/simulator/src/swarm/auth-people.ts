@@ -1,4 +1,4 @@
-/** People who use a cluster with users: one who changes users, roles and permissions, and others who write as users. */
+/** Clients for runs with authentication: an administrator who changes users, roles and permissions, and writers who act as those users. */
 import {
   type AuthChange,
   type Author,
@@ -22,13 +22,13 @@ const ROLES = ['one', 'two'] as const;
 const TYPES = ['read', 'write', 'readwrite'] as const;
 const ENDS = [undefined, ...AUTH_KEYS.slice(1), '\0'] as const;
 
-/** A request that the member judges as too late: another member may have granted the right a moment ago. */
+/** Probability of proposing a request that fails the local permission check. Another member may just have granted the permission. */
 const UNJUDGED_CHANCE = 0.3;
 /** Probability that a change comes from the user root instead of the member's own process. */
 const ROOT_CHANCE = 0.3;
 const SWITCH_CHANCE = 0.1;
 
-/** The changes after which every user may do something. */
+/** Initial setup: creates the users and roles, gives every user some permissions, and enables authentication. */
 const FIRST_CHANGES: readonly AuthChange[] = [
   { change: 'add-user', user: ROOT, passwordHash: 'x' },
   { change: 'grant-role', user: ROOT, role: ROOT },
@@ -53,9 +53,9 @@ abstract class Person {
     this.random = world.random.stream(name);
   }
 
-  /** The next command; undefined: none this time. */
+  /** Returns the next command, or undefined to skip this turn. */
   protected abstract next(store: Store): Command | undefined;
-  /** Called with the outcome of that command. */
+  /** Called with the outcome of the command from next(). */
   protected answered(_isDone: boolean): void {}
 
   start(): void {
@@ -94,7 +94,7 @@ abstract class Person {
   }
 }
 
-/** Makes the first users, then changes rights without end. */
+/** Creates the initial users, then keeps changing permissions at random. */
 export class Administrator extends Person {
   #step = 0;
 
@@ -109,7 +109,7 @@ export class Administrator extends Person {
     return { operation: { kind: 'auth', ...change }, limits: undefined, author };
   }
 
-  /** A change with an unknown outcome is made again: a repetition changes nothing. */
+  /** Advances only on success. Changes are idempotent, so retrying after an unknown outcome is safe. */
   protected override answered(isDone: boolean): void {
     if (isDone) this.#step += 1;
   }
@@ -137,7 +137,7 @@ export class Administrator extends Person {
   }
 }
 
-/** Writes as one of the users. As in the product, the member judges a request before it proposes the command. */
+/** Writes as a random user. As in production, the member checks permissions before it proposes the command. */
 export class Writer extends Person {
   readonly #number: number;
   #writes = 0;

@@ -1,6 +1,6 @@
 /**
  * A run in which users, roles and permissions change while users write, under the faults of the seed's scenario. Every member must carry out
- * exactly the commands that had a right at their place in the log: see checks/auth-model.ts.
+ * exactly the commands that are authorized at their log index: see checks/auth-model.ts.
  */
 import { AuthModel } from '../checks/auth-model.js';
 import { require } from '../checks/violation.js';
@@ -11,14 +11,14 @@ import { Nemesis } from './nemesis.js';
 import { failureOf, type RunResult, scenarioOf } from './run.js';
 
 export interface AuthRunResult extends Pick<RunResult, 'seed' | 'failure' | 'lines'> {
-  /** Commands of users in the log, by whether they had the right. */
+  /** Numbers of user commands in the log that were permitted and refused. */
   readonly counts: AuthModel['counts'];
 }
 
 const WRITERS = 4;
 /** Election timeouts after the storm within which all members must have the same state. */
 const RECOVERY_ELECTIONS = 1_000;
-/** Virtual time for the first users, in milliseconds. */
+/** Time limit for creating the initial users, in virtual milliseconds. */
 const FOUNDING_MS_MAX = 600_000;
 
 export function runWithUsers(seed: number, linesMax: number = 0): AuthRunResult {

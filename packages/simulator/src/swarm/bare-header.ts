@@ -1,7 +1,7 @@
 /**
- * A member loses power at the first write to a log segment, so that perhaps only the segment's header survives. After its restart it gets
- * heartbeats but no appends, and takes the snapshot that was due. The log before the segment may then be removed, unless only that log
- * holds the hard state. Then the member crashes again.
+ * A member loses power during the first write to a log segment, so possibly only the segment's header survives. After restarting, it gets
+ * heartbeats but no appends, and takes an overdue snapshot. It may then delete earlier segments, but not the only copy of its hard state. A
+ * second crash tests this.
  */
 import type { Member } from '../world/member.js';
 import type { Plan, Stage } from './stage.js';
@@ -10,11 +10,11 @@ export function* bareHeader(stage: Stage): Plan {
   const before = yield* stage.scene(2);
   if (before === undefined) return;
   const { world, random } = stage;
-  // The member must have voted. In its first term it has no vote to lose.
+  // Force an election, so that the victim has a vote to lose. It has not voted in its first term.
   const [victim, next] = before.others as [Member, Member];
   before.leader.administer({ kind: 'transfer', target: next.memberId }, () => {});
   yield* stage.until(() => stage.isSucceeded(before.term), 2);
-  // A snapshot is always due and never completed.
+  // Stall the victim's snapshot writes, so that a snapshot is still due after the restart.
   let isDue = false;
   stage.watch(victim, (name, data) => {
     if (name !== 'snapshot-begin') return;

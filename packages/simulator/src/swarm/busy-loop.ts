@@ -6,7 +6,7 @@ import type { Member } from '../world/member.js';
 import { linksBetween } from './cuts.js';
 import type { Plan, Stage } from './stage.js';
 
-/** Probability that another member campaigns at each look. Once the others have forgotten the leader, a campaign succeeds. */
+/** Probability per poll that another member campaigns. A campaign can succeed once the followers have timed out on the leader. */
 const CAMPAIGN_CHANCE = 0.5;
 
 export function* busyLoop(stage: Stage): Plan {

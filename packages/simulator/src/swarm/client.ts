@@ -13,14 +13,14 @@ import type { World } from '../world/world.js';
 import { Looker } from './looker.js';
 import { TimeLimit } from './time-limit.js';
 
-/** Longest time of a message in each direction, in milliseconds. */
+/** Maximum one-way latency between client and member, in milliseconds. */
 const CALL_MS_MAX = 2;
 const SWITCH_CHANCE = 0.2;
-/** Revisions that a put may read: from three after the last known one, this many backwards. */
+/** Size of the window from which a put picks a revision to read. The window ends 3 revisions after the last known revision. */
 const LOOK_BACK = 9;
-/** Probability that a client chooses a member that believes to lead, which may be a former leader. */
+/** Probability that a client picks a member that considers itself the leader, even if it has been deposed. */
 const LEADER_CHANCE = 0.4;
-/** Share of clients, except the first, that only read. A client whose write waits at an isolated leader cannot read stale data there. */
+/** Probability that a client (except the first) only reads. Writers block on an isolated leader, so they would miss its stale reads. */
 const READER_CHANCE = 0.4;
 
 export class Client {
@@ -36,23 +36,23 @@ export class Client {
   readonly #past: PastReads;
   readonly #looker: Looker;
   readonly #limit: TimeLimit;
-  /** Last revision in an answer. */
+  /** Highest revision seen in a response. */
   #revision = 0;
-  /** Revision at which a put also reads the past of its key; 0: it does not. */
+  /** Revision at which the current put also reads its key, or 0 for a plain put. */
   #lookBack = 0;
   /** Last known value of each key. Swaps that expect this value often succeed. */
   readonly #known = new Map<string, string | null>();
 
   /** Ends the current operation. */
   #end: (outcome: Operation['outcome']) => void = () => {};
-  /** Life of the member that was asked. */
+  /** The member process that received the current request, used to detect restarts. */
   #life: Member['life'];
 
   /** Number of successful operations. */
   served = 0;
   isIdle = true;
 
-  /** `seat`: the only member that the client asks, and its timeout for each answer. */
+  /** If given, `seat` pins the client to one member and sets its request timeout. */
   constructor(
     world: World,
     number: number,
@@ -81,7 +81,7 @@ export class Client {
     this.#stopped = true;
   }
 
-  /** Ends an operation whose member has restarted, as a broken connection would. A patient client would otherwise wait for ever. */
+  /** Fails the pending operation if its member has restarted, as a broken connection would, instead of waiting for a long timeout. */
   look(): void {
     if (!this.isIdle && this.#member.life !== this.#life) this.#end('unknown');
   }
@@ -211,7 +211,7 @@ export class Client {
         `a put that reads ${key} at ${at} was answered by ${response.kind}, ${inner?.kind}`,
       );
     }
-    // The transaction creates the revision in its answer, and its reads see the revision before.
+    // The response carries the revision that the transaction created. Its reads ran against the previous revision.
     const store = { revision: response.revision - 1, compactRevision: 0 };
     this.#past.view(`${via}, within a put,`, key, at, store, inner);
     return true;

@@ -1,11 +1,11 @@
 /**
- * Directions between members in which frames are lost; nemesis.ts and plans.ts decide when. Members are identified by name, so a member that
- * returns with a new id stays cut off.
+ * Tracks the directed links that drop all frames; nemesis.ts and plans.ts decide when to cut them. Members are identified by name, so a
+ * member that returns with a new id stays cut off.
  */
 import type { Member } from '../world/member.js';
 import type { World } from '../world/world.js';
 
-/** A direction between two members, by their names. */
+/** A directed link between two members, identified by name. */
 export type Link = `${string}>${string}`;
 
 export class Cuts {
@@ -49,7 +49,7 @@ export function linkOf(from: Member, to: Member): Link {
   return `${from.name}>${to.name}`;
 }
 
-/** Returns both directions between the members of the two lists. */
+/** Returns all links between the two groups, in both directions. */
 export function linksBetween(these: readonly Member[], those: readonly Member[]): Link[] {
   return these.flatMap((a) => those.filter((b) => a !== b).flatMap((b) => [linkOf(a, b), linkOf(b, a)]));
 }

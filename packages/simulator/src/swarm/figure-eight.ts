@@ -1,13 +1,12 @@
 /**
- * The schedule of the Raft paper's figure 8, and its relatives: a leader's entries reach one other member; a second leader, which
- * lacks them, reaches one of the two with an entry of its own; the first leads again; then perhaps the other one of the two.
+ * Reproduces figure 8 of the Raft paper, with variations. Braces show which members are connected in each step.
  *
- *   1   {leader, holder}            entries that only these two have; the others elect `second`, which gets no entry through
- *   2   {second, leader or holder}  an entry of the later term replaces them there
- *   3   {leader, two others}        the first one leads again, and still has no quorum for its entries
- *   4   {holder, two others}        the other one of the two leads, with what it has
+ *   1  {leader, holder}            only these two get the new entries; the rest elect `second`, which cannot replicate
+ *   2  {second, leader or holder}  `second` overwrites that member's new entries with an entry of its own term
+ *   3  {leader, two others}        `leader` is elected again, but still has no quorum for its entries
+ *   4  {holder, two others}        `holder` may be elected with its own log (`leader` instead, if `holder` was overwritten)
  *
- * The others take votes and no appends until the last step. Frames of the first step come to the leader again in the third.
+ * The other members vote but receive no appends until step 4. Frames that `leader` received in step 1 are replayed in step 3.
  */
 import type { Member } from '../world/member.js';
 import type { Plan, Stage } from './stage.js';

@@ -1,18 +1,18 @@
 /**
- * Programs that use the cluster beside the clients of a run. Their promises go on only between two events, so such a run is made in steps:
- * see runInSteps().
+ * Async programs that use the cluster alongside the simulator's own clients. The simulation must yield between events so that their promise
+ * callbacks can run: see runInSteps().
  */
 import type { Store } from '@quorate/replica/internal';
 
 export interface Guests {
-  /** Whether an event has woken a promise. */
+  /** Whether an event may have resolved a promise, in which case the simulation must yield. */
   readonly isAwake: boolean;
   /** Number of calls by outcome. */
   readonly counts: { readonly ok: number; readonly rejected: number; readonly unknown: number };
   begin(): void;
-  /** Called after promises have gone on. Throws the error of a program. */
+  /** Called after pending promise callbacks have run. Rethrows a program's error, if any. */
   slept(): void;
-  /** Returns which program has not ended yet after the storm; undefined if all have. */
+  /** Describes the programs that are still running, or returns undefined if all have ended. */
   complaint(): string | undefined;
   /** Checks what the programs have seen, with the state that all members have at the end. */
   judge(store: Store): void;

@@ -40,7 +40,7 @@ function* crashInstalling(stage: Stage, _scene: Scene, victim: Member): Plan {
   yield* stage.until(() => isDone, 6);
 }
 
-/** The follower's disk hangs while it writes that its log begins after the snapshot, and the leader is gone. */
+/** The follower's disk hangs while it resets its log to the snapshot. The leader is then cut off, and the follower campaigns. */
 function* campaignInstalling(stage: Stage, { leader, others }: Scene, victim: Member): Plan {
   let isDone = false;
   stage.watch(victim, (name) => {
@@ -57,7 +57,7 @@ function* campaignInstalling(stage: Stage, { leader, others }: Scene, victim: Me
   yield* stage.until(isOver, 3);
 }
 
-/** The follower was taking a snapshot of its own, which is completed now. */
+/** The follower's own, older snapshot completes only after it has installed the leader's snapshot. */
 function* takeInstalling(stage: Stage, _scene: Scene, victim: Member): Plan {
   let isInstalled = false;
   stage.watch(victim, (name) => {

@@ -1,7 +1,6 @@
 /**
- * After the storm, one lease is renewed all the time. Every other lease must end within its time to live and a margin, although
- * leadership is transferred again and again. A leader that granted leases their whole time again would keep them for too long, and so
- * would a leader whose clock falls behind at each renewal.
+ * Checks lease expiry after faults stop. One lease is renewed continuously. All others must expire within their TTL plus a margin, despite
+ * repeated leadership transfers. This catches a new leader that resets TTLs, and a clock that falls behind with each renewal.
  */
 import { encodeCommand, type LeaseId } from '@quorate/replica/internal';
 import type { Oracle } from '../checks/oracle.js';
@@ -12,10 +11,10 @@ import type { World } from '../world/world.js';
 const KEPT: LeaseId = 999n;
 /** Time to live of the renewed lease in seconds. This lease does not end. */
 const KEPT_SECONDS = 60;
-/** Number of the client; no other client has it. */
+/** Client number reserved for these requests. */
 const NUMBER = 200;
 const TRANSFERS = 3;
-/** Election timeouts that each change of leaders may cost: to find the new leader, for its grace period, and for requests that wait. */
+/** Election timeouts allowed per leader change, to cover leader discovery, the new leader's grace period and pending requests. */
 const ELECTIONS_PER_TRANSFER = 4;
 /** Milliseconds allowed for late time stamps, for the leader's slack, and for the end of a lease to reach all members. */
 const SLACK_MS = 600;

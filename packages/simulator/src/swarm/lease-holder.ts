@@ -4,9 +4,9 @@ import type { Stream } from '../world/random.js';
 
 const HELD_MAX = 3;
 const REVOKE_CHANCE = 0.1;
-/** Probability that the client renews a lease once more that should have ended. */
+/** Probability that the client tries to renew a lease that it has already given up. */
 const LATE_CHANCE = 0.15;
-/** Probability that the client grants such a lease again under the same id. */
+/** Probability that a grant reuses the id of a lease that the client has given up. */
 const AGAIN_CHANCE = 0.1;
 const FORMER_MAX = 8;
 /** Size of each client's range of ids. */
@@ -17,7 +17,7 @@ type LeaseOperation = Extract<Command['operation'], { readonly kind: 'lease-gran
 
 interface Held {
   readonly lease: LeaseId;
-  /** Latest time of a renewal. */
+  /** Time after which the client stops renewing the lease. */
   readonly keptUntilMs: number;
 }
 
@@ -34,7 +34,7 @@ export class LeaseHolder {
     this.#nextId = client * IDS_EACH + 1;
   }
 
-  /** Leases that the client has, and some that it had. */
+  /** The client's current leases and its last two former leases. */
   get known(): readonly LeaseId[] {
     return [...this.#held.map(({ lease }) => lease), ...this.#former.slice(-2)];
   }

@@ -1,6 +1,6 @@
 /**
- * Lists members' keys in slices, as servers do for their clients, while others write, delete and compact. The whole list must be the state of
- * the turn in which it began.
+ * Lists a member's keys incrementally, as servers do, while other clients write, delete and compact. The result must match the state at the
+ * time the listing began.
  */
 import { type KeyValue, type RangeOperation, type RangeWalk, rangeOf } from '@quorate/replica/internal';
 import { require } from '../checks/violation.js';
@@ -65,7 +65,7 @@ export class Lister {
     });
   }
 
-  /** Reads a slice, and the others later. */
+  /** Reads one batch of keys and schedules the next. Verifies the result after the last batch. */
   #goOn(member: Member, life: Life, walk: RangeWalk, expected: readonly string[], found: string[]): void {
     if (life.over || member.life !== life) return;
     for (let steps = 1 + this.#random.integer(STEPS_MAX); steps > 0 && !walk.isDone; steps -= 1) {

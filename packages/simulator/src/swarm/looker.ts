@@ -1,4 +1,4 @@
-/** Reads one member's present and past state between a client's operations, and has history compacted. */
+/** Reads a member's current and historical state between a client's operations, and occasionally requests a compaction. */
 import { encodeCommand, rangeOf } from '@quorate/replica/internal';
 import type { PastReads } from '../checks/past.js';
 import type { Life } from '../world/life.js';
@@ -6,7 +6,7 @@ import type { Member } from '../world/member.js';
 import type { Stream } from '../world/random.js';
 import type { World } from '../world/world.js';
 
-/** Most revisions that a look goes back. */
+/** Maximum number of revisions that a historical read goes back. */
 const REVISIONS_BACK = 12;
 
 export class Looker {
@@ -14,7 +14,7 @@ export class Looker {
   readonly #past: PastReads;
   readonly #random: Stream;
   #member: Member | undefined;
-  /** The life that was read last, and its revision then. */
+  /** The member process that was read last, and its revision at that time. */
   #life: Life | undefined;
   #revision = 0;
 
@@ -24,7 +24,7 @@ export class Looker {
     this.#random = random;
   }
 
-  /** `revision`: the last one in an answer to the client. */
+  /** Randomly reads `key` and compacts. `revision` is the highest revision that the client has seen. */
   act(member: Member, key: string, revision: number): void {
     const { looks, compactions } = this.#world.scenario;
     if (this.#random.chance(looks)) this.#look(member, key);

@@ -1,7 +1,6 @@
 /**
- * Changes the membership and the disks of members during the storm, without making recovery impossible: a majority of the voters' disks
- * always stays, because acknowledged data exists nowhere else. So there is one such change at a time, and only while every voter has the
- * configuration on disk.
+ * Injects membership changes and disk losses while keeping recovery possible. A majority of the voters' disks must survive, because
+ * acknowledged data exists nowhere else. Changes therefore happen one at a time, and only when every voter has persisted the configuration.
  */
 import type { ConfigChange, ConfigState, SingleChange } from '@quorate/raft';
 import type { DamageKind } from '../world/damage.js';
@@ -9,7 +8,7 @@ import type { Member } from '../world/member.js';
 import type { Stream } from '../world/random.js';
 import type { World } from '../world/world.js';
 
-/** Most member names; no member is added beyond that. */
+/** Maximum number of members in a run, including removed members. */
 export const MEMBERS_MAX = 9;
 /** Voters that must exist before one may be removed, demoted or lose its disk. */
 const VOTERS_MIN = 3;
@@ -22,7 +21,7 @@ export class Membership {
   readonly #random: Stream;
   /** The last wipe, damage or removal. No other one starts until it is complete. */
   #change: { readonly member: Member; readonly isLoss: boolean } | undefined;
-  /** A removal without an answer may still happen. */
+  /** True if a removal has an unknown outcome and may still take effect. */
   #isUnsure = false;
   /** Index of the last proposed change. The entry that is committed there shows whether the change happened. */
   #proposedAt = 0;
@@ -38,7 +37,7 @@ export class Membership {
     member.wipe();
   }
 
-  /** The member's disk counts as lost, because the other members cannot use it any more. */
+  /** Forces the member into a cluster of its own. This counts as a disk loss, because the others can no longer use its data. */
   force(member: Member): void {
     if (!this.mayLose(member)) return;
     this.#change = { member, isLoss: true };
@@ -88,7 +87,9 @@ export class Membership {
     });
   }
 
-  /** Makes several changes at once or in a joint configuration, or leaves a joint configuration that needs a request for that. */
+  /**
+   * Proposes a random set of promotions and demotions. If the cluster is in an explicit joint configuration, proposes leaving it instead.
+   */
   reconfigure(): void {
     const { leader, config } = this.#world;
     if (leader === undefined || config === undefined || this.#isChanging()) return;
@@ -116,7 +117,7 @@ export class Membership {
       this.#leaveJoint(leader, config);
       if (config.learners.length > 0) this.promote(leader);
     }
-    // Random, because the leader checks its quorum at fixed intervals, and right after a check every member counts as silent.
+    // Retry at random intervals to avoid lockstep with the leader's quorum check, right after which every member counts as inactive.
     const electionMs = scenario.electionTicks * scenario.tickMs;
     schedule.after(this.#random.between(electionMs / 2, 2 * electionMs), () => this.finishChanges());
   }
@@ -127,7 +128,7 @@ export class Membership {
   }
 
   #propose(leader: Member, change: ConfigChange): void {
-    // A paused leader would propose the change later, perhaps when another member has lost its disk.
+    // Skip a paused leader: it would propose the change later, possibly after another member has lost its disk.
     if (leader.isPaused) return;
     const index = leader.reconfigure(change);
     if (index === undefined) return;
@@ -164,7 +165,7 @@ export class Membership {
     return this.#change !== undefined;
   }
 
-  /** Whether the member may lose its disk, its vote or its membership. */
+  /** Whether the member can safely be wiped, demoted or removed. */
   mayLose(member: Member): boolean {
     const { config } = this.#world;
     if (config === undefined || this.#isChanging()) return false;
@@ -174,9 +175,8 @@ export class Membership {
   }
 
   /**
-   * Whether the log of every voter shows that the member has started. Members that found a cluster together publish that afterwards.
-   * Until it is committed, only the memory of the others distinguishes a member that has lost its disk from a late one
-   * (docs/decisions/0010).
+   * Whether every voter's log records that the member has started. Founding members publish this record after the cluster forms. Until it
+   * commits, only the peers' in-memory state distinguishes a wiped member from one that starts late (docs/decisions/0010).
    */
   #isKnownToBeStarted({ memberId }: Member, voters: readonly number[]): boolean {
     const replicas = this.#world.members.filter((member) => voters.includes(member.memberId));
@@ -188,8 +188,8 @@ export class Membership {
   }
 
   /**
-   * Whether every voter has the configuration on disk. A change takes effect at a member when it learns that the change is committed. If
-   * only the member that loses its disk knew that, the others would still ask it for its vote.
+   * Whether every voter has persisted that the latest configuration is committed. A member adopts a configuration only once it knows of the
+   * commit. If the only member that knew lost its disk, the others would keep asking that member for its vote.
    */
   #isKnown(voters: readonly number[]): boolean {
     const { rules, members } = this.#world;

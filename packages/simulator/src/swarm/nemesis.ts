@@ -1,4 +1,4 @@
-/** Causes the scenario's faults, each for a while, and follows its plan. */
+/** Injects the scenario's random, temporary faults and runs its fault plan. */
 import type { Member } from '../world/member.js';
 import type { Stream } from '../world/random.js';
 import { FAULT_NAMES, type FaultName } from '../world/scenario.js';
@@ -7,7 +7,7 @@ import { Cuts, type Link, linkOf } from './cuts.js';
 import { Director } from './director.js';
 import { MEMBERS_MAX, Membership } from './membership.js';
 
-/** Probability that a partition isolates the leader. Delicate things happen at a deposed leader. */
+/** Probability that a partition isolates the leader. Deposed leaders are a likely source of bugs. */
 const LONELY_LEADER_CHANCE = 0.5;
 
 type MembershipFault = Extract<
@@ -107,7 +107,7 @@ export class Nemesis {
         this.#crash(running);
         break;
       case 'crash-point':
-        // Member draws its crash point at each start.
+        // Nothing to do here: each Member draws its own crash point when it starts.
         break;
       case 'pause':
         victim.pause();
@@ -188,7 +188,7 @@ export class Nemesis {
         this.#membership.promote(victim);
         break;
       case 'readdress':
-        // Only an operator can change the address of a listed member.
+        // Skip members on the initial cluster list: only an operator can change their addresses.
         if (!this.#world.founding.lists(member)) member.move();
         break;
       case 'add':
@@ -216,7 +216,7 @@ export class Nemesis {
     }
   }
 
-  /** Starts a member again some time after its life has ended. */
+  /** Schedules the restart of a member whose process has ended. */
   restartLater(member: Member): void {
     if (!this.#world.isStorm) {
       this.#world.schedule.after(1, () => {
@@ -298,7 +298,7 @@ export class Nemesis {
   }
 }
 
-/** The operator replaces the folder of a member that refused it. */
+/** Wipes the disk of a member that has rejected its data folder, as an operator would. */
 function replaceIfRefused(member: Member): void {
   if (member.refused) member.wipe();
 }

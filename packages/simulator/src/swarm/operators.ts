@@ -1,9 +1,9 @@
-/** Plans in which operators start, move, empty or isolate members, by mistake or in need. */
+/** Fault plans in which operators start, move, wipe or isolate members, by mistake or in an emergency. */
 import type { Member } from '../world/member.js';
 import { MEMBERS_MAX } from './membership.js';
 import type { Plan, Stage } from './stage.js';
 
-/** One member is made a cluster of its own although the others are well. The others must go on and ignore it. */
+/** An operator forces one member into a new cluster although the others are healthy. The others must keep working and ignore it. */
 export function* forcedMember(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;

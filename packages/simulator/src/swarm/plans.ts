@@ -1,6 +1,6 @@
 /**
- * Plans: schedules of faults that reach delicate situations which random faults seldom find. A scenario has at most one plan and repeats
- * it, with times, victims and variations drawn anew. A plan only does what random faults may do.
+ * Plans are scripted fault sequences that reach corner cases which random faults seldom hit. A scenario has at most one plan, which it
+ * repeats with new random timings, victims and variations. Plans do nothing that random faults could not do.
  */
 import { ListedFounding } from '../world/founding.js';
 import type { Member } from '../world/member.js';
@@ -46,8 +46,8 @@ export const PLANS: Readonly<Record<PlanName, (stage: Stage) => Plan>> = {
 };
 
 /**
- * Waits for a random moment in the leader's interval between checks of its quorum. A leader that is cut off right after a check leads for
- * longest.
+ * Waits for a random point between two of the leader's quorum checks. The point at which a leader is cut off determines how long it takes
+ * to step down.
  */
 function* lateInItsCheck(stage: Stage, { leader }: Scene): Plan {
   const share = stage.random.between(0, 0.9);
@@ -67,7 +67,7 @@ function* lonelyLeader(stage: Stage): Plan {
   yield* stage.sleep(stage.random.between(0, stage.electionMs));
 }
 
-/** A leader that was cut off has entries that the next leader replaces by fewer. It crashes right then. */
+/** An isolated leader's uncommitted entries are overwritten by a shorter suffix from the new leader. The old leader then crashes. */
 function* cutTail(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -91,7 +91,7 @@ function* cutTail(stage: Stage): Plan {
   yield* stage.sleep(stage.electionMs);
 }
 
-/** The answers to a leader's question are delayed. They arrive when the others have elected another leader and the first one asks again. */
+/** Delays the acknowledgements for a leader's read until a new leader is elected and the old leader has started another read. */
 function* lateAnswers(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -110,7 +110,7 @@ function* lateAnswers(stage: Stage): Plan {
   yield* stage.sleep(stage.random.between(0, stage.electionMs / 2));
 }
 
-/** The leader's process is paused during its writes, until another leader has dropped the log that it would need. */
+/** Pauses the leader with writes in flight, until a new leader has compacted the entries that the old leader needs to catch up. */
 function* frozenLeader(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -130,8 +130,8 @@ function* frozenLeader(stage: Stage): Plan {
 }
 
 /**
- * With leases: voters restart right after they have answered the leader, and forget that, while others are about to campaign. All voters
- * have the same log; otherwise those candidates could not win.
+ * Tests lease reads: some voters restart right after acknowledging the leader, and so forget its lease, just as others are about to
+ * campaign. All voters are given the same log, so that the candidates can win.
  */
 function* votersRestart(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
@@ -198,7 +198,7 @@ function* hungVoter(stage: Stage): Plan {
   yield* stage.until(() => stage.isSucceeded(term), stage.random.between(1, 4));
 }
 
-/** A configuration change is committed. Members that know this campaign before they have applied the change. */
+/** Members campaign after learning that a configuration change is committed, but before applying it. */
 function* hastyCampaign(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -266,12 +266,12 @@ function* farewell(stage: Stage): Plan {
   const isRemoved = yield* stage.until(isGone, 4);
   yield* stage.sleep(stage.random.between(0, stage.electionMs / 4));
   if (inbox === leader.inbox) inbox?.repeat();
-  // Another member joins, because there would soon be nobody left to remove.
+  // Add a replacement, so that the plan does not run out of members to remove.
   if (isRemoved && stage.world.members.length < MEMBERS_MAX) stage.world.addMember().start();
   yield* stage.sleep(stage.random.between(0, 4 * stage.electionMs));
 }
 
-/** The leader loses its vote, and the members that have acknowledged this lose power. In the end it is a voter again. */
+/** The leader is demoted to a learner, and a member that acknowledged the demotion loses power. The old leader is then promoted again. */
 function* retiringLeader(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -295,8 +295,8 @@ function* retiringLeader(stage: Stage): Plan {
 }
 
 /**
- * A member loses its disk as soon as the others know that it has started, and the others restart. They have not written that commit index
- * to disk, because it is written only with the next entry. If the member founded the cluster with them, it must not found itself again.
+ * A member loses its disk just after the record of its start commits, and the others restart. They have not persisted that commit index,
+ * which is written only with the next entry. If the wiped member was a founder, it must not bootstrap itself again.
  */
 function* forgottenFounder(stage: Stage): Plan {
   stage.quiet();
@@ -315,8 +315,8 @@ function* forgottenFounder(stage: Stage): Plan {
 }
 
 /**
- * The member that founded the cluster alone loses its disk and founds the cluster again, perhaps cut off from the others until it has
- * done more work alone. It must accept nothing from them, and stop when it meets them.
+ * The cluster's sole founder loses its disk and bootstraps the cluster again, sometimes running in isolation for a while. It must accept
+ * nothing from the original members, and must stop on contact with them.
  */
 function* forgetfulFounder(stage: Stage): Plan {
   const { founding, members } = stage.world;

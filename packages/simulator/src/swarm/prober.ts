@@ -1,7 +1,6 @@
 /**
- * Reads from members where a correct answer is difficult: from a member that has just learnt of a leader, and from one that does not know
- * yet that a later term has committed an entry. Clients reach such members only by chance. claims.ts checks the answers; a refusal or no
- * answer is correct too.
+ * Sends reads to the members most likely to answer with stale data: those that have just learnt of a leader, and those unaware of a commit
+ * in a later term. Ordinary clients hit these cases only by chance. claims.ts checks the answers; refusing or not answering is allowed.
  */
 import type { Member } from '../world/member.js';
 import type { World } from '../world/world.js';
@@ -30,7 +29,7 @@ export class Prober {
     }
   }
 
-  /** Later, because the step that gave the reason is still running. */
+  /** Schedules a read from the member. The read is deferred because the step that triggered it is still running. */
   #ask(member: Member | undefined): void {
     if (member === undefined || this.#due.has(member)) return;
     this.#due.add(member);

@@ -45,20 +45,20 @@ export interface RunResult {
   readonly lines: readonly string[];
 }
 
-/** Election timeouts after the storm within which everything must be well. */
+/** Time limit for recovery after faults stop, in election timeouts. */
 const RECOVERY_ELECTIONS = 200;
-/** Attempts at each snapshot transfer that the time limit allows for. */
+/** Number of snapshot transfer attempts per member included in the recovery time limit. */
 const SNAPSHOTS_EACH = 4;
 /** Operations that each member must answer after the storm. */
 const SERVED_MIN = 4;
-/** A run with more events counts as endless. */
+/** Maximum number of events per run, to catch infinite loops. */
 const EVENTS_MAX = 20_000_000;
-/** Virtual time after the storm within which all guests must end, in milliseconds. */
+/** Time limit for guest programs to finish after faults stop, in virtual milliseconds. */
 const GUESTS_LEAVE_MS = 600_000;
 
 /**
- * The last runs, kept alive. V8 drops the optimised code of a function with its last closure, and most closures end with their run.
- * Without this list, V8 would compile the same code again after each collection of the heap.
+ * Keeps recent runs reachable. V8 discards a function's optimised code when its last closure is collected, and most closures die with their
+ * run. Without this list, V8 would recompile the same code after every full GC.
  */
 const lastRuns: Run[] = [];
 const LAST_RUNS_MAX = 3;
@@ -71,7 +71,7 @@ export function run(options: RunOptions): RunResult {
   }
 }
 
-/** A run that pauses whenever promises of its guests have to go on. `drawn` is the scenario before `options.change`. */
+/** Like run(), but yields whenever guest programs have promise callbacks to run. `options.change` is applied on top of `drawn`. */
 export function runInSteps(
   options: RunOptions,
   drawn: Scenario,
@@ -88,7 +88,7 @@ export function scenarioOf(seed: number): Scenario {
   return drawScenario(new SeededRandom(seed).stream('scenario'));
 }
 
-/** Returns `change` without some kinds of fault. All other draws stay the same. */
+/** Returns `change` extended to disable the faults named in `without`. The rest of the seed's scenario is unchanged. */
 export function withoutFaults(seed: number, without: readonly string[], change: Partial<Scenario>): Partial<Scenario> {
   return withoutFaultsOf(scenarioOf(seed), without, change);
 }
@@ -174,7 +174,7 @@ class Run {
     return this.#scenario.electionTicks * this.#scenario.tickMs;
   }
 
-  /** Milliseconds for elections and for a snapshot to each member, one after the other at the allowed rate, with repeated attempts. */
+  /** Recovery time limit in milliseconds. Covers elections and a rate-limited snapshot transfer to each member in turn, with retries. */
   get #recoveryMs(): number {
     const { historyBytesMax, keys, valueBytesMax, snapshotBytesPerSecondMax } = this.#scenario;
     const snapshotMs = (1000 * (historyBytesMax + keys * valueBytesMax)) / snapshotBytesPerSecondMax;
@@ -205,7 +205,7 @@ class Run {
     world.isStorm = false;
   }
 
-  /** Ends all faults and waits until everything is well. */
+  /** Ends all faults and waits for the cluster to recover. */
   *#calm(): Steps {
     const world = this.#world;
     world.log.note('check', '', 'the storm is over');
@@ -225,7 +225,7 @@ class Run {
     this.#converge();
   }
 
-  /** Returns what is not well yet; undefined if everything is. */
+  /** Returns the reason why the cluster is not healthy yet, or undefined if it is healthy. */
   #complaint(): string | undefined {
     const world = this.#world;
     const { leader, config } = world;
@@ -248,12 +248,11 @@ class Run {
     return config.votersOutgoing.length > 0 ? 'the configuration is joint' : undefined;
   }
 
-  /** Requires a write and a read at every member. */
+  /** Checks that every member serves at least SERVED_MIN client operations. */
   *#serve(untilMs: number): Steps {
     const world = this.#world;
     const members = this.#members;
-    // Long, because a slow network that sends one entry at a time serves few clients, and clients that give up and ask again would
-    // overload it.
+    // Use a long timeout: retries would overload a slow network that replicates one entry at a time.
     const timeoutMs = this.#recoveryMs;
     const clients = members.map(
       (member, i) => new Client(world, 100 + i, this.#history, this.#past, { member, timeoutMs }),
@@ -263,7 +262,7 @@ class Run {
     const idle = (): readonly string[] =>
       members.filter((member, i) => !member.removed && (clients[i]?.served ?? 0) < SERVED_MIN).map(({ name }) => name);
     const served = (): boolean => {
-      // A stop that began during the storm may end now.
+      // Detect restarts: a graceful stop that began while faults were active may only finish now.
       for (const client of clients) client.look();
       return idle().length === 0;
     };
@@ -273,7 +272,7 @@ class Run {
     yield* this.#awaitQuiet(() => (clients.every((client) => client.isIdle) ? undefined : 'requests wait'));
   }
 
-  /** Waits until everything is well and `other` has no complaint. */
+  /** Waits until the cluster is healthy and `other` reports no problem. */
   *#awaitQuiet(other: () => string | undefined): Steps {
     const complaint = (): string | undefined => this.#complaint() ?? this.#work?.complaint() ?? other();
     yield* this.#until(this.#world.schedule.nowMs + this.#recoveryMs, () => complaint() === undefined);
@@ -351,7 +350,7 @@ class Run {
     });
   }
 
-  /** Runs events until that time, or until `isEnough`. */
+  /** Runs events until `untilMs`, or until `isEnough` returns true. */
   *#until(untilMs: number, isEnough: () => boolean): Steps {
     const { schedule } = this.#world;
     const guests = this.#guests;

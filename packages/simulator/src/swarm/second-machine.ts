@@ -1,7 +1,7 @@
 /**
- * Another machine starts a member on its folder, while the member's process is paused or only seems to have ended. If the second process
- * gets the folder, the cluster continues with it. Then the first process resumes, with frames to read, writes to acknowledge, and clients
- * that ask.
+ * A second machine starts a member on the same data folder while the first process is paused or wrongly presumed dead. If the second
+ * process acquires the folder, the cluster continues with that process. The first process then resumes with pending frames, writes and
+ * client requests.
  */
 import type { Plan, Stage } from './stage.js';
 
@@ -28,7 +28,7 @@ export function* secondMachine(stage: Stage): Plan {
     member.resume();
     yield* stage.until(() => hasFolder !== undefined, 8);
   }
-  // Half of the time before the second process has caught up, when the two differ most.
+  // In half of the cases, resume the old process before the new one has caught up, when their states differ most.
   yield* stage.sleep(stage.random.chance(0.5) ? 0 : stage.random.between(0, 4 * stage.electionMs));
   member.resumeFormer();
   yield* stage.sleep(stage.random.between(0, 2 * stage.electionMs));

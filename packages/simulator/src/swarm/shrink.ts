@@ -5,7 +5,7 @@
 import type { FaultName, Scenario } from '../world/scenario.js';
 import { type RunResult, run } from './run.js';
 
-/** Most attempts; each costs as much as the failing run. */
+/** Maximum number of shrink attempts. Each costs as much as the failing run. */
 const TRIES_MAX = 40;
 
 /** The parts of a failing run that can be made smaller. */
@@ -21,7 +21,7 @@ export interface Shrunk<R extends Shrinkable = RunResult> {
   readonly tries: number;
 }
 
-/** `given`: how the failing run differs from the drawn scenario. `again`: runs it with another such difference. */
+/** Shrinks a failing run. `given` holds its scenario overrides, and `again` reruns the seed with other overrides. */
 export function shrinkBy<R extends Shrinkable>(
   failed: R,
   given: Partial<Scenario>,
@@ -31,7 +31,7 @@ export function shrinkBy<R extends Shrinkable>(
   for (let step = search.next(); ; step = search.next(again(step.value))) if (step.done === true) return step.value;
 }
 
-/** Yields one difference after the other, and wants the run that has it. */
+/** Yields scenario overrides to try. The caller runs each candidate and passes the result to next(). */
 export function* simplerRuns<R extends Shrinkable>(
   failed: R,
   given: Partial<Scenario>,
@@ -41,7 +41,7 @@ export function* simplerRuns<R extends Shrinkable>(
   for (const simpler of simplifications(failed.scenario)) {
     if (tries >= TRIES_MAX) break;
     const simplification = simpler(best.result.scenario);
-    // Scenarios of different kinds of runs have different parts.
+    // Skip simplifications of settings that this kind of scenario does not have.
     if (!Object.keys(simplification).every((name) => name in failed.scenario)) continue;
     const change = { ...best.change, ...simplification };
     tries += 1;

@@ -1,4 +1,4 @@
-/** The world as a plan (plans.ts) sees and changes it. Every effect is undone when the plan or the storm ends. */
+/** The API through which fault plans (plans.ts) inspect and change the simulation. Effects are undone when the plan ends or faults stop. */
 import type { Member, TraceListener } from '../world/member.js';
 import type { Stream } from '../world/random.js';
 import type { CrashKind } from '../world/resident.js';
@@ -6,7 +6,7 @@ import type { World } from '../world/world.js';
 import { type Cuts, type Link, linksBetween } from './cuts.js';
 import type { Membership } from './membership.js';
 
-/** A plan. It continues after each yield at the next look, half a tick later on average. */
+/** A scripted fault sequence. After each yield, the generator is resumed half a tick later on average. */
 export type Plan = Generator<void, void>;
 /** A part of a plan that waits; returns whether the awaited condition came true. */
 export type Wait = Generator<void, boolean>;
@@ -94,7 +94,7 @@ export class Stage {
     return shuffled;
   }
 
-  // ---- what may be done --------------------------------------------------------------------------------------------
+  // ---- actions -------- --------------------------------------------------------------------------------------------
 
   cut(links: readonly Link[]): void {
     this.cuts.add(links);
@@ -105,7 +105,7 @@ export class Stage {
     this.cuts.remove(links);
   }
 
-  /** Cuts all connections between members of different groups and of members in no group. */
+  /** Partitions the network into the given groups. Members in no group are isolated. */
   allow(...groups: readonly (readonly Member[])[]): void {
     const { members } = this.world;
     const groupOf = (member: Member): number => groups.findIndex((group) => group.includes(member));
@@ -147,7 +147,7 @@ export class Stage {
     this.undoLater(() => member.resume());
   }
 
-  /** Clients only read. */
+  /** Makes clients send only reads until loud() is called. */
   quiet(): void {
     this.world.isQuiet = true;
     this.undoLater(() => this.loud());
@@ -157,7 +157,7 @@ export class Stage {
     this.world.isQuiet = false;
   }
 
-  /** Calls back at each trace event of the member, in any life. */
+  /** Calls `event` for each of the member's trace events, across restarts. */
   watch(member: Member, event: TraceListener): void {
     member.onTrace = event;
     this.undoLater(() => {
@@ -189,7 +189,7 @@ export class Stage {
     });
   }
 
-  // ---- what may be asked -------------------------------------------------------------------------------------------
+  // ---- queries --------- -------------------------------------------------------------------------------------------
 
   /** Whether a member leads a later term and has committed an entry in it. */
   isSucceeded(term: number): boolean {

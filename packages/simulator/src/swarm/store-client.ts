@@ -13,11 +13,11 @@ import { LeaseHolder } from './lease-holder.js';
 import { QuestionDrawer } from './store-questions.js';
 import { TimeLimit } from './time-limit.js';
 
-/** Longest time of a message in each direction, in milliseconds. */
+/** Maximum one-way latency between client and member, in milliseconds. */
 const CALL_MS_MAX = 2;
 const SWITCH_CHANCE = 0.2;
 const LEADER_CHANCE = 0.5;
-/** Most revisions before the present one at which a compaction is requested. */
+/** Maximum number of revisions by which a requested compaction trails the current revision. */
 const COMPACTED_BACK = 20;
 
 export class StoreClient {
@@ -31,7 +31,7 @@ export class StoreClient {
   #member: Member;
   #stopped = false;
   #sequence = 0;
-  /** Last revision in an answer. */
+  /** Highest revision seen in a response. */
   #revision = 1;
   isIdle = true;
   /** Number of reads by outcome. The oracle keeps the other requests. */

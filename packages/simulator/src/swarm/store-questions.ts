@@ -1,4 +1,4 @@
-/** Draws the requests of clients of the whole store: transactions of any shape, deletes of ranges, reads of the past, puts with leases. */
+/** Generates random requests for StoreClients: arbitrary transactions, range deletes, historical reads and puts with leases. */
 import {
   type Compare,
   type Key,
@@ -13,10 +13,10 @@ import {
 } from '@quorate/replica/internal';
 import type { Stream } from '../world/random.js';
 
-/** Prefix of the keys that these clients write, and no other client. */
+/** Key prefix reserved for StoreClients. */
 const KEYS = 'e';
 const KEYS_END = 'f';
-/** Most revisions that a read goes back or forward. */
+/** Maximum distance of a read's revision before and after the last known revision. */
 const REVISIONS_BACK = 12;
 const REVISIONS_AHEAD = 2;
 const OPERATIONS_MAX = 3;
@@ -24,17 +24,17 @@ const NESTING_MAX = 2;
 
 /** Longest time to live of a key, in milliseconds. */
 const TTL_MS_MAX = 3_000;
-/** Leases that puts make. Some are there already. */
+/** Id range for the leases created by puts with a TTL. A drawn id may already be in use. */
 const FIRST_OWN_LEASE = 1_000_000_000_000n;
 const OWN_LEASES = 1_000;
 
 const RESULTS = ['equal', 'greater', 'less', 'not-equal'] as const;
 const encoder = new TextEncoder();
 
-/** Knowledge of a client that makes its requests meaningful. */
+/** Client state used to generate plausible requests. */
 export interface Known {
   readonly keys: number;
-  /** Last revision in an answer. */
+  /** Highest revision seen in a response. */
   readonly revision: number;
   /** Leases that probably exist, and some that do not. */
   readonly leases: readonly LeaseId[];
@@ -51,7 +51,7 @@ export class QuestionDrawer {
     this.#known = known;
   }
 
-  /** Returns one key, several, all keys with the prefix, or all keys from one on. Only reads may use the last two. */
+  /** Draws a single key, a bounded range, the whole prefix or, only if `maySeeAll` is set, an open-ended range. */
   range(maySeeAll: boolean): KeyRange {
     const random = this.#random;
     const key = this.#key();

@@ -1,4 +1,4 @@
-/** The clients and the watchers of the whole store in a run. */
+/** Manages the StoreClients and watchers of a run. */
 import type { Operation } from '../checks/history.js';
 import type { Oracle } from '../checks/oracle.js';
 import type { World } from '../world/world.js';

@@ -1,6 +1,6 @@
 /**
- * Limits how long a client waits for each answer. Most answers come in time, so a single event waits for the next limit. One event for
- * each request would stay in the schedule long after the answer.
+ * A client's request timeout. Requests share one scheduled event, because most finish in time and per-request events would stay queued long
+ * after the response.
  */
 import type { Schedule } from '../world/schedule.js';
 

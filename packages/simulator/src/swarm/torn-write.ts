@@ -1,7 +1,7 @@
 /**
- * Two of five voters are away while one of them, and then a third voter, are demoted. The other one returns and gets all entries in one
- * write, longer than a frame of its log, with the commit index at the end. Power fails in the middle of this write. Then the member
- * campaigns among those that were voters when it went away, while the others go on.
+ * Two of five voters are partitioned away. One of them is demoted, and then a third voter. The other partitioned voter, the victim,
+ * reconnects and gets all entries in one write that spans several log frames and ends with the commit index. Power fails during this write.
+ * The victim then campaigns among the demoted members, while the rest of the cluster continues.
  */
 import { encodeCommand, nodePlatform, putOf } from '@quorate/replica/internal';
 import type { Member } from '../world/member.js';
@@ -27,7 +27,7 @@ export function* tornWrite(stage: Stage): Plan {
   const { leader, others } = scene;
   const [victim, away, last, witness] = others as [Member, Member, Member, Member];
   stage.cut(linksBetween([victim, away], [leader, last, witness]));
-  // The victim's first write must end before the changes, because each write contains the commit index.
+  // Pad the log so that the victim's first write stops short of the demotions, because every write also persists the commit index.
   fill(stage, leader, ENTRIES_BEFORE);
   yield* stage.sleep(stage.electionMs / 4);
   if (!(yield* demote(stage, leader, away))) return;
@@ -35,7 +35,7 @@ export function* tornWrite(stage: Stage): Plan {
   stage.cut(linksBetween([last], [leader, witness]));
   fill(stage, leader, ENTRIES_AFTER);
   yield* stage.sleep(stage.electionMs / 2);
-  // Collects all following entries in one write.
+  // Hang the disk so that all following entries are batched into one write.
   victim.disk.hang();
   stage.undoLater(() => victim.disk.resume());
   stage.uncut(linksBetween([victim], [leader]));

@@ -1,7 +1,6 @@
 /**
- * A watcher of a range that uses one member after the other. It starts in the present, the past or the future, and is sometimes too slow
- * to take every event at once. After a crash of its member, or when it moves, it continues at another member after the last revision that
- * it knows.
+ * A simulated client that watches a range. It starts at a current, past or future revision and sometimes applies backpressure. When its
+ * member crashes, or at random, it resumes on another member after the last revision that it received.
  */
 import type { StoreEvent, Watcher, WatchOptions } from '@quorate/replica/internal';
 import type { Oracle } from '../checks/oracle.js';
@@ -12,11 +11,11 @@ import type { Stream } from '../world/random.js';
 import type { World } from '../world/world.js';
 import { QuestionDrawer } from './store-questions.js';
 
-/** Most revisions between the present and the start of a watch. */
+/** Maximum distance between a watch's start revision and the current revision. */
 const REVISIONS_AWAY = 20;
 /** Probability that a watch is replaced by another one at each check. */
 const ANEW_CHANCE = 0.02;
-/** A key of the clients whose histories are those of registers. */
+/** One of the keys written by the single-key clients (client.ts). */
 const REGISTER_KEY = 'k0';
 
 interface Open {
@@ -54,7 +53,7 @@ export class WatchSession {
     });
   }
 
-  /** Returns what the watcher has not received; undefined if nothing is missing. For the time after the storm. */
+  /** Describes how the watcher lags, or returns undefined if it has caught up. Call it after faults stop. */
   complaint(): string | undefined {
     const { model } = this.#oracle;
     const open = this.#open;
@@ -78,7 +77,7 @@ export class WatchSession {
     if (this.#open === undefined) this.#watch();
   }
 
-  /** Checks the answer to a request for progress, and progress that is reported without one. */
+  /** Checks that the watcher has received all events up to the revision that a progress notification would report. */
   #progress({ member, record, watcher }: Open): void {
     if (watcher === undefined || member.isPaused) return;
     record.promised(member.name, watcher.revision);
@@ -111,7 +110,7 @@ export class WatchSession {
     });
   }
 
-  /** `revision`: present revision of the first member. */
+  /** Draws a new watch that starts near `revision`, the chosen member's current revision. */
   #begin(revision: number): WatchRecord {
     const random = this.#random;
     const away = 1 + random.integer(REVISIONS_AWAY);
@@ -129,7 +128,7 @@ export class WatchSession {
     return new WatchRecord(this.#name, this.#oracle, options);
   }
 
-  /** Called within a step of the member. */
+  /** Records delivered events during a member's step. Returns false to apply backpressure. */
   #told(open: Open, events: readonly StoreEvent[], revision: number): boolean {
     const { member, life, record } = open;
     const { scenario, schedule, isStorm, log } = this.#world;

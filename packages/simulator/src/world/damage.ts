@@ -1,9 +1,9 @@
 /**
- * Damages the durable data of a member that is down. The next start must notice the damage or survive it: the member refuses its folder,
- * or comes back with everything that it had promised (rule `kept promises`).
+ * Corrupts the durable data of a stopped member. On restart, the member must either reject its data folder or recover everything that it
+ * had considered durable (rule `kept promises`).
  *
- * Only damage that a log can notice is done. Nothing proves that the last frames of a log existed, so neither the last segment nor one of
- * its sectors is lost as a whole. A flipped bit there is noticed, as everywhere.
+ * Only detectable damage is injected. Losing the last frames of a log leaves no trace, so the last segment is never deleted on its own and
+ * its sectors are never zeroed. Bit flips are detectable everywhere.
  */
 import type { MemoryDisk } from '@quorate/replica/internal';
 import type { Stream } from './random.js';
@@ -17,15 +17,12 @@ export interface Damage {
 }
 
 const IDENTITY_FILE = 'identity.json';
-/** Probability that bit rot takes a whole sector instead of a bit. */
+/** Probability that bit rot zeroes a whole sector instead of flipping a bit. */
 const SECTOR_CHANCE = 0.3;
-/**
- * Probability that the damage hits the end of the log, and the size of that end in bytes. Nothing after the last frames proves that they
- * existed.
- */
+/** Probability that the damage hits the last END_BYTES of the log. This is the hardest case, as no later frame proves that they existed. */
 const END_CHANCE = 0.4;
 const END_BYTES = 64;
-/** Attempts to hit a part of the file that was written: most of a file may be empty. */
+/** Number of attempts to pick a nonzero byte, since most of a file may be unwritten. */
 const TRIES = 20;
 
 /** Returns undefined if there is nothing to damage. */

@@ -10,7 +10,7 @@ const KIND_NUMBERS = { frame: 0, disk: 1, trace: 2, fault: 3, client: 4, member:
 export type EventKind = keyof typeof KIND_NUMBERS;
 
 export interface EventLogOptions {
-  /** Number of lines kept; 0: none are made. */
+  /** Number of log lines to keep. With 0, lines are not even formatted. */
   readonly linesMax: number;
   readonly nowMs: () => number;
 }
@@ -35,7 +35,7 @@ export class EventLog {
     return [this.#hashHigh, this.#hash].map((half) => (half >>> 0).toString(16).padStart(8, '0')).join('');
   }
 
-  /** `where` and `what` identify the event in the hash; `tell` makes its line. */
+  /** Records an event. `where` and `what` go into the hash; `tell` lazily formats the log line. */
   record(kind: EventKind, where: string, what: number, tell: () => string): void {
     const nowMs = this.#options.nowMs();
     this.#total += 1;

@@ -1,7 +1,6 @@
 /**
- * Decides how the first members of a cluster come to be members: one founds it and the others join, or all members on a list found it
- * together. The start itself is the product's (boot.ts of @quorate/replica); this file plays the operators and the questions between
- * members.
+ * Ways to bootstrap a cluster: one member founds it and the others join, or all listed members found it together. Members run the
+ * production boot code (boot.ts of @quorate/replica). This file simulates the operators and the status queries between members.
  */
 import type {
   Beginning,
@@ -19,7 +18,7 @@ import type { Schedule } from './schedule.js';
 /** Upper bound of the ids that are drawn. */
 const IDS = 2 ** 32;
 
-/** The world as the members that found a cluster see it. */
+/** The parts of the simulation needed to bootstrap a cluster. */
 export interface FoundingWorld {
   readonly schedule: Schedule;
   readonly random: SeededRandom;
@@ -28,7 +27,7 @@ export interface FoundingWorld {
   readonly leader: Resident | undefined;
 }
 
-/** The first member founds, as long as there is no cluster. */
+/** The first member founds the cluster if none exists yet. The others join. */
 export class LoneFounding implements Founding {
   readonly #world: FoundingWorld;
 
@@ -55,14 +54,14 @@ export class LoneFounding implements Founding {
   leave(): void {}
 }
 
-/** Longest time that an answer takes in each direction. */
+/** Maximum one-way latency of a status query, in milliseconds. */
 const ANSWER_MS_MAX = 20;
 const ANSWER_LOST_CHANCE = 0.1;
-/** Time after which a member counts as silent. */
+/** Timeout of a status query, in milliseconds. */
 const ASK_TIMEOUT_MS = 50;
 /**
- * Time after which an operator adds a waiting member to a cluster that has a leader: too many members on its list have left. Without a
- * leader the operator waits, because the majority may need this member.
+ * Milliseconds after which an operator adds a founder that is stuck because too many listed peers have left. The operator does so only if
+ * the cluster has a leader; otherwise the quorum may need this founder.
  */
 const OPERATOR_MS = 2_000;
 /** Shorter times than real members use, because runs are short. */
@@ -74,7 +73,7 @@ export class CommonFounding implements Founding {
   protected readonly list: FoundingList;
   readonly #random: Stream;
   readonly #listed = new Map<Resident, FoundingMember>();
-  /** Members that ask for others, with their answer to such questions, and the time when they began. */
+  /** Members that are querying their peers: the status that each reports when queried itself, and the time when it began. */
   readonly #asking = new Map<Life, { readonly own: PeerView; readonly begunMs: number }>();
 
   constructor(world: FoundingWorld, members: readonly Resident[]) {
@@ -151,8 +150,8 @@ export class CommonFounding implements Founding {
 }
 
 /**
- * The first member founds the cluster alone, with ids that follow from its list. Started again with an empty folder, it would found the
- * same cluster again, in which it is a stranger [M6]. An operator who knows that has the member added instead.
+ * The first member founds the cluster alone, with ids derived from its initial member list. If restarted with an empty folder, it would
+ * found a second cluster with the same ids [M6]. A careful operator adds it to the existing cluster instead.
  */
 export class ListedFounding extends CommonFounding {
   readonly founder: Resident;
@@ -163,7 +162,7 @@ export class ListedFounding extends CommonFounding {
     this.founder = founder;
   }
 
-  /** Prepares for the loss of the founder's disk: it will start as it did at first. Returns false if the founder has another id by now. */
+  /** Makes the founder bootstrap the cluster again after losing its disk. Returns false if its member id has changed in the meantime. */
   forget(): boolean {
     this.#isForgotten = this.founder.memberId === this.list.members[0]?.id;
     return this.#isForgotten;

@@ -2,7 +2,7 @@
 import type { Disk, DiskDone } from '@quorate/replica/internal';
 
 export interface DiskGate {
-  /** Called before an operation starts. False: the member is dead, and the operation is dropped. */
+  /** Called before an operation starts. Returns false to drop the operation because the member has crashed. */
   begin(operation: string, path: string, bytes: number): boolean;
   /** Called when an operation completes; runs `done` now, later, or never. */
   complete(operation: string, path: string, done: () => void): void;

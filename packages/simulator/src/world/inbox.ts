@@ -1,6 +1,6 @@
 /**
- * Delivers frames from the network to one life of a member. Frames can be held back by kind, and recorded to be delivered a second time
- * much later. Connections end with the process: held and recorded frames are lost with the life.
+ * Delivers network frames to one member process. Frames can be held back by kind, or recorded and replayed much later. Held and recorded
+ * frames are lost when the process ends, as its connections would be.
  */
 import type { MemberId } from '@quorate/raft';
 import type { Channel } from '@quorate/replica/internal';
@@ -13,7 +13,7 @@ interface Frame {
 
 export type Deliver = (from: MemberId, channel: Channel, bytes: Uint8Array) => void;
 
-/** Most frames that are recorded. */
+/** Maximum number of frames recorded for replay. */
 const REMEMBERED_MAX = 256;
 
 export class Inbox {

@@ -9,20 +9,20 @@ export class Life {
   driver: Driver | undefined;
   endpoint: MemoryEndpoint | undefined;
   inbox: Inbox | undefined;
-  /** The life has ended: its frames, disk operations and answers are dropped. */
+  /** True once the process has ended. Its frames, disk operations and answers are then dropped. */
   over = false;
   /** A call into the member is running. */
   entered = false;
   closing = false;
-  /** The process stands still. */
+  /** True while the process is paused. */
   isPaused = false;
-  /** Inputs that came while it stood still. */
+  /** Inputs that arrived while the process was paused. */
   backlog: (() => void)[] = [];
-  /** Timers that ran out while it stood still. */
+  /** Timers that expired while the process was paused. */
   dueTimers: (() => void)[] = [];
-  /** Another process has taken the folder. This process may still run, and must not mislead anybody. */
+  /** True if another process has taken over the data folder. This process may still run, but must not give wrong answers. */
   isFormer = false;
-  /** Disk and network operations until the member crashes; undefined: it does not crash. */
+  /** Number of disk and network operations left before an injected crash; undefined if no crash is planned. */
   operationsLeft: number | undefined;
 
   constructor(number: number) {

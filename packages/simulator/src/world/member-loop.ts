@@ -1,19 +1,19 @@
 /**
- * The event loop of one life of a member in virtual time. Turns and timers pass through the member's gate, and timers run as fast or as
- * slowly as its clock.
+ * The event loop of one member process, in virtual time. Callbacks run through LoopOwner, so they respect pauses and crashes. Timers follow
+ * the member's skewed clock.
  */
 import type { EventLoop, Timer } from '@quorate/replica/internal';
 import type { Schedule } from './schedule.js';
 
-/** Delay of every timer. With none, a timer that starts itself again would stop virtual time. */
+/** Extra delay for every timer. Without it, a zero-delay timer that restarts itself would keep virtual time from advancing. */
 const TIMER_LATE_MS = 0.001;
 
 export interface LoopOwner {
-  /** Runs an input of the member: now, later if the member is paused, or never. */
+  /** Runs a callback in the member's process. The callback is deferred while the process is paused, and dropped if it has ended. */
   enter(run: () => void): void;
   /** Like enter(), for a timer. */
   wake(run: () => void): void;
-  /** Draws the milliseconds until a turn that waits for inputs begins. */
+  /** Returns a random delay in milliseconds for a callback scheduled with soon(). */
   drawTurnDelayMs(): number;
 }
 

@@ -24,7 +24,7 @@ const MEMBER_OPTIONS: Pick<ReplicaOptions, Same> = {
 };
 
 export interface Place extends Pick<ReplicaOptions, 'initialPeers' | 'peerAddress' | 'versions'> {
-  /** The member's id existed before its folder. */
+  /** True if the member's id was assigned before its data folder was created. */
   readonly isIdGiven: boolean;
 }
 

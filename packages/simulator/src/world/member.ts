@@ -1,5 +1,5 @@
 /**
- * One member of the simulated cluster: a name, a disk that survives crashes, and one life after the other.
+ * One member of the simulated cluster: a name, a disk that survives crashes, and a series of lives (one per process start).
  *
  *   down -> starting (identity, found or join, recovery) -> up -> down (crash, kill, halt) -> ...
  *
@@ -44,17 +44,17 @@ import { findMoved } from './whereabouts.js';
 
 /** Time that a process needs to start. */
 const START_MS = 5;
-/** Probability of a crash at each trace event. Such events are rare, and the steps after them are delicate. */
+/** Probability of a crash at each trace event. These events are rare and mark error-prone transitions. */
 const TRACE_CRASH_CHANCE = 0.03;
 /** Ticks after which a member that cannot finish its stop is killed. */
 const STOP_TICKS = 100;
 
 export type TraceListener = (name: TraceEventName, data: Readonly<Record<string, unknown>>) => void;
 
-/** The data folder was refused. */
+/** Thrown when a starting member rejects its data folder. */
 class FolderRefused extends Error {}
 
-/** The seams of a member from its start to its end, except the network. */
+/** The injected dependencies of one member process, except the network. */
 type LifeSeams = Omit<ConstructorParameters<typeof Driver>[1], 'network'>;
 
 export class Member implements Resident {
@@ -68,14 +68,14 @@ export class Member implements Resident {
   #wipes = 0;
   #moves = 0;
   readonly #folder: SharedFolder | undefined;
-  /** Lives whose folder another process has taken. */
+  /** Earlier processes of this member whose data folder was taken over by another process. */
   readonly #formerLives: Life[] = [];
   readonly stall: Stall;
   /** Called with each trace event. */
   onTrace: TraceListener | undefined;
-  /** Called before each disk operation; returns how the member crashes there, if it does. */
+  /** Called before each disk operation. Returns the kind of crash to inject, or undefined for no crash. */
   onDisk: ((operation: string, path: string, bytes: number) => CrashKind | undefined) | undefined;
-  /** Holds back appends from the start of the next life on. */
+  /** If true, incoming appends are held back after the member's next start. */
   holdsAppends = false;
   /** Called after each step. */
   onStep: (() => void) | undefined;
@@ -142,7 +142,7 @@ export class Member implements Resident {
   /** Time of the last pause. */
   pausedMs = 0;
 
-  // ---- life and death --------------------------------------------------------------------------------------------
+  // ---- lifecycle ---- --------------------------------------------------------------------------------------------
 
   start(): void {
     if (this.#life !== undefined || this.removed || this.#isDown) return;
@@ -166,7 +166,7 @@ export class Member implements Resident {
     this.#world.ended(this);
   }
 
-  /** Replaces the disk by an empty one. The next life is a new member with the old name. */
+  /** Replaces the disk with an empty one. The process then restarts as a new member with the same name. */
   wipe(): void {
     this.crash('power', 'loses its disk');
     this.#wipes += 1;
@@ -179,7 +179,7 @@ export class Member implements Resident {
     this.#world.log.note('member', this.name, 'has an empty disk');
   }
 
-  /** Ends the process and prevents the next start, until it is called with false. */
+  /** keepDown(true) kills the process and prevents restarts until keepDown(false). */
   keepDown(isDown: boolean): void {
     if (isDown) this.crash('kill', 'is kept down');
     this.#isDown = isDown;
@@ -203,7 +203,7 @@ export class Member implements Resident {
     return true;
   }
 
-  /** Ends the process. The next one has another address. */
+  /** Kills the process and assigns a new address for its restart. */
   move(): void {
     this.crash('kill', 'moves');
     this.#moves += 1;
@@ -232,8 +232,8 @@ export class Member implements Resident {
   }
 
   /**
-   * Starts the member on another machine that shares its folder. That process takes the folder if the present one shows no sign of life
-   * for long enough. `done` gets whether it did.
+   * Starts a second process for this member on a machine that shares its data folder. The new process takes over the folder if the current
+   * process stops renewing its claim for long enough. `done` reports whether the takeover succeeded.
    */
   startElsewhere(done: (hasFolder: boolean) => void): void {
     const life = this.#life;
@@ -258,7 +258,7 @@ export class Member implements Resident {
     this.start();
   }
 
-  /** Resumes the processes whose folder was taken while they were paused, and reads through them. */
+  /** Resumes the processes that lost their data folder while paused, and checks that they serve no stale reads. */
   resumeFormer(): void {
     const { claims } = this.#world.rules;
     for (const life of this.#formerLives.splice(0)) {
@@ -273,7 +273,7 @@ export class Member implements Resident {
     }
   }
 
-  /** Stops the member in order: it hands over leadership, finishes requests, and closes the log. */
+  /** Stops the member gracefully: it hands over leadership, finishes requests, and closes the log. */
   stop(): void {
     const life = this.#life;
     if (life?.replica === undefined) return;
@@ -282,7 +282,7 @@ export class Member implements Resident {
     this.#killLater(life, 'could not stop in time');
   }
 
-  // ---- what comes in ---------------------------------------------------------------------------------------------
+  // ---- inputs ------ ---------------------------------------------------------------------------------------------
 
   enter(life: Life, run: () => void): void {
     if (life.over) return;
@@ -320,7 +320,7 @@ export class Member implements Resident {
     life.entered = true;
   }
 
-  /** Ignores errors of a life that is over. */
+  /** Handles an error thrown during a step. Errors are ignored if the process has already crashed. */
   #failed(life: Life, error: unknown): void {
     if (!life.over && !(error instanceof FolderRefused)) throw error;
     life.entered = false;
@@ -389,14 +389,14 @@ export class Member implements Resident {
     return true;
   }
 
-  /** Drops answers of a life that is over. */
+  /** Wraps `done` so that it is not called after the process has ended. */
   #answer<T>(life: Life, done: (result: T) => void): (result: T) => void {
     return (result) => {
       if (!life.over) done(result);
     };
   }
 
-  // ---- a start ---------------------------------------------------------------------------------------------------
+  // ---- startup ---------------------------------------------------------------------------------------------------
 
   #begin(life: Life): void {
     const { beginning, isAgain = false } = this.#world.founding.begin(this);
@@ -410,7 +410,7 @@ export class Member implements Resident {
       isForced: this.#isForced,
       halted: (error) => this.#halted(life, error),
       refuse: (error) => this.#refuse(error),
-      // The member may have died before it founded the cluster again.
+      // A joining member is not a stray: it may have crashed before it could found the cluster again.
       joining: () => {
         this.#isStray = false;
       },
@@ -437,7 +437,7 @@ export class Member implements Resident {
     };
   }
 
-  /** Only a damaged disk may be refused. Refusing any other one means that the member has lost data. */
+  /** Aborts the start. Rejecting a disk that the simulator did not damage is a violation, because the member itself has lost data. */
   #refuse(error: WalError): never {
     const isDamaged = this.#damage !== undefined;
     require(isDamaged, 'recovery', () => `${this.name} refuses to start: ${error.message}`);
@@ -601,7 +601,7 @@ export class Member implements Resident {
     };
   }
 
-  // ---- the end of a life -----------------------------------------------------------------------------------------
+  // ---- shutdown -------- -----------------------------------------------------------------------------------------
 
   #halted(life: Life, reason: HaltReason): void {
     if (life.over) return;

@@ -71,7 +71,7 @@ export class Stream implements RandomStream {
   }
 }
 
-/** Makes seeds for the states of streams. The state of xoshiro must not be all zeros; successive seeds differ, so it is not. */
+/** Generates the initial state words of a stream. Successive words differ, so the state is never all zeros, which xoshiro forbids. */
 function splitmix(seed: number, name: string): () => number {
   let state = (seed % WORD) ^ Math.imul(Math.floor(seed / WORD), 0x9e3779b1);
   for (let i = 0; i < name.length; i += 1) state = Math.imul(state ^ name.charCodeAt(i), 0x01000193) ^ (state >>> 15);
@@ -103,7 +103,7 @@ export class SeededRandom implements Random {
     return stream;
   }
 
-  /** Returns streams for one part of the world. */
+  /** Returns a generator whose stream names are scoped by `prefix`. */
   within(prefix: string): SeededRandom {
     return new SeededRandom(this.#seed, `${this.#prefix}${prefix}/`);
   }

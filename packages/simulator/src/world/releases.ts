@@ -1,4 +1,4 @@
-/** Keeps the release that each simulated member runs from its next start on. */
+/** Tracks which release each simulated member runs. A change takes effect at the member's next start. */
 import { FIRST_VERSION, VERSIONS, type Versions } from '@quorate/replica/internal';
 
 /** Versions of release 0.1.0, of the present release, and of a future one. */
@@ -14,7 +14,7 @@ export class Releases {
   readonly #first: number;
   readonly #changed = new Map<string, number>();
 
-  /** `isUpgraded`: members start with the oldest release. */
+  /** If `isUpgraded` is true, members start on the oldest release so that the run can upgrade them. */
   constructor(isUpgraded: boolean) {
     this.#first = isUpgraded ? 0 : PRESENT;
   }

@@ -21,7 +21,7 @@ import type { FaultName, Scenario } from './scenario.js';
 import type { Schedule } from './schedule.js';
 import type { Tamper } from './tamper.js';
 
-/** `torn`: power fails during writes that reached the disk in order. */
+/** `torn` is a power loss in which only a prefix of the unsynced writes reaches the disk. */
 export type CrashKind = 'power' | 'kill' | 'torn';
 
 /** A member as the world sees it. */
@@ -33,24 +33,24 @@ export interface Resident {
   readonly isPaused: boolean;
   readonly life: Life | undefined;
   readonly replica: Replica | undefined;
-  /** Runs an input of a life: now, later if the process is paused, or never if the life is over. */
+  /** Runs a callback in the member's process. The callback is deferred while the process is paused, and dropped if `life` has ended. */
   enter(life: Life, run: () => void): void;
   crash(kind: CrashKind, why: string): void;
 }
 
 export type Consultation = Extract<WaitingStep, { readonly kind: 'consult' }>;
 
-/** How the first members of a cluster come to be members. */
+/** A strategy for bootstrapping the cluster. */
 export interface Founding {
-  /** Whether the member's id, or the id that it would have, is on a list, with its address. */
+  /** Whether the initial cluster list fixes this member's id and address. */
   lists(member: Resident): boolean;
-  /** Returns how a member begins if its folder is empty. `isAgain`: the cluster exists, and the member founds it once more. */
+  /** Returns how a member with an empty data folder should start. `isAgain` is true if it founds a cluster that already exists. */
   begin(member: Resident): { readonly beginning: Beginning; readonly isAgain?: boolean };
   /** Whether a member that wants to join may found the cluster because there is none. */
   mayFound(member: Resident): boolean;
-  /** Asks the other members for their state. `give up`: an operator has the member added instead. */
+  /** Queries the other members' status. Reports `give up` if an operator decides to add the member to the running cluster instead. */
   consult(member: Resident, life: Life, step: Consultation, done: (answer: BootAnswer | 'give up') => void): void;
-  /** Ends the member's answers to such questions. */
+  /** Stops answering other founders' status queries on behalf of this starting process. */
   leave(life: Life): void;
 }
 
@@ -66,7 +66,7 @@ export interface Surroundings {
   readonly platform: Platform;
   readonly founding: Founding;
   readonly releases: Releases;
-  /** Faults may happen. */
+  /** True during the storm, the phase of a run in which faults are injected. */
   readonly isStorm: boolean;
   isOn(fault: FaultName): boolean;
   drawCrashKind(random: Stream): CrashKind;
@@ -74,10 +74,10 @@ export interface Surroundings {
   belongs(member: Resident, clusterId: number): void;
   ended(member: Resident): void;
   /**
-   * Addresses of members: those that the reached members report, and those that one more member reports, whose address an operator gave.
+   * Returns the peer addresses reported by the members in `reached` and by one extra member, as if an operator had supplied its address.
    */
   addressesFor(asking: Resident, reached: readonly PeerAddress[]): readonly PeerAddress[];
-  /** Asks another member, or two at once, to add this one. Undefined: no answer, or a refusal. */
+  /** Sends a join request to one member, or to two at once. `done` gets undefined on a timeout or refusal. */
   askToJoin(asking: Resident, request: AddRequest, done: (answer: AdminAnswer | undefined) => void): void;
   /** Whether the answer to the member's join request is lost. The member then learns the cluster only from members that dial it. */
   losesAnswer(member: Resident): boolean;

@@ -1,4 +1,4 @@
-/** Checks the parts of scenarios that people write: a mistyped name would change nothing, and a senseless value would fail every run. */
+/** Validates user-supplied scenario settings. Otherwise a mistyped name would be ignored, and an invalid value would fail every run. */
 import { REPLICA_LIMITS } from '@quorate/replica/internal';
 import { FAULT_NAMES, PLAN_NAMES, type Scenario, STORE_ASKS } from './scenario.js';
 
@@ -114,7 +114,7 @@ export function checkParts(parts: unknown): asserts parts is Partial<Scenario> {
   }
 }
 
-/** Returns why parts that are allowed one by one cannot be combined; undefined if they can. */
+/** Describes a conflict between individually valid settings, or returns undefined if there is none. */
 export function contradictionIn(scenario: Scenario): string | undefined {
   const { gets, puts, deletes, swaps, storeClients, storeKeys } = scenario;
   if (gets + puts + deletes + swaps === 0) return 'gets, puts, deletes and swaps are all 0: clients have nothing to do';

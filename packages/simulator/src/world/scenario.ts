@@ -130,9 +130,9 @@ export interface Scenario {
    */
   readonly founding: 'alone' | 'listed' | 'together' | 'restored';
   readonly stormMs: number;
-  /** The plan that the storm repeats, beside the other faults. */
+  /** The scripted fault sequence to repeat, in addition to random faults. */
   readonly plan: PlanName | 'none';
-  /** Weights of the faults that the storm draws. */
+  /** Relative weights of the random faults. */
   readonly faults: Readonly<Partial<Record<FaultName, number>>>;
   /** Mean milliseconds between two faults. */
   readonly faultIntervalMs: number;
@@ -177,21 +177,21 @@ export interface Scenario {
   readonly swaps: number;
   /** Probability that a client reads a member's present and past state before an operation. */
   readonly looks: number;
-  /** Probability that a client then compacts history at the last revision that it knows. */
+  /** Probability that a client requests a compaction at its last known revision before an operation. */
   readonly compactions: number;
-  /** Probability that a put also reads the past of its key, in one transaction. */
+  /** Probability that a put also reads its key at an earlier revision, in the same transaction. */
   readonly lookBacks: number;
 
-  /** Clients that use the whole store, on their own keys; 0 turns off this and the following settings. */
+  /** Number of clients that exercise the full store API, on separate keys. 0 also disables the settings below. */
   readonly storeClients: number;
   readonly storeKeys: number;
   readonly storeThinkMs: number;
-  /** Weights of the requests of these clients. */
+  /** Relative weights of the store clients' request kinds. */
   readonly storeMix: Readonly<Record<StoreAsk, number>>;
   /** Longest lease in seconds; leases last whole seconds. */
   readonly leaseSecondsMax: number;
   readonly watchers: number;
-  /** Probability that a watcher refuses further events for a while after a call. */
+  /** Probability that a watcher applies backpressure for a while after a batch of events. */
   readonly slowWatching: number;
   /** Probability that a watcher continues at another member when it checks its watch. */
   readonly watchMoves: number;
@@ -202,9 +202,9 @@ export type StoreAsk = (typeof STORE_ASKS)[number];
 
 /** Share of runs whose members found the cluster together. */
 const TOGETHER_CHANCE = 0.25;
-/** Share of these runs that follow the plan `forgotten-founder`. */
+/** Share of jointly founded runs that follow the plan `forgotten-founder`. */
 const FORGOTTEN_CHANCE = 0.15;
-/** Share of the other runs that follow the plan `forgetful-founder`, with a founder that is alone on its list. */
+/** Share of single-founder runs that follow the plan `forgetful-founder`. */
 const FORGETFUL_CHANCE = 0.04;
 
 /** Share of runs that follow a plan in which operators act. */
@@ -219,7 +219,7 @@ const RESTORED_CHANCE = 0.04;
 const KiB = 1024;
 const MiB = 1024 * KiB;
 const SECOND_MS = 1_000;
-/** Share of runs that use the whole store. */
+/** Share of runs that exercise the full store API. */
 const STORE_CHANCE = 0.35;
 /** Shortest election timeout for runs with leases. With a shorter one, the run ends before a lease does. */
 const LEASE_ELECTION_MS_MIN = 100;
@@ -253,7 +253,7 @@ function drawOrdinaryScenario(random: Stream): Scenario {
   return random.chance(FORGETFUL_CHANCE) ? withLossOfFounder(random, whole, 'listed') : { ...whole, founding: 'alone' };
 }
 
-/** These plans rely on the members' addresses, names and disks, so no other fault removes a member or replaces its disk. */
+/** Adds an operator plan. These plans rely on members' addresses, names and disks, so faults that remove or wipe members are disabled. */
 function withOperators(random: Stream, scenario: Scenario): Scenario {
   const plan = random.pick(OPERATORS_PLANS);
   const { crash, partition, flap, transfer } = scenario.faults;
@@ -267,7 +267,7 @@ function withOperators(random: Stream, scenario: Scenario): Scenario {
   };
 }
 
-/** A returning member receives more entries than fit into one frame of its log, and no snapshot. */
+/** Sets up the plan `torn-write`: a lagging member must catch up without a snapshot, in a write that spans several log frames. */
 function withLongWrites(random: Stream, scenario: Scenario): Scenario {
   const planned = withPlan(random, { ...scenario, ...NO_STORE_WORK, faults: {} }, 'torn-write');
   const electionMs = planned.electionTicks * planned.tickMs;
@@ -289,7 +289,7 @@ function withLongWrites(random: Stream, scenario: Scenario): Scenario {
   };
 }
 
-/** Other machines can start a member on its folder. No other fault ends a process. */
+/** Sets up the plan `second-machine`, in which machines share data folders. Other faults that end a process are disabled. */
 function withSharedFolders(random: Stream, scenario: Scenario): Scenario {
   const { partition, flap } = scenario.faults;
   const faults = Object.fromEntries(Object.entries({ partition, flap }).filter(([, weight]) => weight !== undefined));
@@ -339,7 +339,7 @@ export function drawChanceScenario(random: Stream): Scenario {
   };
 }
 
-/** Adds clients that use the whole store to some runs. They cost time, and hide failures that single keys show. */
+/** Adds clients that exercise the full store API. Only some runs have them, as they are slow and can mask single-key failures. */
 function withStoreWork(random: Stream, scenario: Scenario): Scenario {
   const electionMs = scenario.electionTicks * scenario.tickMs;
   // Shorter runs would end before their leases do.
@@ -366,7 +366,7 @@ function withStoreWork(random: Stream, scenario: Scenario): Scenario {
   };
 }
 
-/** Gives a plan time, members and requests, and few other faults. */
+/** Adapts a scenario to a fault plan: enough time, members and requests, and few other faults. */
 export function withPlan(random: Stream, scenario: Scenario, plan: PlanName = random.pick(PLANS_BY_CHANCE)): Scenario {
   const { electionTicks, tickMs } = scenario;
   const electionMs = electionTicks * tickMs;
@@ -386,7 +386,7 @@ export function withPlan(random: Stream, scenario: Scenario, plan: PlanName = ra
     reads: lease ? 'lease' : scenario.reads,
     clockSkew: lease ? 0 : scenario.clockSkew,
     clients: Math.max(scenario.clients, 3),
-    // Plans leave many writes without an answer. On one key, too many orders of these writes would be possible to check.
+    // Use several keys: plans leave many writes unanswered, and on a single key there would be too many orderings to check.
     keys: Math.max(scenario.keys, 4),
     ...(needsTrimming ? { thinkMs: electionMs / 64, puts: 4, valueBytesMax: 64 } : {}),
     limits: needsTrimming ? { ...scenario.limits, logMemoryStepBytes: 16 } : scenario.limits,

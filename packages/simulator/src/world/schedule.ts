@@ -24,7 +24,7 @@ export class Schedule {
 
   readonly after = (delayMs: number, run: () => void): void => this.at(this.#nowMs + Math.max(0, delayMs), run);
 
-  /** Schedules an event; times in the past count as now. */
+  /** Schedules an event at `atMs`, which must not be in the past. */
   at(atMs: number, run: () => void): void {
     this.#sequence += 1;
     this.#insert({ atMs, sequence: this.#sequence, run });

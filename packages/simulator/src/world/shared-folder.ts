@@ -1,6 +1,6 @@
 /**
- * A data folder that several machines share, where no kernel knows whether the holder of a claim runs. The process that has the folder
- * renews its claim. Another process takes the folder when the claim was not renewed for long enough.
+ * A data folder shared by several machines, so no kernel can tell whether its owner is alive. The owning process periodically renews a
+ * claim. Another process may take over the folder once the claim has gone unrenewed for long enough.
  */
 import {
   DiskError,
@@ -15,14 +15,14 @@ import type { Schedule } from './schedule.js';
 
 /** Election timeouts without a renewal after which the folder may be taken. */
 const STILL_ELECTIONS = 3;
-/** Number of looks at the claim within that time. */
+/** Number of times the claim is polled within STILL_ELECTIONS election timeouts. */
 const LOOKS = 40;
 
 export interface FolderUser {
   readonly loop: EventLoop;
-  /** Runs an input of the process: now, later if the process is paused, or never. */
+  /** Runs a callback in the process. The callback is deferred while the process is paused, and dropped if it has ended. */
   readonly enter: (run: () => void) => void;
-  /** Another process has the folder. */
+  /** Called when another process has taken over the folder. */
   readonly lost: (error: DiskError) => void;
 }
 
@@ -57,7 +57,7 @@ export class SharedFolder {
     });
   }
 
-  /** Tries to take the folder for another machine. `done` gets whether it may use the folder. `isOver` ends the attempt. */
+  /** Tries to take over the folder from another machine, and reports success to `done`. Gives up when `isOver` returns true. */
   take(isOver: () => boolean, done: (isTaken: boolean) => void): void {
     const vigil = new Vigil(this.#claims, this.#claims.names, this.#stillMs, this.#schedule.nowMs);
     const look = (): void => {
@@ -69,7 +69,7 @@ export class SharedFolder {
   }
 }
 
-/** The sign of life of a claim is the number of its renewals. */
+/** In-memory claims on the folder. Each claim's renewal counter serves as its heartbeat. */
 class Claims implements ForeignClaims {
   readonly #renewals = new Map<string, number>();
   readonly #taken = new Map<string, number>();

@@ -1,4 +1,4 @@
-/** Delays completions of disk operations on some files, as a disk does that does not answer for them. */
+/** Simulates a disk that hangs for selected files, by delaying the completion of their operations. */
 import type { Schedule } from './schedule.js';
 
 export class Stall {
@@ -18,7 +18,7 @@ export class Stall {
 
   end(): void {
     this.#part = undefined;
-    // Later, because a call into the member may be running now.
+    // Defer the completions, because a call into the member may be in progress.
     for (const run of this.#waiting.splice(0)) this.#schedule.after(0, run);
   }
 

@@ -46,7 +46,7 @@ export class Start {
     this.#owner = owner;
   }
 
-  /** Must be called within an input of the member. */
+  /** Starts the boot sequence. Must be called inside member.enter(). */
   begin(beginning: Beginning): void {
     const { scenario, releases } = this.#world;
     const { member, seams, isForced, booted } = this.#owner;
@@ -102,7 +102,7 @@ export class Start {
       schedule.after(JOIN_RETRY_TICKS * scenario.tickMs, () => member.enter(life, () => this.#join(joining, done)));
     const request = {
       ...joining,
-      // A learner that is not promoted by itself waits until Nemesis asks for its promotion.
+      // Without automatic promotion, the member stays a learner until Nemesis promotes it.
       promoteWhenCaughtUp: !this.#world.isOn('promote') || random.stream('join').chance(0.5),
     };
     this.#world.askToJoin(member, request, (answer) => {
@@ -120,7 +120,7 @@ export class Start {
     });
   }
 
-  /** An operator has the member added to the cluster instead of founding it. */
+  /** Simulates an operator who makes the member join the existing cluster instead of founding it. */
   #askInstead(why: string): void {
     const { member, life } = this.#owner;
     this.#world.log.note('member', member.name, `is added anew: ${why}`);

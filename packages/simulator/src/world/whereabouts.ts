@@ -1,4 +1,4 @@
-/** Members that look for the others while they hear no leader, as member/peer-finder.ts of @quorate/replica does. */
+/** Simulates peer rediscovery by members that hear from no leader, like member/peer-finder.ts of @quorate/replica. */
 import type { Life } from './life.js';
 import type { Resident, Surroundings } from './resident.js';
 

@@ -46,7 +46,7 @@ export class World implements Surroundings {
   readonly log: EventLog;
   readonly network: MemoryNetwork;
   readonly rules: ClusterRules;
-  /** Exists in runs that use the whole store. */
+  /** Reference model of the store; undefined in runs without store clients. */
   readonly oracle: Oracle | undefined;
   readonly platform: Platform = nodePlatform;
   readonly values: Values = new Values();
@@ -56,14 +56,14 @@ export class World implements Surroundings {
   readonly #arena: Arena = new Arena();
   readonly #latency: Stream;
   readonly #choices: Stream;
-  /** Faults may happen. Afterwards everything heals. */
+  /** True during the storm, the phase of a run in which faults are injected. */
   isStorm = true;
-  /** Clients only read. */
+  /** While true, clients send only reads. */
   isQuiet = false;
   crashes = 0;
-  /** Called when the life of a member ends. */
+  /** Called when a member's process ends. */
   onEnd: (member: Member) => void = () => {};
-  /** Called when a member learns its id, which may differ from the id of its former life. */
+  /** Called when a member learns its id, which may differ from its id before the restart. */
   onIdentified: () => void = () => {};
   #clusterId = 0;
 
@@ -86,7 +86,8 @@ export class World implements Surroundings {
   #makeFounding(): Founding {
     const { founding, members } = this.scenario;
     if (founding === 'listed') return new ListedFounding(this, this.members[0] as Member);
-    // A single listed founder that loses its disk has nobody to ask (docs/decisions/0010). A plan of its own covers that case.
+    // One-member clusters use LoneFounding, because a sole listed founder that loses its disk has no peer to ask (docs/decisions/0010). The
+    // plan `forgetful-founder` covers that case.
     return founding === 'alone' || founding === 'restored' || members === 1
       ? new LoneFounding(this)
       : new CommonFounding(this, this.members);
@@ -145,7 +146,7 @@ export class World implements Surroundings {
     return member;
   }
 
-  // ---- what members ask of it ------------------------------------------------------------------------------------
+  // ---- services for members - ------------------------------------------------------------------------------------
 
   get hasCluster(): boolean {
     return this.#clusterId !== 0;
@@ -227,7 +228,7 @@ export class World implements Surroundings {
     return from && { clusterId: this.#clusterId, from: from.memberId };
   }
 
-  // ---- what is known from outside ---------------------------------------------------------------------------------
+  // ---- global view -------------- ---------------------------------------------------------------------------------
 
   get upMembers(): readonly Member[] {
     return this.members.filter((member) => member.isUp);
