@@ -19,7 +19,7 @@ export interface Permission {
 
 export interface AuthStatus {
   readonly enabled: boolean;
-  /** Number of changes of users and roles, beginning at 1. */
+  /** Revision of the auth configuration: starts at 1 and increases with each change to users or roles. */
   readonly revision: number;
 }
 
@@ -45,7 +45,7 @@ export class Auth {
     return { enabled, revision: authRevision };
   }
 
-  /** Enables authentication: every later call needs a user with the right to it. The user `root` with the role `root` must exist. */
+  /** Enables authentication, so that later calls need an authorized user. The user `root` must exist and have the role `root`. */
   async enable(options?: CallOptions): Promise<void> {
     await this.#calls.call(METHODS.AuthEnable, {}, optionsOf('enable', options, CALL));
   }
@@ -54,7 +54,7 @@ export class Auth {
     await this.#calls.call(METHODS.AuthDisable, {}, optionsOf('disable', options, CALL));
   }
 
-  /** Without a password, the user can only be the name in a client certificate. */
+  /** Creates a user. A user without a password can authenticate only with a client certificate. */
   async addUser(name: string, password?: string, options?: CallOptions): Promise<void> {
     const taken = optionsOf('addUser', options, CALL);
     const request = { name: text('name', name), password: password === undefined ? '' : secret(password) };
@@ -76,7 +76,7 @@ export class Auth {
     return (await this.#calls.call(METHODS.UserList, {}, optionsOf('users', options, CALL))).users;
   }
 
-  /** The roles of a user. A user may ask for its own. */
+  /** Returns a user's roles. Users do not need the `root` role to list their own roles. */
   async rolesOf(user: string, options?: CallOptions): Promise<readonly string[]> {
     const taken = optionsOf('rolesOf', options, CALL);
     return (await this.#calls.call(METHODS.UserGet, { name: text('user', user) }, taken)).roles;
@@ -104,13 +104,16 @@ export class Auth {
     return (await this.#calls.call(METHODS.RoleList, {}, optionsOf('roles', options, CALL))).roles;
   }
 
-  /** The permissions of a role. A user may ask for its own roles. */
+  /** Returns a role's permissions. Users do not need the `root` role to inspect their own roles. */
   async permissionsOf(role: string, options?: CallOptions): Promise<readonly Permission[]> {
     const taken = optionsOf('permissionsOf', options, CALL);
     return (await this.#calls.call(METHODS.RoleGet, { role: text('role', role) }, taken)).perm.map(permissionOf);
   }
 
-  /** `grantPermission('writer', 'readwrite', { prefix: 'jobs/' })`. A second grant of the same keys replaces the first. */
+  /**
+   * Grants a role access to keys: `grantPermission('writer', 'readwrite', { prefix: 'jobs/' })`. Replaces an earlier grant for the same
+   * keys.
+   */
   async grantPermission<Given extends SelectingKeys<Given>>(
     role: string,
     kind: Access,
@@ -122,7 +125,7 @@ export class Auth {
     await this.#calls.call(METHODS.RoleGrantPermission, { name: text('role', role), perm }, taken);
   }
 
-  /** `keys` must be the same as in the grant. */
+  /** Revokes a permission. `keys` must match the keys passed to grantPermission(). */
   async revokePermission<Given extends SelectingKeys<Given>>(
     role: string,
     keys: Given,
@@ -134,7 +137,7 @@ export class Auth {
   }
 }
 
-/** Does not repeat a wrong value in the error, as it may be a password. */
+/** Validates a password without including it in the error message. */
 function secret(value: unknown): string {
   return text('password', typeof value === 'string' ? value : undefined);
 }

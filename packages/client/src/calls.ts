@@ -1,8 +1,8 @@
 /**
- * Sends calls to an endpoint, and repeats them where that is safe.
+ * Sends calls to an endpoint, and retries them when that is safe.
  *
- * As in etcd's own clients, a read is repeated at another endpoint if the present one is UNAVAILABLE, a write only if it was not sent. For
- * all other failures, the error's outcome shows the caller whether the request may have been applied.
+ * As in etcd's clients, a read is retried on another endpoint after UNAVAILABLE; a write is retried only if it was never sent. For all
+ * other failures, the error's `outcome` says whether the request may have been applied.
  */
 import { type Codec, etcdErrorNameOf, GRPC_CODES, type MessageInit, type Method, SERVICES } from '@quorate/proto';
 import { type ClientConfig, DURATION_MAX_MS, type Settings } from './arguments/client-options.js';
@@ -57,7 +57,7 @@ export class Calls {
         ? undefined
         : (connection) => this.#authenticate(connection, { name: auth.user, password: auth.password }),
     );
-    // Each call adds a listener, and `callsMax` limits the calls.
+    // Each call adds an abort listener to `closing`, so `callsMax` also bounds the number of listeners.
   }
 
   get origins(): readonly string[] {
@@ -107,7 +107,7 @@ export class Calls {
     );
   }
 
-  /** Drops the client's token if the error is about it. Returns whether it did, so that the call can be repeated. */
+  /** Discards the cached auth token if the error says that it is invalid. Returns true if the call can be retried with a new token. */
   renewsToken({ etcdName }: ClientError): boolean {
     return this.#tokens.renew(etcdName);
   }
@@ -171,7 +171,7 @@ export class Calls {
         const isRenewed = renewals < TOKEN_RENEWALS_MAX && this.renewsToken(clientFailure);
         if (isRenewed) renewals += 1;
         const mayWorkElsewhere = this.#mayWorkElsewhere(clientFailure, options);
-        // A member that does not answer may hang for long: the next call uses another one.
+        // A member that timed out may stay unresponsive, so the next call uses a different endpoint.
         const timedOut = failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED;
         if ((mayWorkElsewhere || timedOut) && connection !== undefined) this.#endpoints.avoid(connection);
         const mayRepeat = isRenewed || (mayWorkElsewhere && (isRepeatable || isUnbegun(failure, clientFailure)));
@@ -307,7 +307,7 @@ export class Calls {
   }
 }
 
-/** Largest number of times that a call is repeated with a new token. Changes of users may make each token useless. */
+/** Maximum retries of a call with a new token. Concurrent changes to users can invalidate every new token. */
 const TOKEN_RENEWALS_MAX = 3;
 
 /** Starts a request on a connection, which may have closed since it was chosen. */
@@ -361,7 +361,7 @@ function decode<Response>(
   }
 }
 
-/** Waits for work within a call's limits. The work itself continues, because other calls may need it. */
+/** Awaits `work` until the call times out or is canceled. The work itself is not canceled, because other calls may share it. */
 async function within<T>(work: Promise<T>, { cancellation, remainingMs }: Bounds): Promise<T> {
   let finish: (() => void) | undefined;
   const stopped = new Promise<never>((_, reject) => {

@@ -54,7 +54,7 @@ export class Cluster {
     return { clusterId: header?.clusterId ?? 0n, members: members.map(memberOf) };
   }
 
-  /** Adds a member. Call it before you start the member, which recognizes itself by its peer URLs. */
+  /** Adds a member to the cluster. Call this before starting the new member, which is identified by its peer URLs. */
   async add(peerUrls: readonly string[], options?: AddOptions): Promise<MemberInfo> {
     const taken = optionsOf('add', options, ADD);
     const peerURLs = urls('peerUrls', peerUrls);

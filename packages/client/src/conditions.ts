@@ -1,4 +1,4 @@
-/** Conditions of transactions: those of every store, with errors of the client. */
+/** Transaction conditions from @quorate/recipes, wrapped to throw ClientErrors. */
 import { Compare } from '@quorate/proto';
 import { type Condition, type Conditions, when as storeWhen } from '@quorate/recipes';
 import { allAsClient, type Check, listOf } from './arguments/kinds.js';

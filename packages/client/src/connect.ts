@@ -1,4 +1,4 @@
-/** A cluster over the network, with the interface of every store. */
+/** connect(): the Store interface for a remote cluster. */
 import { STORE_CLOSED, Store } from '@quorate/recipes';
 import type { ClientOptions } from './arguments/client-options.js';
 import { Client } from './client.js';
@@ -7,11 +7,11 @@ import { wireOf } from './remote-wire.js';
 
 /** A store that a client reaches over the network. */
 export class ClientStore extends Store {
-  /** The client, for all of etcd's API: members, maintenance, and every method by its name. */
+  /** The underlying client, for the rest of etcd's API: membership, maintenance and raw calls. */
   readonly client: Client;
   readonly #backend: WireBackend;
 
-  /** Made by connect(). Closing the store closes the client. */
+  /** Created by connect(). Closing the store closes the client. */
   constructor(client: Client) {
     const backend = new WireBackend(wireOf(client));
     super(backend);

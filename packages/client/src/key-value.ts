@@ -3,7 +3,7 @@ import { Buffer } from 'node:buffer';
 import type { KeyValue as WireKeyValue } from '@quorate/proto';
 import type { KeyValue } from '@quorate/recipes';
 
-/** Returns a response's bytes as a Buffer. Copies them if they are less than half of the response, so that they do not keep it in memory. */
+/** Converts a slice of a response to a Buffer. Slices up to half the response are copied, so that the response can be freed. */
 export function bufferOf(bytes: Uint8Array): Buffer {
   const isMostOfIt = bytes.byteLength * 2 > bytes.buffer.byteLength;
   return isMostOfIt ? Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength) : Buffer.from(bytes);

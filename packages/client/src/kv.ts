@@ -22,8 +22,8 @@ import { runTxn, Txn } from './txn.js';
 
 export interface PutOptions extends CallOptions, PutSettings {
   /**
-   * Time after which the store deletes the key, in milliseconds. Excludes `lease` and `keepLease`. etcd refuses such a put; the store of
-   * connect() works there too.
+   * Time to live of the key in milliseconds. Cannot be combined with `lease` or `keepLease`. etcd servers reject this option; with etcd,
+   * use the store returned by connect(), which emulates it.
    */
   readonly ttlMs?: number;
 }
@@ -32,7 +32,7 @@ export interface PutResult {
   readonly revision: number;
   /** Whether the key did not exist before. */
   readonly created: boolean;
-  /** The pair before the put, if you asked for it and the key existed. */
+  /** The previous key-value pair, if the `previous` option was set and the key existed. */
   readonly previous: KeyValue | undefined;
 }
 
@@ -49,7 +49,7 @@ export interface DeleteOptions extends CallOptions {
 export interface DeleteResult {
   readonly revision: number;
   readonly deleted: number;
-  /** The deleted pairs, empty unless you asked for them. */
+  /** The deleted key-value pairs. Empty unless the `previous` option was set. */
   readonly previous: readonly KeyValue[];
 }
 
@@ -107,14 +107,14 @@ export class Kv {
     };
   }
 
-  /** Writes a value only if the key does not exist. `created` is whether it did so. */
+  /** Writes a value only if the key does not exist. `created` reports whether the value was written. */
   async create(key: Bytes, value: Bytes, options?: PutOptions): Promise<PutResult> {
     const taken = optionsOf('create', options, PUT_OPTIONS);
     const { succeeded, revision } = await this.#putIf(when.absent(key), key, value, taken);
     return { revision, created: succeeded, previous: undefined };
   }
 
-  /** Writes a value only if the key's modRevision is `expectedModRevision`, 0 for a key that does not exist. */
+  /** Writes a value only if the key's modRevision equals `expectedModRevision`. Pass 0 to require that the key does not exist. */
   async compareAndSet(key: Bytes, expectedModRevision: number, value: Bytes, options?: PutOptions): Promise<SetResult> {
     const taken = optionsOf('compareAndSet', options, PUT_OPTIONS);
     const expected = count('expectedModRevision', expectedModRevision);

@@ -17,7 +17,7 @@ interface Deadline {
   endsMs: number;
   /** Error of the last renewal, if it failed. */
   problem: unknown;
-  /** Whether the lease has ended. True before the signal is aborted. */
+  /** Whether the lease has ended. Set just before the signal is aborted. */
   isOver: boolean;
 }
 
@@ -34,7 +34,7 @@ export class LeaseDeadlines implements LeaseClock {
     return this.#hasLeases;
   }
 
-  /** Adds a lease that was granted, and returns its signal. An older lease with the same ID has ended. */
+  /** Tracks a newly granted lease and returns its signal. An older lease with the same ID is treated as lost. */
   begin(id: bigint, endsMs: number): AbortSignal {
     this.lose(id, LEASE_NOT_FOUND);
     this.#hasLeases = true;
@@ -53,7 +53,7 @@ export class LeaseDeadlines implements LeaseClock {
     deadline.problem = undefined;
   }
 
-  /** Records why a renewal failed: it is the cause of the error if the lease expires. */
+  /** Records a renewal failure, to be reported as the error's `cause` if the lease expires. */
   blame(id: bigint, problem: unknown): void {
     const deadline = this.#deadlines.get(id);
     if (deadline !== undefined) deadline.problem = problem;
@@ -90,7 +90,7 @@ export class LeaseDeadlines implements LeaseClock {
       } else this.#firstEndMs = Math.min(this.#firstEndMs, deadline.endsMs);
     }
     this.#setTimer();
-    // Count first: a listener of the signal may send a request, which calls this method again.
+    // Update the count first: an abort listener may send a request, which re-enters this method.
     this.#endedCount += ended.length;
     for (const id of ended) this.lose(id, 'the lease has not been renewed for its whole time to live');
     return this.#endedCount;
@@ -115,13 +115,13 @@ export class LeaseDeadlines implements LeaseClock {
     const waitMs = Math.min(Math.max(0, Math.ceil(this.#firstEndMs - performance.now())), DURATION_MAX_MS);
     this.#timer = setTimeout(() => {
       this.endExpired();
-      // The timer may fire a moment early, or after DURATION_MAX_MS.
+      // Re-arm the timer: it may have fired slightly early, or its delay was capped at DURATION_MAX_MS.
       this.#setTimer();
     }, waitMs);
     if (this.#isClosed) this.#timer.unref();
   }
 
-  /** Returns the lease's signal, which checks the time whenever it is read. */
+  /** Returns the lease's signal, patched so that reading `aborted` checks for expiry. */
   #punctual(deadline: Deadline): AbortSignal {
     const { signal } = deadline.lost;
     return Object.defineProperties(signal, {

@@ -14,15 +14,15 @@ interface Kept {
   ttlMs: number;
   /** Time of the next renewal, in milliseconds of performance.now(). */
   dueMs: number;
-  /** Time at which the present renewal was sent, undefined if there is none. */
+  /** When the in-flight renewal was sent, or undefined if none is in flight. */
   askedMs: number | undefined;
 }
 
 type Stream = ClientStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
 
-/** A lease is renewed after 1/RENEWALS_PER_TTL of its time. A stream that is silent for as long is replaced. */
+/** A lease is renewed every TTL / RENEWALS_PER_TTL. The stream is replaced if a renewal goes unanswered for the same interval. */
 const RENEWALS_PER_TTL = 3;
-/** Time between two checks, far below the shortest time to live, which is one second. */
+/** Interval between renewal checks. Well below the minimum TTL of one second. */
 const TICK_MS = 100;
 
 export class LeaseKeeper {
@@ -58,7 +58,7 @@ export class LeaseKeeper {
     await this.#run;
   }
 
-  /** Opens one stream after the other while there are leases to renew. Never rejects. */
+  /** Keeps a renewal stream open, reconnecting as needed, while there are leases to renew. Never rejects. */
   async #renew(): Promise<void> {
     this.#isRunning = true;
     const timer = setInterval(() => this.#tick(), TICK_MS);
@@ -86,7 +86,7 @@ export class LeaseKeeper {
       if (this.#kept.size > 0) await pause(backoff.nextMs(!isOpen), cancellation);
     }
     clearInterval(timer);
-    // No other code ran since the loop's last check, so no lease is missed: the next keep() starts another run.
+    // There is no await since the loop condition, so no lease can have been added unnoticed. The next keep() restarts the loop.
     this.#isRunning = false;
   }
 
@@ -100,7 +100,7 @@ export class LeaseKeeper {
       else if (kept.askedMs !== undefined) patienceMs = Math.min(patienceMs, kept.ttlMs / RENEWALS_PER_TTL);
       else if (nowMs >= kept.dueMs && this.#stream !== undefined) {
         kept.askedMs = nowMs;
-        // One renewal for each lease at a time: this limits the stream's buffer.
+        // No need to await: each lease has at most one renewal in flight, which bounds the stream's buffer.
         void this.#stream.send({ ID: kept.id });
       }
     }
@@ -119,7 +119,7 @@ export class LeaseKeeper {
       return;
     }
     kept.ttlMs = ttlSeconds * 1000;
-    // Count from the request: the server renewed the lease after that, so it does not expire earlier there.
+    // Measure the TTL from when the request was sent, so that the lease never expires on the server before it does locally.
     kept.dueMs = kept.askedMs + kept.ttlMs / RENEWALS_PER_TTL;
     this.#deadlines.extend(id, kept.askedMs + kept.ttlMs);
     kept.askedMs = undefined;

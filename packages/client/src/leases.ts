@@ -60,7 +60,7 @@ export class Leases {
   async grant(ttlSeconds: number, options?: GrantOptions): Promise<Lease> {
     const taken = optionsOf('grant', options, GRANT);
     const request = { TTL: count('ttlSeconds', ttlSeconds), ID: taken.id };
-    // Count from the request: the server starts to count later, so the lease does not expire earlier there.
+    // Measure the TTL from when the request was sent, so that the lease never expires on the server before it does locally.
     let askedMs = 0;
     const response = await this.#calls.call(METHODS.LeaseGrant, request, taken, () => {
       askedMs = performance.now();
@@ -109,7 +109,7 @@ export class Leases {
     return leases.map(({ ID }) => ID);
   }
 
-  /** Renews a lease once. Returns the seconds that it has then, 0 if there is no such lease. */
+  /** Renews a lease once. Returns its new TTL in seconds, or 0 if the lease does not exist. */
   async keepAliveOnce(id: bigint, options?: CallOptions): Promise<number> {
     const taken = optionsOf('keepAliveOnce', options, CALL);
     const request = { ID: leaseId('id', id) };

@@ -83,7 +83,7 @@ export class Maintenance {
     };
   }
 
-  /** Returns a backup of one revision in parts. Iterating throws if the connection is lost: then start again. */
+  /** Streams a backup of one revision in chunks. The iterator throws if the connection is lost, and the backup must be restarted. */
   snapshotPieces(options?: CallOptions): AsyncGenerator<SnapshotPiece, void, undefined> {
     return readSnapshot(this.#calls, optionsOf('snapshotPieces', options, CALL));
   }
@@ -93,7 +93,7 @@ export class Maintenance {
     return bytesOf(readSnapshot(this.#calls, optionsOf('snapshot', options, CALL)));
   }
 
-  /** Returns a hash of the keys and their history in one member. Equal members have equal hashes. */
+  /** Returns a hash of one member's keys and their history. Members with the same data return the same hash. */
   async hash(options?: HashOptions): Promise<HashResult> {
     const taken = optionsOf('hash', options, HASH);
     const { revision } = taken;
@@ -119,7 +119,7 @@ export class Maintenance {
     await this.#calls.call(METHODS.Defragment, {}, optionsOf('defragment', options, CALL));
   }
 
-  /** Makes another member the leader. Without `options.endpoint` the client looks for the present leader among its endpoints. */
+  /** Makes another member the leader. Without `options.endpoint` the client looks for the current leader among its endpoints. */
   async moveLeader(targetId: bigint, options?: CallOptions): Promise<void> {
     const taken = optionsOf('moveLeader', options, CALL);
     const request = { targetID: memberId('targetId', targetId) };
@@ -140,7 +140,7 @@ export class Maintenance {
     const leaders = looks
       .flatMap((look) => (look.status === 'fulfilled' ? [look.value] : []))
       .filter(({ memberId: id, leaderId }) => id === leaderId)
-      // A deposed leader may still believe that it leads: the highest term is right.
+      // A deposed leader may still claim leadership, so prefer the highest term.
       .toSorted((a, b) => b.raftTerm - a.raftTerm);
     const [leader] = leaders;
     if (leader !== undefined) return leader.endpoint;
@@ -150,7 +150,7 @@ export class Maintenance {
   }
 }
 
-/** Longest time that the search for the leader waits for a member. */
+/** Timeout for each member's status request while looking for the leader. */
 const LOOK_TIMEOUT_MS = 2_000;
 
 function alarmOf(given: unknown): MemberAlarm {

@@ -1,4 +1,4 @@
-/** Operations of transactions: those of every store, with errors of the client. */
+/** Transaction operations from @quorate/recipes, wrapped to throw ClientErrors. */
 import { RequestOp } from '@quorate/proto';
 import { type Operation, type Operations, putOf as putOfStore, op as storeOp } from '@quorate/recipes';
 import { allAsClient, asClient, type Check, listOf } from './arguments/kinds.js';
@@ -14,7 +14,7 @@ export const operationsOf: Check<readonly Operation[]> = listOf((name, value) =>
   return operation;
 }, 'a list of operations, each made with `op`');
 
-/** Makes a put of checked arguments. */
+/** Builds a put operation from already validated arguments. */
 export const putOf: typeof putOfStore = asClient(putOfStore);
 
 /** Makes operations for transactions. Each list of operations may put a key only once. */

@@ -71,12 +71,12 @@ export async function* readPages(
       const latest = revision === undefined ? {} : { revision };
       page = await readRange(calls, { key: first, rangeEnd }, { ...options, ...latest, limit });
     } catch (error) {
-      // The response was too large: these values are larger than the ones before.
+      // The page was too large, because its values are bigger than estimated. Retry with fewer keys.
       if (limit === 1 || !(error instanceof ClientError) || error.grpcName !== 'RESOURCE_EXHAUSTED') throw error;
       limit = Math.ceil(limit / 8);
       continue;
     }
-    // 0 means the newest revision, which could change between two pages.
+    // Pin the revision after the first page: 0 means "latest", which could change between pages.
     revision = revision === undefined || revision === 0 ? page.revision : revision;
     yield* page.keyValues;
     const last = page.keyValues.at(-1);

@@ -1,4 +1,4 @@
-/** Tells reads from writes. Like etcd's own clients, the client repeats only reads at another endpoint. */
+/** Classifies requests as reads or writes. As in etcd's clients, only reads are retried on another endpoint once sent. */
 import type { AlarmRequest, AnyMethod, MessageInit, TxnRequest } from '@quorate/proto';
 
 const READS: ReadonlySet<string> = new Set([
@@ -24,7 +24,7 @@ const READS: ReadonlySet<string> = new Set([
   '/grpc.health.v1.Health/Watch',
 ]);
 
-/** Largest depth at which a nested transaction may count as a read. */
+/** Transactions nested deeper than this are treated as writes. */
 const DEPTH_MAX = 8;
 
 export function isRead(method: Pick<AnyMethod, 'path'>, request: unknown): boolean {

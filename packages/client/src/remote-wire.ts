@@ -1,4 +1,4 @@
-/** A client as the lower part of a store. */
+/** Adapts a Client to the Wire interface that backs a Store. */
 import { hostname } from 'node:os';
 import type { Client } from './client.js';
 import type { Wire } from './common/wire-backend.js';
@@ -20,7 +20,7 @@ export function wireOf(client: Client): Wire {
   };
 }
 
-/** Returns the client's form of a range, in which no end is a missing `to`. */
+/** Converts an etcd key range to a key selection. An unbounded range has no `to`. */
 function selectionOf(
   key: Uint8Array,
   rangeEnd: Uint8Array,

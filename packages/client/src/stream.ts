@@ -1,4 +1,4 @@
-/** A streaming call as an async iterable. A limited number of messages waits here, the rest at the server. */
+/** A streaming call as an async iterable, with a bounded receive buffer and backpressure on the server. */
 import { type Codec, GRPC_CODES, type MessageInit } from '@quorate/proto';
 import { checkMessage } from './arguments/request.js';
 import { type CallFailure, ClientError, clientError, invalidRequest } from './common/errors.js';
@@ -7,7 +7,7 @@ import type { Connection } from './transport/connection.js';
 import { frameOf } from './transport/framing.js';
 import { GrpcCall, type GrpcCallOptions } from './transport/grpc-call.js';
 
-/** Largest number of unread messages, and of their bytes, before the stream is paused. */
+/** The stream is paused when this many unread messages, or bytes, are buffered. */
 const MESSAGES_WAITING_MAX = 64;
 const BYTES_WAITING_MAX = 1024 * 1024;
 
@@ -40,7 +40,7 @@ export class ClientStream<Request, Response> implements AsyncIterableIterator<Re
   #drains: (() => void)[] = [];
   #end: { readonly error: ClientError | undefined } | undefined;
 
-  /** Made by Client.stream. */
+  /** Created by Client.stream. */
   constructor(connection: Connection, options: GrpcCallOptions, owner: StreamOwner<Request, Response>) {
     this.endpoint = connection.origin;
     this.#owner = owner;
@@ -70,7 +70,7 @@ export class ClientStream<Request, Response> implements AsyncIterableIterator<Re
     });
   }
 
-  /** Ends the requests. The server may still send messages. */
+  /** Half-closes the stream: no more requests can be sent, but the server may still send messages. */
   end(): void {
     this.#isEnded = true;
     this.#call.halfClose();
@@ -93,7 +93,7 @@ export class ClientStream<Request, Response> implements AsyncIterableIterator<Re
     }
     if (this.#end !== undefined) {
       const { error } = this.#end;
-      // Throw the error once: later reads get the end.
+      // Throw the error only once. Later reads report the end of the stream.
       this.#end = { error: undefined };
       return error === undefined ? Promise.resolve({ done: true, value: undefined }) : Promise.reject(error);
     }

@@ -1,4 +1,4 @@
-/** The token of a cluster with authentication: fetched once for all calls, and again when the server refuses it. */
+/** Caches the auth token that all calls share, and fetches a new token when the server rejects it. */
 import type { EtcdErrorName } from '@quorate/proto';
 import type { Connection } from './transport/connection.js';
 
@@ -9,7 +9,7 @@ const TOKEN_ERRORS: ReadonlySet<EtcdErrorName | undefined> = new Set<EtcdErrorNa
   'UserEmpty',
 ]);
 
-/** Undefined if the cluster has no authentication. */
+/** An auth token, or undefined if authentication is not in use. */
 export type Token = string | undefined;
 
 export class Tokens {
@@ -37,7 +37,7 @@ export class Tokens {
     return this.#token;
   }
 
-  /** Drops the token if the error is about it. Returns whether it did, so that the call can be repeated. */
+  /** Discards the cached auth token if the error says that it is invalid. Returns true if the call can be retried with a new token. */
   renew(error: EtcdErrorName | undefined): boolean {
     if (this.#fetch === undefined || !TOKEN_ERRORS.has(error)) return false;
     // Many calls may fail because of the same old token: fetch only one new one.

@@ -36,7 +36,7 @@ import { Cancellation } from './transport/cancellation.js';
 
 /** Without `key`, `prefix`, `from` and `to`, the watch reports every key. */
 export interface WatchOptions extends StoreWatchOptions {
-  /** Whether to change to another member if the present one has no leader. Default: true. */
+  /** Whether to fail over to another member when the connected member has no leader. Default: true. */
   readonly requireLeader?: boolean;
 }
 
@@ -54,13 +54,13 @@ export class Watch implements AsyncIterable<WatchEvent> {
   readonly #range: WireRange;
   /** Aborted when the caller leaves the loop. */
   readonly #left = new AbortController();
-  /** First revision that is not reported completely, 0 while it is unknown. */
+  /** First revision that has not been fully delivered, or 0 if not yet known. */
   #nextRevision: number;
   #clusterId: bigint | undefined;
   #resumptions = 0;
   #isIterated = false;
 
-  /** Made by Client.watch. */
+  /** Created by Client.watch. */
   constructor(calls: Calls, options: unknown) {
     this.#calls = calls;
     this.#options = optionsOf('watch', options, WATCH);
@@ -90,7 +90,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
     return this.#leaving(this.#batches());
   }
 
-  /** Makes return() end the wait for events: a waiting generator would not react to it. */
+  /** Makes return() abort the watch first. Otherwise return() would block until the next event arrives. */
   #leaving<T>(generator: AsyncGenerator<T, void, undefined>): AsyncGenerator<T, void, undefined> {
     const leave = generator.return.bind(generator);
     return Object.assign(generator, {
@@ -133,7 +133,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
   }
 
   #goesOnAfter(error: ClientError): boolean {
-    // The client has as many calls as it may have. A watch that already existed waits until one ends.
+    // The client has reached `callsMax`. An established watch keeps retrying instead of failing.
     const isCrowdedOut = error.endpoint === undefined && error.grpcCode === GRPC_CODES.RESOURCE_EXHAUSTED;
     return isPassing(error) || (isCrowdedOut && this.#clusterId !== undefined) || this.#calls.renewsToken(error);
   }
@@ -167,7 +167,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
       const isComplete = (event: WireEvent): boolean => !fragment || (event.kv?.modRevision ?? 0) < lastRevision;
       const complete = all.filter(isComplete);
       incomplete = all.filter((event) => !isComplete(event));
-      // The header's revision counts only in a response without events: else it may be ahead of the events.
+      // Use the header's revision only if the response has no events, because the header can be ahead of the events.
       const upTo = complete.at(-1)?.kv?.modRevision ?? (all.length === 0 ? revision : 0);
       if (upTo < this.#nextRevision) continue;
       this.#nextRevision = upTo + 1;
@@ -185,7 +185,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
       const reason = cancelReason === '' ? 'etcdserver: watch canceled' : cancelReason.replace(GO_ERROR_PREFIX, '');
       const name = etcdErrorNameOf(reason);
       const code = name === undefined ? GRPC_CODES.INVALID_ARGUMENT : ETCD_ERRORS[name].grpcCode;
-      // The member lost its leader: another one may have it.
+      // This member has no leader. Report a transient error, so that the watch tries another member.
       const isPassingReason = reason.includes('etcdserver: no leader');
       if (isPassingReason) throw new ClientError(GRPC_CODES.UNAVAILABLE, 'rejected', reason, { endpoint });
       throw new ClientError(code, 'invalid', reason, { endpoint });
@@ -200,7 +200,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
   }
 }
 
-/** etcd puts some errors into `cancelReason` as Go prints them, before etcd's own text. */
+/** Prefix that Go's error formatting adds to some of etcd's `cancelReason` messages. */
 const GO_ERROR_PREFIX = /^rpc error: code = \w+ desc = /;
 
 async function* eventsOf(batches: AsyncIterable<WatchBatch>): AsyncGenerator<WatchEvent, void, undefined> {

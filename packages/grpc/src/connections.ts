@@ -1,8 +1,8 @@
 /**
- * The connections of a server, and what they share: methods, limits, deadlines, buffers and counters.
+ * A server's connections and their shared state: methods, limits, deadlines, buffers and counters.
  *
- * One turn of the event loop may write to many connections: a chunk of input, a timer or a handler causes it. Each connection gathers its
- * bytes until the turn's microtasks run, and then writes them to its socket at once.
+ * One event-loop turn may produce output for many connections. Each connection buffers its output until the turn's microtasks run, then
+ * flushes it to the socket in one write.
  */
 import type { Socket } from 'node:net';
 import { type GrpcServerOptions, type Limits, resolveLimits } from './common/options.js';
@@ -12,7 +12,7 @@ import { Connection, type ConnectionOwner, type Counters } from './http2/connect
 import { OutputPool } from './http2/output.js';
 import { QueuedMemory } from './http2/queued-memory.js';
 
-/** Counts since the server began, and the present numbers of connections, calls and bytes. */
+/** Cumulative counters since startup, plus the current numbers of connections, calls and queued bytes. */
 export interface GrpcServerStats extends Readonly<Counters> {
   readonly connections: number;
   readonly connectionsRefused: number;
@@ -22,7 +22,7 @@ export interface GrpcServerStats extends Readonly<Counters> {
   readonly bytesWaiting: number;
 }
 
-/** Callbacks of this promise run as microtasks, like those of queueMicrotask(), which costs one more object and call each time. */
+/** A resolved promise for scheduling microtasks. Saves an allocation and a call compared with queueMicrotask(). */
 const TURN_ENDED = Promise.resolve();
 
 const TICK_MS_MAX = 1000;
@@ -34,7 +34,7 @@ export class Connections implements ConnectionOwner {
   readonly deadlines: DeadlineWheel;
   readonly pool: OutputPool = new OutputPool();
   readonly memory: QueuedMemory = new QueuedMemory();
-  /** A quarter of the shortest time limit that ticks measure, within TICK_MS_MIN and TICK_MS_MAX. */
+  /** Tick interval: a quarter of the shortest timeout, clamped to [TICK_MS_MIN, TICK_MS_MAX]. */
   readonly tickMs: number;
   readonly counters: Counters = {
     callsStarted: 0,

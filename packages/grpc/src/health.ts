@@ -17,7 +17,7 @@ export type HealthMethod = 'Check' | 'List' | 'Watch';
 
 const ignoreCalls: HealthObserver = () => () => {};
 
-/** A slow watcher gets only the latest status, so at most one waits for it. */
+/** A Health.Watch call. A slow client gets only the latest status, so updates do not pile up. */
 interface Watcher {
   readonly service: string;
   readonly call: StreamCall;
@@ -29,7 +29,7 @@ export class HealthService {
   readonly #statuses = new Map<string, ServingStatus>();
   readonly #watchers = new Set<Watcher>();
 
-  /** The service `""` is the whole server, which is not serving at first. */
+  /** The service name `""` means the whole server. Its initial status is NOT_SERVING. */
   constructor(server: GrpcServer, observe: HealthObserver = ignoreCalls) {
     this.#statuses.set('', ServingStatus.notServing);
     server.unary('/grpc.health.v1.Health/Check', (call, request) => {

@@ -1,4 +1,4 @@
-/** The gRPC server as its users see it: methods by path, and sockets that the user accepts. */
+/** Public API of the gRPC server. The caller registers methods by path and hands over accepted sockets. */
 import type { Socket } from 'node:net';
 import type { GrpcServerOptions } from './common/options.js';
 import { Connections, type GrpcServerStats } from './connections.js';

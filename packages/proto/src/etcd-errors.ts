@@ -79,7 +79,7 @@ const TABLE = {
   Unhealthy: ['UNAVAILABLE', 'etcdserver: unhealthy cluster'],
   RangeStreamSortUnsupported: ['UNIMPLEMENTED', 'RangeStream does not support custom sort orders'],
   RangeStreamFilterUnsupported: ['UNIMPLEMENTED', 'RangeStream does not support revision filters'],
-  // etcd's source gives these RESOURCE_EXHAUSTED and FAILED_PRECONDITION, but wraps them in a type without a code.
+  // etcd declares these as RESOURCE_EXHAUSTED and FAILED_PRECONDITION, but sends UNKNOWN because wrapping loses the code.
   TooManyRequests: ['UNKNOWN', 'etcdserver: too many requests'],
   MemberNotEnoughStarted: ['UNKNOWN', 'etcdserver: re-configuration failed due to not enough started members'],
   // etcd has no code for these.

@@ -16,7 +16,7 @@ export function codecOf<Name extends keyof messages.MessageTypes>(name: Name): C
   return codec as Codec<messages.MessageTypes[Name]>;
 }
 
-/** A method whose messages the compiler does not know. */
+/** A method with unknown request and response types. */
 export type AnyMethod = Method<unknown, unknown>;
 
 /** The decoded request of a method: `RequestOf<Services['etcdserverpb.KV']['Range']>` is RangeRequest. */

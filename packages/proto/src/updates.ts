@@ -1,16 +1,16 @@
 /**
- * Computes the new values of puts with a `change`. The store does it at every member, and a client does it for servers that cannot. It is an
- * entry of its own, because a store needs no messages.
+ * Computes the new value for puts with a `change`. Runs on every member, and in the client for servers without this extension. A separate
+ * entry point, so that the store need not load the message codecs.
  */
 import { mergePatch, PATCH_DEPTH_MAX } from './json/merge-patch.js';
 
 /** `increment` adds whole numbers that are stored as text, `append` adds bytes at the end, and `merge` applies a JSON Merge Patch. */
 export type Computation = 'increment' | 'append' | 'merge';
 
-/** A present value or an operand is no number, or no JSON. */
+/** Why an update failed: the current value or the operand is not a valid number, or not valid JSON. */
 export type UpdateRefusal = 'not-a-number' | 'not-json';
 
-/** Texts of refusals. */
+/** Error message for each UpdateRefusal. */
 export const UPDATE_REFUSALS: Readonly<Record<UpdateRefusal, string>> = {
   'not-a-number':
     'an increment needs whole numbers between -2^53 and 2^53, stored as text: the present value, the addition and the sum',
@@ -19,7 +19,7 @@ export const UPDATE_REFUSALS: Readonly<Record<UpdateRefusal, string>> = {
 
 const NUMBER_CHARS_MAX = 17;
 
-/** The number in a value. NaN for anything else. */
+/** Parses a value as a decimal integer. Returns NaN if the value is malformed. */
 function numberIn(value: Uint8Array): number {
   if (value.length > NUMBER_CHARS_MAX) return Number.NaN;
   const text = String.fromCharCode(...value);
@@ -33,7 +33,7 @@ function sumOf(present: Uint8Array | undefined, by: Uint8Array): Uint8Array | Up
   return Uint8Array.from(String(sum), (digit) => digit.charCodeAt(0));
 }
 
-/** Returns the new value, or why there is none. `present` is undefined for a missing key, which counts as 0, empty or {}. */
+/** Returns the new value or the reason for failure. `present` is undefined for a missing key, which counts as 0, empty or {}. */
 export function updatedValue(
   computation: Computation,
   present: Uint8Array | undefined,

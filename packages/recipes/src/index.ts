@@ -1,4 +1,4 @@
-/** The interface of every store, and the recipes made of it. It knows neither the network nor the member: see `Backend`. */
+/** The Store interface and the recipes built on it. `Backend` hides whether the store is remote or embedded. */
 export type { CallOptions } from './arguments/call-options.js';
 export type { Bytes } from './arguments/kinds.js';
 export {

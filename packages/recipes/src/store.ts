@@ -12,7 +12,7 @@ import { type SemaphoreOptions, semaphore } from './recipes/semaphore.js';
 import { BytesValue, type Initial, type Value, valueOf } from './recipes/value.js';
 import { BasicStore } from './store/basic-store.js';
 
-/** Lets close() release what the program holds by itself. */
+/** Registers a manually managed lock, so that close() releases it. */
 function kept(store: BasicStore, held: Lock): Lock {
   const forget = store.hold(() => held.release());
   const release = async (): Promise<void> => {
@@ -26,7 +26,7 @@ function workOf<Result>(name: string, value: unknown): LockedWork<Result> {
   return callback<LockedWork<Result>>()(name, value);
 }
 
-/** Keys and values that all processes share, and what can be built of them. Every failed call rejects with a StoreError. */
+/** A shared key-value store with locks, elections, queues and other recipes. Every failed call rejects with a StoreError. */
 export abstract class Store extends BasicStore implements AsyncDisposable {
   /** Ends all calls, watches and renewals of this process. Safe to call twice. */
   abstract close(): Promise<void>;
@@ -36,8 +36,8 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   }
 
   /**
-   * One key with a typed value: `value(key)` has bytes, `value(key).text()` text, `value(key).json()` JSON, and `value(key, schema)` JSON that
-   * any Standard Schema library checks.
+   * Returns a typed handle for one key. Use `value(key)` for bytes, `value(key).text()` for strings, `value(key).json()` for JSON, and
+   * `value(key, schema)` for JSON validated by any Standard Schema library.
    */
   value(key: Bytes): BytesValue;
   value<Input, Output>(key: Bytes, schema: Schema<Input, Output>): Value<Input, Output>;
@@ -55,15 +55,15 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   }
 
   /**
-   * Waits until this process holds the lock, runs `work`, and releases the lock. Pass the lock as `fence` to writes, and its `signal` to other
-   * work: a process that was paused for too long has lost it. Without `work` it returns the lock, for `await using` or `release()`.
+   * Acquires the lock, runs `work`, and releases the lock. A process that pauses for too long loses the lock, so pass the lock as `fence`
+   * to writes and its `signal` to other work. Without `work`, returns the lock for `await using` or `release()`.
    */
   lock<Result>(name: string, work: LockedWork<Result>): Promise<Result>;
   lock<Result>(name: string, options: LockOptions, work: LockedWork<Result>): Promise<Result>;
   lock(name: string, options?: LockOptions): Promise<Lock>;
   async lock<Result>(name: string, ...given: readonly unknown[]): Promise<Result | Lock> {
     const [options, work] = typeof given[0] === 'function' ? [undefined, given[0]] : given;
-    // A callback that is undefined is a mistake: the lock would never be released.
+    // Reject an explicit undefined callback: treating it as omitted would return a lock that nobody releases.
     const todo = given.length < 2 && work === undefined ? undefined : workOf<Result>('work', work);
     const held = await lock(this, name, options as LockOptions | undefined);
     return todo === undefined ? kept(this, held) : await this.task(during(held, todo));
@@ -88,14 +88,14 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   }
 
   /**
-   * Runs `work` whenever this process leads: one of all that call this with the same name. `work` gets a `signal` that is aborted when
-   * leadership is lost. Resolves when `work` has ended by itself or the signal of the options was aborted.
+   * Joins the election `name` and runs `work` whenever this process becomes the leader. `work` gets a `signal` that is aborted when
+   * leadership is lost. Resolves when `work` finishes while still leading, or when `options.signal` is aborted.
    */
   async lead(name: string, work: LeaderWork, options?: LeadOptions): Promise<void> {
     await this.task(lead(this, name, work, options));
   }
 
-  /** Reports who leads, then each change. Undefined: nobody does. */
+  /** Yields the current leader, then every change of leader. Yields undefined when there is no leader. */
   leader(
     name: string,
     options?: { readonly signal?: AbortSignal },
@@ -103,7 +103,7 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
     return leader(this, name, options);
   }
 
-  /** Jobs that are each done by one process. A job comes back when its process dies. */
+  /** Returns a job queue. Each job is handled by one process, and is requeued if that process dies. */
   queue<Type = unknown>(name: string, options?: QueueOptions<Type>): Queue<Type> {
     return new Queue<Type>(this, name, options);
   }
@@ -114,14 +114,14 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   }
 
   /**
-   * Runs `work` at the times of a cron pattern, in one of all processes that call this with the same name:
+   * Runs `work` on a cron schedule. Each run executes in only one of the processes that use the same `name`:
    * `schedule('clean-up', '0 3 * * *', cleanUp, { timeZone: 'Europe/Berlin' })`.
    */
   async schedule(name: string, pattern: string, work: (run: Run) => unknown, options?: ScheduleOptions): Promise<void> {
     await this.task(schedule(this, name, pattern, work, options));
   }
 
-  /** A Map of all keys with a prefix, kept current by a watch. Reading it takes no time. */
+  /** Returns an in-memory Map of the keys under a prefix, kept up to date by a watch. Reads are local and synchronous. */
   cache(options: CacheOptions): Promise<Cache<Buffer>>;
   cache<Input, Output>(options: CacheOptions, schema: Schema<Input, Output>): Promise<Cache<Output>>;
   async cache<Input, Output>(

@@ -18,21 +18,21 @@ export interface ClientOptions {
   readonly endpoints: readonly string[];
   /** Options for endpoints with https. */
   readonly tls?: TlsOptions;
-  /** User of a cluster with authentication. */
+  /** Credentials for a cluster with authentication enabled. */
   readonly auth?: Credentials;
-  /** Time for a call with all its attempts, if the call has no `deadlineMs`. Default: 10,000 ms. */
+  /** Timeout for calls without `deadlineMs`, including retries. Default: 10,000 ms. */
   readonly callTimeoutMs?: number;
-  /** Time to connect to an endpoint. Default: 2,000 ms. */
+  /** Timeout for connecting to an endpoint. Default: 2,000 ms. */
   readonly connectTimeoutMs?: number;
-  /** Time without data after which the client pings a connection that has calls. Default: 10,000 ms. etcd refuses less than 5,000 ms. */
+  /** How long a connection with active calls may be silent before it is pinged. Default: 10,000 ms. etcd requires 5,000 ms or more. */
   readonly keepAliveMs?: number;
-  /** Time without data after a ping, after which the client closes the connection. Default: 5,000 ms. */
+  /** How long to wait for data after a ping before closing the connection. Default: 5,000 ms. */
   readonly keepAliveTimeoutMs?: number;
   /** Pause after all endpoints have failed. It doubles each time, up to `backoffMaxMs`. Default: 50 ms. */
   readonly backoffMs?: number;
   /** Longest pause after all endpoints have failed. Default: 2,000 ms. */
   readonly backoffMaxMs?: number;
-  /** Largest number of calls and streams at a time. The client refuses more. Default: 8,192. */
+  /** Maximum number of concurrent calls and streams. Further calls are rejected. Default: 8,192. */
   readonly callsMax?: number;
   /** Largest response in bytes. Default: 256 MiB, as a range comes in one response. */
   readonly messageBytesMax?: number;
@@ -51,7 +51,7 @@ const DEFAULTS: Settings = {
   messageBytesMax: 256 * 1024 * 1024,
 };
 
-/** Longest time of a Node.js timer. */
+/** Maximum delay that a Node.js timer supports. */
 export const DURATION_MAX_MS: number = 2 ** 31 - 1;
 
 const setting: Check<number> = wholeNumber(1, DURATION_MAX_MS);

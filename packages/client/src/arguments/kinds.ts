@@ -1,8 +1,8 @@
 /**
- * Checks of arguments. Every public function checks its arguments before it sends anything.
+ * Argument validation. Every public function validates its arguments before it sends anything.
  *
- * A check returns the value, or throws a ClientError `invalid` with the argument's name, its value and the allowed values. The checks are those
- * of every store; only the class of the errors differs.
+ * A check returns the value, or throws an `invalid` ClientError with the argument's name, its value and the allowed values. The checks come
+ * from @quorate/recipes; only the error class differs.
  */
 import { StoreError } from '@quorate/recipes';
 import * as checks from '@quorate/recipes/arguments';
@@ -10,7 +10,7 @@ import { ClientError, invalidRequest } from '../common/errors.js';
 
 export { type Bytes, type Check, hint, isBytes, shown } from '@quorate/recipes/arguments';
 
-/** Makes a function throw the errors of a wrong argument as ClientErrors. */
+/** Wraps a function so that its validation errors are thrown as ClientErrors. */
 export function asClient<Arguments extends readonly unknown[], Result>(
   check: (...args: Arguments) => Result,
 ): (...args: Arguments) => Result {
@@ -40,7 +40,7 @@ export const count: checks.Check<number> = asClient(checks.count);
 export const leaseId: checks.Check<bigint> = asClient(checks.leaseId);
 /** Does not copy the bytes. Encode the request before the caller can change them. */
 export const bytes: checks.Check<Uint8Array> = asClient(checks.sharedBytes);
-/** Does not copy the key either. */
+/** Validates a key without copying it. */
 export const key: checks.Check<Uint8Array> = asClient(checks.sharedKey);
 
 export function wholeNumber(least: number, most: number = Number.MAX_SAFE_INTEGER): checks.Check<number> {

@@ -7,13 +7,13 @@ import { asClient, type Check, text, wrong } from './kinds.js';
 export type { Table } from '@quorate/recipes/arguments';
 
 export interface CallOptions {
-  /** Time for the call with all its attempts, in milliseconds. Default: the client's `callTimeoutMs`, and no limit for an open stream. */
+  /** Timeout in milliseconds, including retries. Default: the client's `callTimeoutMs`; an open stream has no timeout. */
   readonly deadlineMs?: number;
   /** Cancels the call when aborted. */
   readonly signal?: AbortSignal;
   /** Metadata of the gRPC call. */
   readonly metadata?: Readonly<Record<string, string>>;
-  /** Endpoint that must answer, such as `127.0.0.1:2379`. Default: any. */
+  /** Sends the call to this endpoint only, such as `127.0.0.1:2379`. Default: any endpoint. */
   readonly endpoint?: string;
 }
 

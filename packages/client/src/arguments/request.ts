@@ -21,7 +21,7 @@ function fieldsOf(message: string): Readonly<Record<string, Field>> | undefined 
   const table = (MESSAGES as Readonly<Record<string, Readonly<Record<string, Field>>>>)[message];
   if (known !== undefined || table === undefined) return known;
   const fields = Object.fromEntries(
-    // As in @quorate/proto: range_end becomes rangeEnd, and peerURLs stays.
+    // Same naming as in @quorate/proto: range_end becomes rangeEnd, and peerURLs is unchanged.
     Object.entries(table).map(([name, field]) => [
       name.replaceAll(/_(.)/g, (_, letter: string) => letter.toUpperCase()),
       field,
@@ -61,7 +61,7 @@ function checkValue(name: string, value: unknown, { type, bigint }: Field, depth
   } else (bigint === true ? bigInteger : integer)(name, value);
 }
 
-/** Throws a ClientError that names the wrong field. `message` is the full name of its type, which is checked only if it is etcd's. */
+/** Throws a ClientError that names the invalid field. `message` is the full type name; types outside etcd's API are not checked. */
 export function checkMessage(name: string, given: unknown, message: string, depth: number = 0): void {
   const fields = fieldsOf(message);
   if (fields === undefined) return;
@@ -92,7 +92,7 @@ export function messageCopied<Message>(name: string, given: unknown, codec: Code
   }
 }
 
-/** Checks that the method is one of SERVICES and has one of the kinds. */
+/** Checks that `given` is a method from SERVICES and that its kind is in `kinds`. */
 export function checkMethod(owner: string, given: unknown, ...kinds: readonly MethodKind[]): void {
   const { path, kind, request, response } = (given ?? {}) as Partial<AnyMethod>;
   const isMethod = typeof path === 'string' && typeof request === 'object' && typeof response === 'object';

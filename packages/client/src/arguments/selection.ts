@@ -1,4 +1,4 @@
-/** Selections of keys, as every store has them. Their errors are ClientErrors. */
+/** Key selections from @quorate/recipes, wrapped to throw ClientErrors. */
 import * as checks from '@quorate/recipes/arguments';
 import { asClient } from './kinds.js';
 

@@ -20,7 +20,7 @@ type Trust =
   | 'maxVersion';
 
 export interface TlsOptions extends Pick<SecureContextOptions, Trust>, Pick<ConnectionOptions, 'checkServerIdentity'> {
-  /** PEM file with the CAs of servers, in place of `ca`. It is read again for each connection, like the other files. */
+  /** Path of a PEM file with trusted CAs, instead of `ca`. Reread for each new connection, as are `certFile` and `keyFile`. */
   readonly caFile?: string;
   /** PEM file with the client's certificate, in place of `cert`. */
   readonly certFile?: string;
@@ -73,7 +73,7 @@ function guarded(verify: Verify): Verify {
   };
 }
 
-/** The first context is made at once, so that the constructor reports a wrong certificate or key, not every connection. */
+/** Builds the TLS connection options. Loads the certificate and key eagerly, so that invalid files fail in the Client constructor. */
 export function securityOf(options: TlsOptions): ConnectionOptions {
   const { rejectUnauthorized, servername, checkServerIdentity, caFile, certFile, keyFile, ...material } = options;
   const context = new FreshContext(material, { ca: caFile, cert: certFile, key: keyFile });
@@ -87,7 +87,7 @@ export function securityOf(options: TlsOptions): ConnectionOptions {
   };
 }
 
-/** Texts in place of OpenSSL's for certificates and keys that were mixed up. */
+/** Clearer replacements for OpenSSL's error messages about mixed-up certificates and keys. */
 const TEXTS: ReadonlyMap<string, string> = new Map([
   [
     'ERR_OSSL_PEM_NO_START_LINE',
@@ -102,7 +102,7 @@ function codeOf(error: unknown): string {
 
 type Files = Readonly<Record<'ca' | 'cert' | 'key', string | undefined>>;
 
-/** A context that follows its files. While they cannot be used, such as a half-written pair, the last one stays. */
+/** A TLS context that reloads when its files change. If the files are invalid (half-written, say), the last good context is kept. */
 class FreshContext {
   readonly #material: SecureContextOptions;
   readonly #files: readonly (readonly [name: string, file: string])[];

@@ -19,7 +19,7 @@ export interface HttpOptions {
    */
   readonly endpoints: readonly string[];
   readonly auth?: { readonly user: string; readonly password: string };
-  /** Time for a call without `deadlineMs`. Default: 10,000 ms. */
+  /** Timeout for calls without `deadlineMs`. Default: 10,000 ms. */
   readonly callTimeoutMs?: number;
 }
 
@@ -64,7 +64,7 @@ export class HttpCalls {
     }
   }
 
-  /** Returns the answers of a stream after one request. */
+  /** Sends one request and yields the streamed responses. */
   async *stream<Request, Response>(
     method: Method<Request, Response>,
     request: MessageInit<Request>,
@@ -84,7 +84,7 @@ export class HttpCalls {
     throw new ClientError(GRPC_CODES.UNAVAILABLE, 'rejected', 'the stream has ended', { endpoint: response.url });
   }
 
-  /** Resolves with a successful answer of the first endpoint that gives one. */
+  /** Sends the request, failing over to the next endpoint when a retry is safe. Resolves with the first successful response. */
   async #send<Request>(
     method: Method<Request, unknown>,
     request: MessageInit<Request>,
@@ -157,7 +157,7 @@ export class HttpCalls {
   }
 }
 
-/** Reads one answer: a message, or a line of a stream, which wraps it in `result`. */
+/** Decodes one response. In a stream, each line wraps its message in a `result` field. */
 function read<Response>(codec: Codec<Response>, line: string, endpoint: string): Response {
   const answer = answerOf(line);
   const failure = answer.error === undefined ? undefined : (Object(answer.error) as Answer);

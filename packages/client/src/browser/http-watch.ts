@@ -1,4 +1,4 @@
-/** A watch over the JSON gateway. After a lost connection it continues behind the last complete revision. */
+/** A watch over the JSON gateway. After a disconnect it resumes after the last complete revision. */
 import { GRPC_CODES, SERVICES, type WatchResponse, type KeyValue as WireKeyValue } from '@quorate/proto';
 import {
   type KeyRange,

@@ -1,6 +1,6 @@
 /**
- * `quorate/client` in a browser: the same store over fetch(). It has no `Client`, so no members, maintenance and other methods of etcd's API,
- * and no certificates of its own. Pages of another origin need the server's permission (`cors`).
+ * `quorate/client` for browsers: the Store interface over fetch(). There is no `Client`, so membership, maintenance, raw etcd calls and TLS
+ * options are unavailable. Cross-origin pages must be allowed by the server's `cors` option.
  */
 import { SERVICES } from '@quorate/proto';
 import { STORE_CLOSED, Store } from '@quorate/recipes';
@@ -20,7 +20,7 @@ export class BrowserStore extends Store {
   readonly #calls: HttpCalls;
   readonly #leases: HttpLeases;
 
-  /** Made by connect(). */
+  /** Created by connect(). */
   constructor(calls: HttpCalls) {
     const leases = new HttpLeases(calls);
     const backend = new WireBackend({

@@ -13,11 +13,11 @@ export interface ClientErrorDetails extends ErrorOptions {
 export class ClientError extends StoreError {
   /** gRPC's status code, from the server or from this client. */
   readonly grpcCode: number;
-  /** Name of etcd's error with this text, such as `LeaseNotFound`. Undefined for other errors. */
+  /** Name of the matching etcd error, such as `LeaseNotFound`. Undefined if the message is not a known etcd error. */
   readonly etcdName: EtcdErrorName | undefined;
   /** Endpoint of the request, undefined if it was not sent. */
   readonly endpoint: string | undefined;
-  /** Oldest revision that is left, if a watch failed because its start revision is compacted. */
+  /** Oldest available revision. Set only when a watch failed because its start revision was compacted. */
   readonly compactRevision: number | undefined;
 
   constructor(grpcCode: number, outcome: Outcome, message: string, details: ClientErrorDetails = {}) {
@@ -37,7 +37,7 @@ export class ClientError extends StoreError {
   }
 }
 
-/** The codes that a member in the same process uses for the same errors. */
+/** Maps etcd errors to the codes that an embedded member uses. */
 const CODES_BY_NAME: Partial<Record<EtcdErrorName, AnyErrorCode>> = {
   EmptyKey: 'key-empty',
   RequestTooLarge: 'request-too-large',
@@ -111,7 +111,7 @@ const MISTAKES: ReadonlySet<number> = new Set<GrpcCode>([
   GRPC_CODES.UNIMPLEMENTED,
 ]);
 
-/** Errors that etcd also returns only if it did not apply the request, but with codes that other errors share. */
+/** More etcd errors that guarantee the request was not applied. Matched by name, because their gRPC codes are ambiguous. */
 const REFUSALS_BY_NAME: ReadonlySet<EtcdErrorName> = new Set<EtcdErrorName>([
   'NoSpace',
   'TooManyRequests',
@@ -138,7 +138,7 @@ function outcomeOf({ grpcCode, message, stage }: CallFailure, isRead: boolean): 
   return REFUSALS.has(grpcCode) || (name !== undefined && REFUSALS_BY_NAME.has(name)) ? 'rejected' : 'unknown';
 }
 
-/** Returns whether the same request may succeed at another endpoint or later, by the rule of etcd's own client. */
+/** Returns whether the error is transient, so that a retry may succeed. Same rule as in etcd's client. */
 export function isPassing({ grpcCode }: ClientError): boolean {
   return grpcCode === GRPC_CODES.UNAVAILABLE || grpcCode === GRPC_CODES.INTERNAL;
 }

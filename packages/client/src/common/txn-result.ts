@@ -1,4 +1,4 @@
-/** Results of transactions from their messages, for Node.js and browsers. */
+/** Converts TxnResponse messages to transaction results. Shared by the Node.js and browser clients. */
 import type { ResponseOp, TxnResponse, KeyValue as WireKeyValue } from '@quorate/proto';
 import { type KeyValue, type OperationResult, octets, type TxnResult } from '@quorate/recipes';
 

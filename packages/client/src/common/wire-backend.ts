@@ -1,4 +1,4 @@
-/** The common interface's backend on etcd's messages. Its owner provides the functions that make calls and keep leases alive. */
+/** A Store backend that uses etcd's API. The `Wire` passed in makes the calls and keeps leases alive. */
 import {
   type MessageInit,
   type Method,
@@ -26,7 +26,7 @@ import { txnResultOf } from './txn-result.js';
 const KV = SERVICES['etcdserverpb.KV'];
 
 export interface Wire {
-  /** Name of this process, as others see it. */
+  /** Name that identifies this process to other processes. */
   readonly name: string;
   readonly leases: LeaseBackend;
   call<Request, Response>(

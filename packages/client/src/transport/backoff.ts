@@ -1,4 +1,4 @@
-/** Pauses between attempts: none while there is another endpoint to try, then twice as long each time all endpoints have failed. */
+/** Retry backoff: no delay while untried endpoints remain, then a delay that doubles each time all endpoints have failed. */
 import type { Settings } from '../arguments/client-options.js';
 import type { Cancellation } from './cancellation.js';
 
@@ -19,7 +19,7 @@ export class Backoff {
     this.#pauseMs = this.#settings.backoffMs;
   }
 
-  /** Returns the pause after a failure. Half of it is random, so that clients which lost a server do not return at the same time. */
+  /** Returns the delay before the next retry, with up to 50% jitter so that clients do not all reconnect at once. */
   nextMs(allFailed: boolean): number {
     this.#failures += 1;
     if (!allFailed && this.#failures < this.#endpoints) return 0;

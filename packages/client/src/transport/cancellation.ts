@@ -5,7 +5,7 @@
 import { setMaxListeners } from 'node:events';
 import { inspect } from 'node:util';
 
-/** Returns the message for a reason, which may be any value. */
+/** Builds the error message for an abort reason of any type. */
 export function canceledBy(reason: unknown): string {
   if (reason === undefined) return 'canceled by the client';
   const text = reason instanceof Error ? reason.message : typeof reason === 'string' ? reason : inspect(reason);
@@ -31,7 +31,7 @@ export class Cancellation {
     return canceledBy(this.reason);
   }
 
-  /** Calls the listener once when a signal is aborted, at once if one is already. Returns a function that removes the listener. */
+  /** Calls the listener once when any signal aborts, or immediately if already canceled. Returns a function that unsubscribes. */
   listen(listener: () => void): () => void {
     const once = (): void => {
       stop();
@@ -41,7 +41,7 @@ export class Cancellation {
       for (const signal of this.#signals) signal.removeEventListener('abort', once);
     };
     for (const signal of this.#signals) {
-      // Many calls may share a signal. Node.js would warn of a leak at the eleventh one.
+      // Many calls may share a signal, so disable Node.js's leak warning for more than 10 listeners.
       setMaxListeners(0, signal);
       signal.addEventListener('abort', once);
     }

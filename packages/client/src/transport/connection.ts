@@ -1,4 +1,4 @@
-/** An endpoint with its sessions: it opens one on first use, and another one after the first is lost. */
+/** The connection to one endpoint. Opens an HTTP/2 session on first use, and a new session if the current one is lost. */
 import type { OutgoingHttpHeaders } from 'node:http2';
 import { type Request, Session, type SessionOwner } from './session.js';
 
@@ -7,7 +7,7 @@ export class Connection {
   readonly #owner: SessionOwner;
   /** Session for new requests. */
   #session: Session | undefined;
-  /** All sessions, with those that take no new requests but still have some. */
+  /** All sessions, including retired sessions that still have requests in flight. */
   readonly #sessions = new Set<Session>();
   #opening: Promise<void> | undefined;
   #isClosed = false;

@@ -1,11 +1,11 @@
-/** Chooses an endpoint. All calls use one until it fails, then the next. Calls that wait for an endpoint share the search. */
+/** Endpoint failover. All calls use the same endpoint until it fails. Concurrent calls share one search for a reachable endpoint. */
 import { Connection } from './connection.js';
 import type { SessionOwner } from './session.js';
 
 export class Endpoints {
   readonly #owner: SessionOwner;
   readonly #connections: Connection[];
-  /** Connections to endpoints that only a call's options have named. */
+  /** Connections to endpoints outside the configured list, requested through a call's `endpoint` option. */
   readonly #others = new Map<string, Connection>();
   #current = 0;
   #search: Promise<Connection> | undefined;
@@ -38,7 +38,7 @@ export class Endpoints {
     return connection;
   }
 
-  /** Uses the next endpoint from now on, if `connection` is the present one. */
+  /** Switches to the next endpoint if `connection` is the current one. */
   avoid(connection: Connection): void {
     if (this.#connections[this.#current] !== connection) return;
     this.#current = (this.#current + 1) % this.#connections.length;

@@ -26,7 +26,7 @@ export class FrameReader {
     this.#bytesMax = bytesMax;
   }
 
-  /** Whether there is no incomplete message. */
+  /** True if no partial message is buffered. */
   get isEmpty(): boolean {
     return this.#bytes === 0 && this.#length === undefined;
   }

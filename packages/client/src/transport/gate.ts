@@ -32,7 +32,8 @@ export class Gate extends Duplex {
   }
 
   /**
-   * Whether buffered data waits to be sent. False while `maySend` decides about the data: a request that is canceled then closes the gate.
+   * Whether buffered data is waiting to be sent. False while `maySend` runs, because at that point a canceled request still closes the gate
+   * and its data is dropped.
    */
   get isBusy(): boolean {
     return !this.destroyed && !this.#isAsking && this.writableLength > 0;

@@ -1,8 +1,8 @@
 /**
- * A gRPC call on an HTTP/2 stream. It sends frames, receives messages and always ends with one status.
+ * A gRPC call on an HTTP/2 stream. It sends frames, receives messages and always ends with exactly one status.
  *
- * A failed call can be repeated if it was not sent: nothing was written since it started, the server refused the stream, or the server closed
- * the session before it (RFC 9113 section 8.7: a server does not process such requests).
+ * A failed call counts as unsent, and is safe to retry, if none of its data was written, or if the server refused its stream or excluded it
+ * in a GOAWAY (RFC 9113 section 8.7).
  */
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from 'node:http2';
 import { GRPC_CODES } from '@quorate/proto';
@@ -15,7 +15,7 @@ import type { Request } from './session.js';
 export interface GrpcCallOptions {
   readonly path: string;
   readonly metadata: Readonly<Record<string, string>>;
-  /** Time for the call in milliseconds, undefined for no limit. */
+  /** Timeout in milliseconds, or undefined for none. */
   readonly timeoutMs: number | undefined;
   readonly messageBytesMax: number;
   /** Called before data of the call is sent. */
@@ -23,7 +23,7 @@ export interface GrpcCallOptions {
 }
 
 export interface GrpcCallOwner {
-  /** Receives a message's bytes, which belong to the owner. */
+  /** Called for each received message. The callee may keep `bytes`. */
   message(bytes: Uint8Array): void;
   /** Called once, at the end. `failure` is undefined if the call succeeded. */
   end(failure: CallFailure | undefined): void;
@@ -100,7 +100,7 @@ export class GrpcCall {
     const status = headers[':status'] ?? 0;
     if (headers['grpc-status'] !== undefined) {
       this.#readStatus(headers);
-      // The server reads no more of the request, so the rest would wait for a window update for ever.
+      // The server has stopped reading the request. Destroy the stream, or unsent data would wait forever for a window update.
       if (!this.#stream.writableFinished) this.#stream.destroy();
     } else if (status !== 200 || !String(headers['content-type']).startsWith('application/grpc')) {
       const code = CODES_BY_HTTP_STATUS.get(status) ?? GRPC_CODES.UNKNOWN;

@@ -11,7 +11,7 @@ export interface HeartbeatOwner {
   giveUp(): void;
 }
 
-/** Number of checks in the shorter of the two times. While the process is busy it counts as one check: see patience.ts. */
+/** Checks per keep-alive interval or timeout, whichever is shorter. An event-loop stall counts as one check: see patience.ts. */
 const CHECKS = 5;
 
 export class Heartbeat {

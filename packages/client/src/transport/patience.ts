@@ -6,8 +6,8 @@
 const STEPS = 5;
 
 /**
- * Calls back after the process has been able to receive data for that time. A pause of any length counts as one of STEPS. Returns a
- * function that stops the timer.
+ * A timeout that tolerates event-loop stalls: it counts STEPS intervals, and a stall of any length uses up only one interval. Returns a
+ * function that cancels the timer.
  */
 export function afterListening(durationMs: number, callback: () => void): () => void {
   let left = STEPS;
@@ -20,7 +20,7 @@ export function afterListening(durationMs: number, callback: () => void): () => 
   return () => clearInterval(timer);
 }
 
-/** Calls back after that time, once the data that arrived by then is read. Returns a function that stops the timer. */
+/** Like setTimeout(), but lets pending socket data be read before the callback runs. Returns a function that cancels the timer. */
 export function afterReading(durationMs: number, callback: () => void): () => void {
   let reading: NodeJS.Immediate | undefined;
   const timer = setTimeout(() => {

@@ -26,9 +26,9 @@ export interface SessionOwner {
   readonly leaseClock: LeaseClock;
 }
 
-/** The expiry of the client's leases. A call can depend on a lease through the signal of the lease. */
+/** Tracks when the client's leases expire. Calls that were given a lease's signal must not be sent after expiry. */
 export interface LeaseClock {
-  /** Whether the client has had a lease. */
+  /** Whether the client has ever been granted a lease. */
   readonly hasLeases: boolean;
   /** Aborts the signals of the leases that have expired. Returns the number of leases that have expired so far. */
   endExpired(): number;
@@ -37,7 +37,7 @@ export interface LeaseClock {
 export class Request {
   readonly stream: ClientHttp2Stream;
   readonly isCanceled: () => boolean;
-  /** Whether its data has passed the gate. True without a gate. */
+  /** Whether the Gate has let this request's data through to the socket. Always true in sessions without a Gate. */
   hasPassed: boolean;
   readonly #gate: Gate | undefined;
 
@@ -48,7 +48,7 @@ export class Request {
     this.#gate = gate;
   }
 
-  /** Whether data of the request was sent or will be: an open gate's buffer cannot be withdrawn. */
+  /** Whether the request must count as sent. Data that is already buffered in an open Gate cannot be recalled. */
   get hasLeft(): boolean {
     return this.hasPassed || this.#gate?.isBusy === true;
   }
@@ -66,7 +66,7 @@ export class Session {
   readonly #isGated: boolean;
   #gate: Gate | undefined;
   readonly #requests = new Set<Request>();
-  /** Requests since the last write. */
+  /** Requests started since the last socket write. */
   #waiting: Request[] = [];
   #leasesEnded = 0;
   #http2: ClientHttp2Session | undefined;
@@ -102,7 +102,7 @@ export class Session {
         this.#fail(new Error(`${origin} did not respond within ${settings.connectTimeoutMs} ms`)),
       );
       this.#socket.once(isSecure ? 'secureConnect' : 'connect', () => {
-        // With TLS 1.3 the server judges the client's certificate only now, and closes the connection if it wants another one.
+        // With TLS 1.3 the server verifies the client certificate after this event, and closes the connection to reject it.
         if (isSecure) this.#problem = new Error(`it closed the connection: ${CERTIFICATE_ADVICE}`);
         this.#begin(() => {
           stop();
@@ -118,7 +118,7 @@ export class Session {
     });
   }
 
-  /** Whether it takes new requests. Once the client has a lease, only sessions with a gate do. */
+  /** Whether the session accepts new requests. Once the client has a lease, the session needs a Gate to check for lease expiry. */
   get isOpen(): boolean {
     const isSafe = this.#isGated || !this.#owner.leaseClock.hasLeases;
     return isSafe && this.#http2 !== undefined && !this.#http2.closed && !this.#http2.destroyed;
@@ -150,7 +150,7 @@ export class Session {
     this.#socket.destroy();
   }
 
-  /** Adds what to do to errors of TLS, whose own texts name no cause. */
+  /** Replaces cryptic handshake errors with advice on how to fix them. */
   #explained(error: Error): Error {
     const { code = '' } = error as NodeJS.ErrnoException;
     const advice = this.#isReady ? undefined : ADVICE.get(code);
@@ -221,7 +221,7 @@ interface Address {
   readonly isSecure: boolean;
   readonly host: string;
   readonly port: number;
-  /** Name of the server in requests, without the zone of an IPv6 address, which has a meaning only on this machine. */
+  /** The `:authority` header. Omits an IPv6 zone ID, which is meaningful only on this machine. */
   readonly authority: string;
 }
 

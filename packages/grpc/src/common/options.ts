@@ -1,7 +1,7 @@
-/** Every limit of the server by name, with its unit and default, and the relations between them. */
+/** The server's limits, their defaults, and the checks that they are consistent. */
 
 export interface GrpcServerOptions {
-  /** Largest request message, before and after decompression. Default 2 MiB: etcd's 1.5 MiB request and 512 KiB around it. */
+  /** Largest request message, before and after decompression. Default 2 MiB: etcd's 1.5 MiB request plus 512 KiB of overhead. */
   readonly messageBytesMax?: number;
   /** Open connections; further ones are closed at once. Default 10,000. */
   readonly connectionsMax?: number;
@@ -15,15 +15,21 @@ export interface GrpcServerOptions {
   readonly callWindowBytes?: number;
   /** Bytes that a client may send on a connection before the server acknowledges them. Default 1 MiB. */
   readonly connectionWindowBytes?: number;
-  /** Bytes of incomplete messages, messages of paused calls and large metadata on one connection. The call that exceeds it ends. Default 32 MiB. */
+  /**
+   * Maximum bytes buffered per connection for incomplete messages, paused calls and large metadata. A call that exceeds the limit fails.
+   * Default 32 MiB.
+   */
   readonly heldBytesMax?: number;
-  /** Queued bytes of a call above which send() returns false; onDrain follows at half of it. Default 64 KiB. */
+  /** High-water mark of a call's send queue: send() returns false above it, and onDrain fires at half this size. Default 64 KiB. */
   readonly callQueueBytesHigh?: number;
-  /** Bytes of unread responses on one connection above which further large responses wait. Default 4 MiB. Streams wait later: see room.ts. */
+  /**
+   * Bytes of unread responses per connection above which large responses are deferred. Default 4 MiB. Streams may queue eight times as much
+   * while the server is below half of `serverQueueBytesMax`.
+   */
   readonly queueBytesMax?: number;
   /**
-   * Bytes of unread responses on all connections. Above it, further large responses wait, and calls end whose clients do not read, the
-   * longest unread first. Default 512 MiB.
+   * Maximum bytes of unread responses across all connections. Above the limit, large responses are deferred and stalled calls are aborted,
+   * longest stalled first. Default 512 MiB.
    */
   readonly serverQueueBytesMax?: number;
   /** A call ends when its client reads nothing of its response for this time. Default 60 s. */
@@ -36,14 +42,16 @@ export interface GrpcServerOptions {
   readonly handshakeMs?: number;
   /** Time without input after which the server pings the client. Default 2 h, as in etcd. */
   readonly keepAliveIntervalMs?: number;
-  /** Time to answer that ping before the connection ends. Default 20 s, as in etcd. */
+  /** How long to wait for a reply to a keep-alive ping before closing the connection. Default 20 s, as in etcd. */
   readonly keepAliveTimeoutMs?: number;
-  /** Shortest interval between a client's pings. The third shorter one ends the connection, unless a response is sent meanwhile. Default 5 s, as in etcd. */
+  /**
+   * Minimum interval between client pings. Three violations with no response sent in between close the connection. Default 5 s, as in etcd.
+   */
   readonly pingIntervalMsMin?: number;
-  /** Calls that a client may cancel right after it has begun them: a burst, and then a number per second. Default 10,000 and 2,000. */
+  /** Rate limit for calls that a client cancels right after starting them. Default: a burst of 10,000, then 2,000 per second. */
   readonly cancelBurst?: number;
   readonly cancelsPerSecond?: number;
-  /** Frames without a request or data (settings, pings, unknown types...): a burst, and then a number per second. Default 100,000 and 20,000. */
+  /** Rate limit for frames that carry no request or data, such as settings and pings. Default: a burst of 100,000, then 20,000/s. */
   readonly idleFrameBurst?: number;
   readonly idleFramesPerSecond?: number;
   /** Time for the client to read the reason of a connection error before the socket is destroyed. Default 1 s. */

@@ -3,7 +3,7 @@
 export const FRAME_HEADER_BYTES = 9;
 export const WINDOW_BYTES_MAX = 0x7fffffff;
 export const STREAM_ID_MAX = 0x7fffffff;
-/** The first size of both flow-control windows (RFC 9113 6.9.2). */
+/** Initial size of the stream and connection flow-control windows (RFC 9113 6.9.2). */
 export const INITIAL_WINDOW_BYTES = 65_535;
 /** The frame size that every endpoint accepts, and the largest that this server accepts (RFC 9113 4.2). */
 export const FRAME_BYTES_DEFAULT = 16_384;

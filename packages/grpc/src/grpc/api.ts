@@ -1,4 +1,4 @@
-/** The interface of a call for its handler. */
+/** The API through which a handler interacts with its call. */
 import type { GrpcStatus } from '../common/status.js';
 import type { Metadata, MetadataFields } from './metadata.js';
 
@@ -25,18 +25,17 @@ interface Call {
   readonly cancelReason: CancelReason | undefined;
   /** Calls `fn` once when the call is cancelled, or at once if it already is. A later function replaces an earlier one. */
   onCancel(fn: (reason: CancelReason) => void): void;
-  /** Sends the response's head with these fields. Call it before the first message. */
+  /** Sends the response headers with this metadata. Must be called before the first message. */
   sendMetadata(metadata: MetadataFields): void;
 }
 
 export interface UnaryCall extends Call {
   /** Sends the response and ends the call as OK. The caller may reuse the message's buffer afterwards. */
   reply(message: Uint8Array, trailers?: MetadataFields): void;
-  /** Like reply(), for a message in parts, which must not change afterwards. Join small parts before. */
+  /** Like reply(), for a message in parts. Concatenate small parts first, and do not modify the parts afterwards. */
   replyParts(parts: readonly Uint8Array[], trailers?: MetadataFields): void;
   /**
-   * Begins a response of `bytes` bytes that is made while the client reads it: replyPart() sends it in parts, as long as `isFull` is false,
-   * and end() follows the last of them.
+   * Starts an incrementally produced response of `bytes` bytes. Call replyPart() while `isFull` is false, and end() after the last part.
    */
   replyBegin(bytes: number): void;
   /** Sends or queues a part. It must not change while `bytesQueued` is above 0. */
@@ -47,8 +46,8 @@ export interface UnaryCall extends Call {
   onDrain(fn: () => void): void;
   end(code: GrpcStatus): void;
   /**
-   * Calls `fn` when the client has read enough of its earlier responses: usually at once. Make a large response in `fn`, so that it takes
-   * no memory while it would have to wait. If the call is cancelled meanwhile, `fn` is called too: check `isCancelled`.
+   * Calls `fn` once the client has read enough of its earlier responses, usually immediately. Build large responses inside `fn`, so that
+   * they use no memory while waiting. `fn` is also called on cancellation: check `isCancelled`.
    */
   whenRoom(fn: () => void): void;
   /** Ends the call with an error. */
@@ -57,8 +56,8 @@ export interface UnaryCall extends Call {
 
 export interface StreamCall extends Call {
   /**
-   * Delivers the messages in order, each valid only until `fn` returns. Messages wait until there is a function, and the client waits when
-   * its window is full.
+   * Sets the callback for incoming messages, which arrive in order and are valid only until `fn` returns. Until a callback is set, messages
+   * are buffered, up to the flow-control window.
    */
   onMessage(fn: (message: Uint8Array) => void): void;
   /** Calls `fn` when the client has sent its last message. The call stays open until end(). */
@@ -68,13 +67,16 @@ export interface StreamCall extends Call {
    * afterwards; several calls may share them. `head`: the message's first bytes, which send() copies.
    */
   send(message: Uint8Array, head?: Uint8Array): boolean;
-  /** Like send(), for a message in parts. Join small parts before. */
+  /** Like send(), for a message in parts. Concatenate small parts first. */
   sendParts(parts: readonly Uint8Array[], head?: Uint8Array): boolean;
-  /** This call's queue is long, or its connection has too much to send: wait for onDrain before you make a large message. */
+  /** Whether the call or its connection is under backpressure. If so, wait for onDrain before building a large message. */
   readonly isFull: boolean;
   /** Bytes that are queued on this call. */
   readonly bytesQueued: number;
-  /** Calls `fn` when there is room again after send() returned false or `isFull` was true. Messages wait while this call's queue is long. */
+  /**
+   * Calls `fn` when sending can resume after send() returned false or `isFull` was true. Incoming messages are not delivered while this
+   * call's send queue is backed up.
+   */
   onDrain(fn: () => void): void;
   /** Ends the call after the queued messages. */
   end(code: GrpcStatus, message?: string, trailers?: MetadataFields): void;

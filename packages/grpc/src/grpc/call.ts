@@ -1,8 +1,8 @@
 /**
- * One call: the state of its HTTP/2 stream and the interface for its handler. Both are one object, because every request needs one.
+ * One call: its HTTP/2 stream state and its handler API, combined to save an allocation per request.
  *
- * This file receives messages. A message that lies in one chunk of input is delivered as a view of that chunk; others are put together in
- * an Inbox. The Sender sends, and owns the fields under "Sending".
+ * This file implements receiving. A message within one input chunk is delivered as a view of that chunk; other messages are reassembled in
+ * an Inbox. Sender implements sending, and owns the fields under "Sending".
  */
 import { gunzipSync } from 'node:zlib';
 import type { Limits } from '../common/options.js';
@@ -16,7 +16,7 @@ import type { RequestHead } from './request-head.js';
 
 const PREFIX_BYTES = 5;
 
-/** Decides when a handler may make more responses. */
+/** Backpressure: decides when a handler may produce more responses. */
 export interface CallRoom {
   isLong(call: ServerCall): boolean;
   isFull(call: ServerCall): boolean;
@@ -42,9 +42,9 @@ export interface CallOwner {
   readonly peer: string;
   readonly certificateName: string | undefined;
   readonly sender: CallSender;
-  /** Adds `bytes`, which may be negative, to the connection's held bytes. Returns false, and adds nothing, if that exceeds `heldBytesMax`. */
+  /** Adjusts the connection's buffered byte count by `bytes` (may be negative). Returns false instead of exceeding `heldBytesMax`. */
   reserve(bytes: number): boolean;
-  /** Lets the client send as many bytes as the call's handler has taken. */
+  /** Replenishes the call's receive window by the bytes that its handler has consumed. */
   credit(call: ServerCall): void;
   handlerFailed(error: unknown): void;
 }
@@ -60,7 +60,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   readonly id: number;
   readonly head: RequestHead;
   readonly deadlineMs: number;
-  /** When the call began, in milliseconds modulo 2^32: V8 allocates no object for a small integer. */
+  /** Start time in milliseconds, truncated to 32 bits so that V8 can store it without a heap allocation. */
   readonly startedMs: number;
   private readonly owner: CallOwner;
 
@@ -75,12 +75,12 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   queue: Uint8Array[] | undefined = undefined;
   /** Index of the first chunk that is not completely sent. */
   queueAt = 0;
-  /** Bytes of that chunk that are sent. */
+  /** Bytes of `queue[queueAt]` already sent. */
   queueOffset = 0;
   bytesQueued = 0;
-  /** More than `callQueueBytesHigh` was queued: no message is delivered until the queue is half as long. */
+  /** The send queue exceeded `callQueueBytesHigh`. Incoming messages are paused until the queue drains to half that limit. */
   isQueueLong = false;
-  /** Its handler waits for room. */
+  /** The handler is waiting for backpressure to ease. */
   awaitsRoom = false;
   /** Ticks since bytes last left the queue. */
   stalledTicks = 0;
@@ -92,7 +92,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   // Receiving.
   receiveWindow: number;
-  /** Received bytes that no WINDOW_UPDATE has returned to the client yet. */
+  /** Received bytes not yet acknowledged with a WINDOW_UPDATE. */
   uncredited = 0;
   dataBytes = 0;
   isRemoteClosed = false;
@@ -103,7 +103,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   private isPaused = false;
   private hasSeenEnd = false;
 
-  // Life.
+  // Lifecycle.
   isCancelled = false;
   /** The connection has removed the call. */
   isGone = false;
@@ -148,7 +148,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     return this.owner.certificateName;
   }
 
-  // For handlers.
+  // Methods called by handlers.
 
   reply(message: Uint8Array, trailers?: MetadataFields): void {
     if (this.isCancelled) return;
@@ -244,26 +244,26 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     if (this.isEnding) throw new Error(`the call of ${this.path} has ended already`);
   }
 
-  // For the connection.
+  // Methods called by the connection.
 
-  /** Messages can be delivered now: there is a handler, it has not paused, and its queue is not long. */
+  /** Whether incoming messages can be delivered: a handler is set, the call is not paused, and the send queue is not backed up. */
   get isReceiving(): boolean {
     return (
       !this.isPaused && !this.isQueueLong && (this.messageHandler !== undefined || this.head.method?.kind !== 'stream')
     );
   }
 
-  /** The client must read the queued messages within `unreadMs`: they respond to one request, or are the last of a stream. */
+  /** Whether the `unreadMs` timeout applies: true for calls with a single request, and for streams that are ending. */
   get mustBeRead(): boolean {
     return this.isEnding || this.head.method?.kind !== 'stream';
   }
 
-  /** Runs the handler of a call with a stream of requests. Other handlers run when their message arrives. */
+  /** Starts the handler of a client-streaming call. Other handlers start when their request message arrives. */
   begin(): void {
     if (this.head.method?.kind === 'stream') this.run(this.head.method.handler, this);
   }
 
-  /** Receives the content of a DATA frame. The caller sets `isRemoteClosed` before if the frame is the last. */
+  /** Handles a DATA frame's payload. For the last frame, the caller must set `isRemoteClosed` first. */
   receive(bytes: Buffer, start: number, end: number): void {
     let from = start;
     if (this.inbox === undefined) {
@@ -274,7 +274,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     if (from < end && !this.isEnding) this.gather(bytes, from, end);
   }
 
-  /** Ends the request if the client has closed its side: reports that to the handler, or fails the call if a message is missing. */
+  /** Handles the client's half-close, if any: notifies the handler, or fails the call if a message is missing or incomplete. */
   receiveEnd(): void {
     if (!this.isRemoteClosed || this.hasSeenEnd || this.isEnding) return;
     if (this.inbox !== undefined) {
@@ -293,7 +293,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     this.abort(GrpcStatus.deadlineExceeded, 'context deadline exceeded', 'deadline');
   }
 
-  /** Ends the call with a status that its handler has not chosen. Drops queued messages, so that the status is sent at once. */
+  /** Aborts the call, overriding its handler. Drops queued messages, so that the status is sent immediately. */
   abort(code: GrpcStatus, message: string, reason: CancelReason): void {
     if (this.isLocalClosed || this.isGone) return;
     const wasEnding = this.isEnding;
@@ -321,7 +321,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     return true;
   }
 
-  /** Delivers messages that arrived while the queue was long. */
+  /** Delivers incoming messages that were buffered while the send queue was backed up. */
   receiveMore(): void {
     if (!this.isEnding) this.drainInbox();
   }
@@ -376,7 +376,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   /** Delivers the whole messages in the inbox. */
   private drainInbox(): void {
-    // parse() is running the handler that caused this call, and delivers the next message itself.
+    // Re-entered from a handler that parse() is running. parse() will deliver the next message itself.
     if (this.isParsing) return;
     const inbox = this.inbox;
     if (inbox !== undefined && this.isReceiving) {

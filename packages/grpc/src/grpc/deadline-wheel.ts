@@ -1,6 +1,6 @@
 /**
  * Deadlines of calls in a hashed timing wheel (Varghese and Lauck, "Hashed and hierarchical timing wheels", scheme 6). Adding and removing
- * take constant time. A slot lists its entries of every round of the wheel, and a visit skips those of later rounds. One timer waits for
+ * take constant time. Scanning a slot skips the entries that are due in a later rotation. One timer waits for
  * the next slot that is not empty.
  */
 
@@ -12,7 +12,7 @@ export interface DeadlineEntry {
   readonly deadlineMs: number;
   deadlinePrevious: DeadlineEntry | undefined;
   deadlineNext: DeadlineEntry | undefined;
-  /** -1: the entry is in no slot. */
+  /** Index of the entry's slot, or -1 if the entry is not scheduled. */
   deadlineSlot: number;
   expire(): void;
 }
@@ -22,7 +22,7 @@ export class DeadlineWheel {
   readonly #now: () => number;
   #timer: NodeJS.Timeout | undefined;
   #armedTick = Infinity;
-  /** Slots up to this one have been visited. */
+  /** The last tick whose slot has been processed. */
   #visitedTick: number;
   #count = 0;
 
@@ -62,7 +62,7 @@ export class DeadlineWheel {
   #arm(tick: number): void {
     if (this.#timer !== undefined) clearTimeout(this.#timer);
     this.#armedTick = tick;
-    // A deadline may be further away than a timer can wait.
+    // Cap the delay: a deadline may exceed setTimeout's maximum.
     const delayMs = Math.min(SLOTS * SLOT_MS, Math.max(1, Math.ceil(tick * SLOT_MS - this.#now())));
     this.#timer = setTimeout(() => this.#visit(), delayMs);
     this.#timer.unref();

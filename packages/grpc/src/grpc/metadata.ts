@@ -1,6 +1,6 @@
 /** Reads the metadata of a request, and encodes that of a response. */
 
-/** Metadata to send. Names are in lower case. A name that ends in `-bin` takes bytes, any other printable ASCII. */
+/** Metadata to send. Names are lower case. Values are bytes if the name ends in `-bin`, and printable ASCII otherwise. */
 export type MetadataFields = Iterable<readonly [name: string, value: string | Uint8Array]>;
 
 const NAME = /^[0-9a-z_.-]+$/;

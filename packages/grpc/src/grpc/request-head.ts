@@ -7,7 +7,7 @@ import { Metadata } from './metadata.js';
 import type { MethodEntry, MethodTable } from './method-table.js';
 import { parseTimeoutMs } from './timeout.js';
 
-/** The response to a call that reaches no handler. */
+/** The error response for a call that is rejected before reaching a handler. */
 export interface Refusal {
   readonly httpStatus: number;
   readonly code: GrpcStatus;
@@ -186,12 +186,12 @@ function takeField(request: RequestFields, name: string, value: string): boolean
   }
 }
 
-/** Names and values, together, up to which TextCheck does not remember what it has checked. */
+/** TextCheck skips its cache for header lists of up to this many strings (names plus values). */
 const SHORT_LIST = 64;
 
 /**
- * Checks names and values, in a long list each different one only once. A single byte of a header block can refer to a text of 4 KiB in the
- * dynamic table, so a client could otherwise cause much work with few bytes.
+ * Validates header names and values, checking each distinct string only once in long lists. One byte of a header block can reference 4 KiB
+ * in the dynamic table, so a small request could otherwise cost a lot of CPU.
  */
 class TextCheck {
   readonly #names: Set<string> | undefined;

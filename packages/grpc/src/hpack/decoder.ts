@@ -1,14 +1,13 @@
 /**
  * Decodes header blocks (RFC 7541).
  *
- * The fields of a block take at most `listBytesMax`. The decoder drops the rest, but still decodes it, because the dynamic table must stay
- * equal to the client's.
+ * Fields beyond `listBytesMax` are dropped, but still decoded, to keep the dynamic table in sync with the client's.
  */
 import { ConnectionError, ErrorCode } from '../common/protocol.js';
 import { decodedBytesMax, decodeHuffman } from './huffman.js';
 import { STATIC_ENTRIES, STATIC_NAMES, STATIC_VALUES } from './static-table.js';
 
-/** Bytes that an entry counts in addition to its name and value (RFC 7541 4.1). */
+/** Per-entry overhead that counts towards the table size (RFC 7541 4.1). */
 export const ENTRY_OVERHEAD_BYTES = 32;
 /** The default of SETTINGS_HEADER_TABLE_SIZE (RFC 9113 6.5.2), which the server never changes. */
 export const TABLE_BYTES_DEFAULT = 4096;
@@ -19,7 +18,7 @@ const SCRATCH_BYTES_MAX = 8192;
 /** Larger than any valid length, index or size. */
 const INTEGER_MAX = 0xfffffff;
 
-/** The entries in a ring. `#added` counts them since the beginning; the newest has the number `#added - 1`. */
+/** HPACK's dynamic table as a ring buffer. `#added` counts all insertions, so the newest entry is number `#added - 1`. */
 class DynamicTable {
   count = 0;
   bytes = 0;
@@ -46,7 +45,7 @@ class DynamicTable {
     return this.#values[(this.#added - 1 - index) & this.#mask] as string;
   }
 
-  /** Adds an entry. One that is larger than the table empties it, which is no error (RFC 7541 4.4). */
+  /** Adds an entry. An entry larger than the table empties the table, which is not an error (RFC 7541 4.4). */
   add(name: string, value: string): void {
     const size = name.length + value.length + ENTRY_OVERHEAD_BYTES;
     this.#shrink(this.bytesMax - size);
@@ -77,7 +76,7 @@ class DynamicTable {
 }
 
 export class HpackDecoder {
-  /** Changes with the dynamic table. In one generation, blocks with the same bytes mean the same fields. */
+  /** Incremented whenever the dynamic table changes. Within a generation, identical blocks decode to identical fields. */
   generation = 0;
   /** Size of the last block's fields, counted as in RFC 9113 6.5.2. */
   listBytes = 0;

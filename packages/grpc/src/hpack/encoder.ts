@@ -1,9 +1,9 @@
 /**
- * Encodes the header blocks of responses. Only `content-type: application/grpc` and `grpc-status: 0` enter the client's dynamic table.
- * After that a response's head takes two bytes, and the trailers of a success one. All other fields are literals without indexing or
- * Huffman coding, which leave the table unchanged.
+ * Encodes response header blocks.
  *
- * Blocks must reach the client in the order in which they were encoded.
+ * Only `content-type: application/grpc` and `grpc-status: 0` are added to the client's dynamic table. From then on, response headers take
+ * two bytes and OK trailers take one byte. All other fields are literals without indexing or Huffman coding, which leave the table
+ * unchanged. Blocks must reach the client in the order in which they were encoded.
  */
 import { TABLE_BYTES_DEFAULT } from './decoder.js';
 import { CONTENT_TYPE_INDEX, STATIC_ENTRIES } from './static-table.js';
@@ -13,7 +13,7 @@ const CONTENT_TYPE = 'application/grpc';
 const GRPC_STATUS = 'grpc-status';
 const SIZE_UPDATE_ZERO = Uint8Array.of(0x20);
 
-/** References to the newest and the second newest entry of the dynamic table, which has no others. */
+/** Indexed references to the dynamic table's only two entries. */
 const NEWEST = 0x80 | (STATIC_ENTRIES + 1);
 const SECOND = 0x80 | (STATIC_ENTRIES + 2);
 

@@ -1,8 +1,8 @@
 /**
- * Limits of what a client may do without sending requests or data: budgets that refill with time, and the rule for pings.
+ * Flood protection: token buckets and the ping policy.
  *
- * In HTTP/2 a client can cause work at almost no cost: requests that it cancels at once (CVE-2023-44487), settings and pings that must be
- * answered, and frames without effect. Each takes from a budget, which an honest client never exhausts.
+ * An HTTP/2 client can cause work at almost no cost: requests that it cancels immediately (CVE-2023-44487), settings and pings that must be
+ * answered, and no-op frames. Each of these is charged to a budget that a well-behaved client never exhausts.
  */
 
 export class Budget {
@@ -46,7 +46,7 @@ export class PingRule {
   readonly #intervalMs: number;
   #lastMs = -Infinity;
   #strikes = 0;
-  /** Data was sent since the last ping, so the client may ping to measure the connection. */
+  /** Data was sent since the last ping, so the next ping is not penalized: clients use pings to estimate bandwidth. */
   #isForgiven = false;
 
   constructor(intervalMs: number) {

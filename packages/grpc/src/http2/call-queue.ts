@@ -1,6 +1,8 @@
 /**
- * A queue of calls, linked through the calls themselves, so a call can be in one queue at a time. A removed call refers to no other call,
- * so that it keeps none alive. A Set would keep removed calls alive, as a Map does: see CallTable.
+ * An intrusive linked list of calls, so a call can be in only one queue at a time.
+ *
+ * Removal clears a call's links, so that it keeps no other call alive. A Set would delay garbage collection of removed calls: see
+ * CallTable.
  */
 import type { ServerCall } from '../grpc/call.js';
 

@@ -8,7 +8,7 @@
  */
 import type { ServerCall } from '../grpc/call.js';
 
-/** The first number of slots. It is always a power of two. */
+/** Initial number of slots. The slot count is always a power of two. */
 const SLOTS_MIN = 8;
 
 /**
@@ -20,7 +20,7 @@ const HASH_BITS = 32;
 
 export class CallTable {
   #slots: (ServerCall | undefined)[] = emptySlots(SLOTS_MIN);
-  /** Low bits of a hash that are dropped: the others are the slot's index. */
+  /** Right shift that turns a hash into a slot index. */
   #shift = HASH_BITS - Math.log2(SLOTS_MIN);
   #count = 0;
 
@@ -46,7 +46,7 @@ export class CallTable {
     if (slots[gap] === undefined) return;
     this.#count -= 1;
     for (let slot = (gap + 1) & mask; slots[slot] !== undefined; slot = (slot + 1) & mask) {
-      // The call may move into the gap unless its search begins after the gap.
+      // Shift the call back into the gap, unless its home slot lies after the gap.
       const distance = (slot - this.#home((slots[slot] as ServerCall).id)) & mask;
       if (distance < ((slot - gap) & mask)) continue;
       slots[gap] = slots[slot];
@@ -55,7 +55,7 @@ export class CallTable {
     slots[gap] = undefined;
   }
 
-  /** A copy of the present calls, by stream id: calls may end while the caller visits them. */
+  /** Returns the calls sorted by stream id. The result is a copy, so calls may end during iteration. */
   all(): readonly ServerCall[] {
     const calls = this.#slots.filter((call) => call !== undefined);
     return calls.toSorted((a, b) => a.id - b.id);

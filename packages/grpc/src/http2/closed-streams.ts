@@ -21,7 +21,7 @@ export class ClosedStreams {
     this.#next = (this.#next + 1) % REMEMBERED;
   }
 
-  /** How the stream ended; `unknown` if it is not among the last ones. */
+  /** Returns how the stream ended, or `unknown` if it was not closed recently. */
   ending(id: number): Ending {
     if (this.#ids === undefined || this.#endings === undefined) return Ending.unknown;
     for (let back = 1; back <= REMEMBERED; back++) {

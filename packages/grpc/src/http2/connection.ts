@@ -50,39 +50,39 @@ export interface ConnectionOwner {
   readonly pool: OutputPool;
   readonly memory: QueuedMemory;
   now(): number;
-  /** Asks for flush() at the end of the turn. */
+  /** Schedules flush() for the end of this event-loop turn. */
   scheduleFlush(connection: Connection): void;
   connectionClosed(connection: Connection): void;
   handlerFailed(error: unknown): void;
   /** Milliseconds between two calls of tick(). */
   readonly tickMs: number;
-  /** Asks for serveRoom() in another turn. */
+  /** Schedules serveRoom() for a later event-loop turn. */
   scheduleRoom(connection: Connection): void;
 }
 
 /** `draining`: no new calls; `closing`: nothing is read any more; `gone`: the socket is closed. */
 type State = 'open' | 'draining' | 'closing' | 'gone';
 
-/** Payloads of the server's pings: the acknowledgement repeats them, and so shows which ping it belongs to. */
+/** Payloads of the server's pings. The ACK echoes the payload, which identifies the ping. */
 const PING_ALIVE = Buffer.from('quorate?');
 const PING_DRAIN = Buffer.from('goodbye?');
 
-/** Ticks after which a call is reset that has its response while its client still sends. */
+/** Ticks to wait, after the response is complete, for the client to half-close before the stream is reset. */
 const LINGER_TICKS = 2;
 
 /** Metadata up to this size does not count towards `heldBytesMax`: every call has some. */
 const FREE_HEAD_BYTES = 1024;
 
-/** Frames that a client may send in return for a DATA frame: an update of each window. */
+/** Control frames that a client earns per DATA frame: one WINDOW_UPDATE for the stream and one for the connection. */
 const FRAMES_PER_DATA = 2;
 
-/** Age from which a call may be cancelled without cost: an honest client cancels calls that take too long. */
+/** Cancelling a call at least this old is not rate-limited, because well-behaved clients cancel slow calls. */
 const CANCEL_FREE_MS = 10;
 
-/** A client that cancels this shortly before the deadline, or later, is taken to cancel because of the deadline. */
+/** A client cancellation counts as a timeout from this many milliseconds before the deadline. */
 const DEADLINE_SLACK_MS = 20;
 
-/** A SETTINGS frame that makes the server visit many calls costs one frame of the budget for each of this many. */
+/** Applying a SETTINGS frame may iterate over many calls. Each group of this many calls is charged as one extra idle frame. */
 const CALLS_PER_IDLE_FRAME = 8;
 
 const TOO_MUCH_HELD: Refusal = {
@@ -113,11 +113,11 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   readonly #pings: PingRule;
   #state: State = 'open';
   #prefaceBytes = 0;
-  /** The time when the present chunk arrived. */
+  /** The time when the current chunk arrived. */
   #nowMs: number;
   readonly #startedMs: number;
   #heardMs: number;
-  /** When the keep-alive ping was sent that the client has not answered; 0: there is none. */
+  /** When the unanswered keep-alive ping was sent, or 0 if none is outstanding. */
   #pingedMs = 0;
   #blockedSinceMs = 0;
   #closingSinceMs = 0;
@@ -130,7 +130,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   #countedBytes = 0;
   /** Calls that have sent their response while their client has not closed its side. */
   readonly #lingering = new CallQueue();
-  /** Resets that may still arrive without cost: one for each ended call that the client had not reset, since the two may cross. */
+  /** RST_STREAM frames exempt from the rate limit: one per call that ended without a client reset, as a reset may still be in flight. */
   #resetsDue = 0;
   #isChangingWindows = false;
 
@@ -248,7 +248,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   resetByClient(call: ServerCall): void {
-    // Count only calls that were cancelled young and before their response: they make the server work for nothing.
+    // Charge only for calls cancelled quickly and before the response was sent, since those waste the server's work.
     if (!call.isLocalClosed && ((this.#nowMs - call.startedMs) | 0) < CANCEL_FREE_MS) this.#takeCancel();
     this.#remove(call, Ending.resetByPeer);
     this.#owner.counters.callsCancelled += 1;
@@ -296,9 +296,9 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   dataSent(): void {
-    // Data adds to the budget for idle frames. Data sent because of a window update adds nothing, or window updates would be free.
+    // Sending data refills the idle-frame budget, unless a SETTINGS change triggered the send: SETTINGS must not pay for itself.
     if (!this.#isChangingWindows) this.#idleFrames.give(FRAMES_PER_DATA);
-    // grpc-go measures the bandwidth with a ping for each round trip of a long response.
+    // Allow another ping: grpc-go pings once per round trip during a long response to estimate bandwidth.
     this.#pings.forgive();
   }
 
@@ -321,8 +321,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   /**
-   * Ends a call because of the client's mistake. It costs as much as a cancellation: otherwise a client could make mistakes to cancel
-   * calls without cost (CVE-2025-8671).
+   * Resets a stream after a client protocol error. Charged to the cancellation budget, or a client could provoke resets to bypass that
+   * limit (CVE-2025-8671).
    */
   resetStream(call: ServerCall, code: number): void {
     this.control.resetStream(call.id, code);
@@ -367,7 +367,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.serveRoom();
     this.#owner.counters.bytesWritten += this.#output.bytesWritten - this.#countedBytes;
     this.#countedBytes = this.#output.bytesWritten;
-    // `drain`, which resumes the socket, follows only if `writableNeedDrain` is set.
+    // Pause only if `writableNeedDrain` is set. Otherwise no `drain` event would come to resume the socket.
     const { writableLength, writableNeedDrain } = this.#socket;
     const isBehind = writableNeedDrain && writableLength > this.limits.socketQueueBytesMax;
     if (!isBehind || this.#blockedSinceMs > 0 || this.#state === 'closing') return;
@@ -375,7 +375,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.#socket.pause();
   }
 
-  /** Calls the handlers that wait for room, if there is some. */
+  /** Resumes handlers blocked by backpressure, if the send queues have room. */
   serveRoom(): void {
     const { room } = this.sender;
     if (room.isAwaited && this.#state !== 'gone' && room.serve()) this.#owner.scheduleRoom(this);
@@ -390,7 +390,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.sender.pump();
   }
 
-  // Life.
+  // Lifecycle.
 
   /** Checks every time limit; called every `tickMs`. */
   tick(nowMs: number): void {

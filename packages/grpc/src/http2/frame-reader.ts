@@ -24,7 +24,7 @@ export class FrameReader {
     this.#payloadBytesMax = payloadBytesMax;
   }
 
-  /** Delivers no more frames, not even those in the rest of the present chunk. */
+  /** Delivers no more frames, not even those in the rest of the current chunk. */
   stop(): void {
     this.#isStopped = true;
     this.#payload = undefined;
@@ -44,7 +44,7 @@ export class FrameReader {
     if (!this.#isStopped && offset < chunk.length) this.#keep(chunk, offset);
   }
 
-  /** Goes on with the frame that earlier chunks have begun. Returns where the next frame begins. */
+  /** Continues a frame that started in an earlier chunk. Returns the offset of the next frame. */
   #resume(chunk: Buffer): number {
     let offset = 0;
     if (this.#headerBytes < FRAME_HEADER_BYTES) {
@@ -67,10 +67,10 @@ export class FrameReader {
     return offset + taken;
   }
 
-  /** Keeps the beginning of a frame that the chunk contains in part. */
+  /** Buffers the partial frame at the end of the chunk. */
   #keep(chunk: Buffer, offset: number): void {
     const taken = Math.min(FRAME_HEADER_BYTES, chunk.length - offset);
-    // `#header` is free: an incomplete resume() would have taken the whole chunk.
+    // Safe to overwrite `#header`: if the previous frame were still incomplete, #resume() would have consumed the whole chunk.
     this.#header.set(chunk.subarray(offset, offset + taken));
     this.#headerBytes = taken;
     if (taken < FRAME_HEADER_BYTES) return;

@@ -10,11 +10,11 @@ import { parseRequestHead, type RequestHead, tooLargeHead } from '../grpc/reques
 import { BlockCache } from '../hpack/block-cache.js';
 import { HpackDecoder } from '../hpack/decoder.js';
 
-/** A block in more pieces than this, of less than PIECE_BYTES_MIN on average, is an attack. */
+/** A header block is treated as an attack if it has over PIECES_MAX fragments that average less than PIECE_BYTES_MIN. */
 const PIECES_MAX = 17;
 const PIECE_BYTES_MIN = 1024;
 
-/** A header block that a CONTINUATION frame has still to end (RFC 9113 6.10). */
+/** An incomplete header block, awaiting CONTINUATION frames (RFC 9113 6.10). */
 export class OpenBlock {
   readonly streamId: number;
   readonly flags: number;
@@ -46,7 +46,7 @@ export class OpenBlock {
 }
 
 export class HeaderBlocks {
-  /** Bytes of fields that only the last request refers to; 0 if its head came from the cache. */
+  /** Bytes of header fields newly decoded for the last request, or 0 on a cache hit. */
   freshBytes = 0;
   readonly #decoder: HpackDecoder;
   readonly #methods: MethodTable;
@@ -75,7 +75,7 @@ export class HeaderBlocks {
     return head;
   }
 
-  /** Decodes any other block. */
+  /** Decodes a header block that does not start a request, such as trailers. */
   fields(block: Buffer, start: number, end: number): readonly string[] {
     return this.#decoder.decode(block, start, end);
   }

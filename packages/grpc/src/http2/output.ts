@@ -1,9 +1,9 @@
 /**
- * The output of one connection. Frames are copied into blocks from a pool that all connections share. The owner calls flush() at the end
- * of the turn, which writes all of them to the socket at once.
+ * Output buffering for one connection.
  *
- * A block returns to the pool when the socket has read it: usually at once. TLS sockets and writes of several blocks report that later.
- * Other blocks that it still reads are left to the garbage collector.
+ * Frames are copied into blocks from a pool shared by all connections. At the end of the event-loop turn, flush() writes the blocks to the
+ * socket together. A block returns to the pool right after a synchronous write, or in the write callback for TLS and multi-block writes.
+ * Any other block that the socket still needs is left to the garbage collector.
  */
 import type { Socket } from 'node:net';
 
@@ -11,7 +11,7 @@ import type { Socket } from 'node:net';
 const BLOCK_BYTES = 33_792;
 const BLOCKS_POOLED_MAX = 64;
 
-/** Bytes that are written to the socket before the turn ends, so that `isBlocked` shows backpressure in time. */
+/** Flush early once this many bytes are buffered, so that `isBlocked` detects backpressure in time. */
 const TURN_BYTES_MAX = 262_144;
 
 export class OutputPool {
@@ -29,12 +29,12 @@ export class OutputPool {
 
 export interface OutputOwner {
   readonly pool: OutputPool;
-  /** Asks for flush() at the end of the turn. */
+  /** Schedules flush() for the end of this event-loop turn. */
   scheduleFlush(): void;
 }
 
 export class Output {
-  /** Where the next byte belongs in the block that reserve() returned. */
+  /** Write position in the block that reserve() returned. */
   offset = 0;
   bytesWritten = 0;
   isScheduled = false;

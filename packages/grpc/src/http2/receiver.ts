@@ -50,7 +50,7 @@ export class Receiver implements FrameSink {
   #openBlock: OpenBlock | undefined;
   /** Bytes that the client may still send on the connection. */
   #windowBytes: number;
-  /** Received bytes that no WINDOW_UPDATE has returned to the client yet. */
+  /** Received bytes not yet acknowledged with a WINDOW_UPDATE. */
   #uncreditedBytes = 0;
 
   constructor(owner: ReceiverOwner) {
@@ -164,7 +164,7 @@ export class Receiver implements FrameSink {
     this.#block(open.flags, streamId, block, 0, block.length);
   }
 
-  /** Handles a whole header block. Even that of an ended stream is decoded, so that the dynamic table stays equal to the client's. */
+  /** Handles a complete header block. Blocks for closed streams are decoded too, to keep the dynamic table in sync. */
   #block(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
     const isLast = (flags & Flag.endStream) !== 0;
     if (streamId > this.lastStreamId) {
@@ -254,8 +254,8 @@ export class Receiver implements FrameSink {
   }
 
   /**
-   * Returns the connection's window to the client when bytes arrive, not when a handler takes them, so that a paused call does not stop
-   * the others. Their own windows and `heldBytesMax` limit the memory of paused calls.
+   * Replenishes the connection window when bytes arrive, not when they are consumed, so that a paused call does not block other calls.
+   * Stream windows and `heldBytesMax` bound the memory of paused calls.
    */
   #creditConnection(bytes: number): void {
     this.#uncreditedBytes += bytes;
@@ -266,7 +266,7 @@ export class Receiver implements FrameSink {
   }
 }
 
-/** The length of the padding at the frame's end, without the byte at its start that gives this length (RFC 9113 6.1). */
+/** Returns the number of padding bytes, excluding the Pad Length field (RFC 9113 6.1). */
 function paddingBytes(flags: number, bytes: Buffer, start: number, end: number): number {
   if ((flags & Flag.padded) === 0) return 0;
   if (start === end) throw frameSizeError('padded frame');

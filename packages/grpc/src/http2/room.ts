@@ -1,15 +1,17 @@
 /**
- * Backpressure: decides when handlers may make more responses for a connection. A handler with much to send asks first, and is called when
- * there is room. So little more than `queueBytesMax` waits for a client, however much the client has asked for.
+ * Backpressure: decides when handlers may produce more responses on a connection.
  *
- * - A stream waits while its own queue is long. Before a large message it also waits while the connection has more to send than it can;
- *   only bytes that the streams' windows allow count for that, so a client that ignores one stream does not delay the others.
- * - A unary call asks before it makes a large response. All queued responses count for that, except those of stalled calls.
+ * A handler with a lot to send asks first, and is called back when there is room. This keeps a client's queued responses near
+ * `queueBytesMax`, however much the client has requested.
  *
- * Streams may have more queued than unary calls while memory is there: a watch that has to wait reads the history later, which costs more
- * than all its messages.
+ * - A stream waits while its own queue is backed up. Before a large message, it also waits while the connection is backed up.
+ *   Only streams with an open window count towards the connection's backlog, so one unread stream does not delay the others.
+ * - A unary call asks before building a large response. Here the backlog includes all queued responses except those of stalled calls.
  *
- * Handlers are called at the end of a turn, never from within another call's send().
+ * While memory allows, streams may queue more than unary calls: a blocked watch must later catch up from history, which costs more than
+ * queueing its messages.
+ *
+ * Handlers are called at the end of an event-loop turn, never from within another call's send().
  */
 import type { Limits } from '../common/options.js';
 import type { ServerCall } from '../grpc/call.js';
@@ -17,17 +19,17 @@ import type { QueuedMemory } from './queued-memory.js';
 
 /** A call is stalled when nothing has left its queue for this many ticks. */
 const STALLED_TICKS = 2;
-/** Limits of one serve(): each handler that it calls may fill the room again, and other connections have work too. */
+/** Work limits for one serve() call. Each resumed handler may refill the queues, and other connections must not starve. */
 const SERVED_CALLS_MAX = 64;
 const SERVED_BYTES_MAX = 1024 * 1024;
 
-/** Number of times `queueBytesMax` that the streams of a connection may have queued, while the server uses less than half of its memory. */
+/** A connection's streams may queue this multiple of `queueBytesMax` while the server is below half of `serverQueueBytesMax`. */
 const STREAMS_FACTOR = 8;
 
 export class Room {
   /** Calls that have something queued. */
   readonly queued: Set<ServerCall> = new Set();
-  /** Queued bytes of the calls whose own windows are open. */
+  /** Bytes queued on calls whose stream flow-control window is open. */
   readyBytes = 0;
   readonly #limits: Limits;
   readonly #memory: QueuedMemory;
@@ -35,11 +37,11 @@ export class Room {
   /** Bytes queued since the connection began, sent ones included. */
   #bytesAdded = 0;
   #bytesStalled = 0;
-  /** Unary calls that wait before they make their response. */
+  /** Unary calls waiting for queue space before they build their response. */
   readonly #unary = new Set<ServerCall>();
   /** Streams that wait until the connection has less to send. */
   readonly #streams = new Set<ServerCall>();
-  /** Streams whose own queue was long and is short again. */
+  /** Streams whose backed-up send queue has drained, and whose handlers are due to be resumed. */
   readonly #shortened = new Set<ServerCall>();
 
   constructor(limits: Limits, memory: QueuedMemory) {
@@ -47,7 +49,7 @@ export class Room {
     this.#memory = memory;
   }
 
-  /** Whether a stream's own queue is long. If so, its handler is called when the queue is short. */
+  /** Whether a stream's send queue exceeds the high-water mark. If so, its handler is called back when the queue drains. */
   isLong(call: ServerCall): boolean {
     if (call.bytesQueued <= this.#limits.callQueueBytesHigh) return false;
     call.isQueueLong = true;
@@ -77,12 +79,12 @@ export class Room {
   }
 
   get #hasRoomForResponses(): boolean {
-    // Until there is room again, the server ends stalled calls: see Connections.
+    // Over the server-wide limit. Connections aborts stalled calls until memory use is back within the limit.
     if (this.#memory.bytes > this.#limits.serverQueueBytesMax) return false;
     return this.#bytesQueued - this.#bytesStalled <= this.#limits.queueBytesMax;
   }
 
-  /** Call it before the bytes are added to `call.bytesQueued`. */
+  /** Accounts for newly queued bytes. Must be called before `call.bytesQueued` is increased. */
   added(call: ServerCall, bytes: number): void {
     if (call.bytesQueued === 0) this.queued.add(call);
     this.#bytesQueued += bytes;
@@ -90,7 +92,7 @@ export class Room {
     if (call.stalledTicks >= STALLED_TICKS) this.#bytesStalled += bytes;
   }
 
-  /** Call it when queued bytes are sent or dropped, before they are taken from `call.bytesQueued`. */
+  /** Accounts for bytes that were sent or dropped. Must be called before `call.bytesQueued` is decreased. */
   removed(call: ServerCall, bytes: number): void {
     if (call.stalledTicks >= STALLED_TICKS) this.#bytesStalled -= call.bytesQueued;
     call.stalledTicks = 0;
@@ -98,14 +100,14 @@ export class Room {
     if (call.bytesQueued === bytes) this.queued.delete(call);
   }
 
-  /** Lets the handler go on if the call's queue was long and is short now. */
+  /** Schedules the handler to resume once a backed-up send queue has drained to half the high-water mark. */
   shrunk(call: ServerCall): void {
     if (!call.isQueueLong || call.bytesQueued * 2 > this.#limits.callQueueBytesHigh) return;
     call.awaitsRoom = true;
     this.#shortened.add(call);
   }
 
-  /** Removes a call that has ended from those that wait. */
+  /** Removes a finished call from all wait lists. */
   forget(call: ServerCall): void {
     call.awaitsRoom = false;
     this.#unary.delete(call);
@@ -150,8 +152,8 @@ export class Room {
   }
 
   /**
-   * Counts the ticks that calls are stalled; called every `tickMs`. Returns the calls whose client has read nothing of a response for
-   * `unreadMs`. A client may leave a stream of both sides, such as a watch, unread for as long as it likes.
+   * Advances the stall counters; called every `tickMs`. Returns the calls whose response has gone unread for `unreadMs`. Open bidirectional
+   * streams, such as watches, are exempt.
    */
   tick(tickMs: number): readonly ServerCall[] {
     const unread: ServerCall[] = [];

@@ -34,9 +34,9 @@ import { Room } from './room.js';
 
 const PREFIX_BYTES = 5;
 const NO_BYTES = new Uint8Array(0);
-/** Size from which a queued message is referred to, not copied. */
+/** Messages of at least this size are queued by reference instead of being copied. */
 const COPY_BYTES_MAX = 1024;
-/** Every client accepts this size. Larger frames would be no faster and would delay other streams. */
+/** Maximum DATA payload, which every client accepts. Larger frames would be no faster and would delay other streams. */
 const DATA_BYTES_MAX = FRAME_BYTES_DEFAULT;
 
 export interface SenderOwner {
@@ -80,13 +80,13 @@ export class Sender implements CallSender {
     this.end(call, { code: GrpcStatus.ok, message: '', metadata: trailers });
   }
 
-  /** Like reply(), but the queue refers to the parts until they are sent. */
+  /** Like reply(), but the parts are queued by reference and must not change until they are sent. */
   replyParts(call: ServerCall, parts: readonly Uint8Array[], trailers: MetadataFields | undefined): void {
     this.sendParts(call, parts);
     this.end(call, { code: GrpcStatus.ok, message: '', metadata: trailers });
   }
 
-  /** Sends the beginning of a message of `bytes` bytes, which follow in parts. */
+  /** Sends the length prefix for a message of `bytes` bytes. The body follows through replyPart(). */
   replyBegin(call: ServerCall, bytes: number): void {
     if (!call.hasSentHead) this.sendHead(call, undefined);
     const prefix = Buffer.allocUnsafe(PREFIX_BYTES);
@@ -118,7 +118,7 @@ export class Sender implements CallSender {
     this.#closeLocal(call);
   }
 
-  /** Sends or queues `head` and `message` as one message. The queue copies `head`, and refers to a large `message`. */
+  /** Sends or queues `head` and `message` as one message. `head` is copied; a large `message` is queued by reference. */
   send(call: ServerCall, message: Uint8Array, head: Uint8Array = NO_BYTES): void {
     if (!call.hasSentHead) this.sendHead(call, undefined);
     const messageBytes = head.length + message.length;
@@ -141,7 +141,7 @@ export class Sender implements CallSender {
     this.#enqueue(call, isSmall ? [beginning] : [beginning, message]);
   }
 
-  /** Queues the parts as one message. Join small parts before: the queue keeps each by itself. */
+  /** Queues the parts as one message. Concatenate small parts first, because each part takes a queue entry. */
   sendParts(call: ServerCall, parts: readonly Uint8Array[], head: Uint8Array = NO_BYTES): void {
     if (!call.hasSentHead) this.sendHead(call, undefined);
     const beginning = Buffer.allocUnsafe(PREFIX_BYTES + head.length);
@@ -170,7 +170,7 @@ export class Sender implements CallSender {
     if (call.bytesQueued === 0) this.#writeTrailers(call);
   }
 
-  /** Refuses a call before it reaches a handler, with one header block that is head and trailers at once ("Trailers-Only"). */
+  /** Rejects a call before it reaches a handler, with a gRPC "Trailers-Only" response. */
   refuse(call: ServerCall, refusal: Refusal): void {
     const { httpStatus, code, message, fields = [] } = refusal;
     call.isEnding = true;
@@ -186,7 +186,7 @@ export class Sender implements CallSender {
     this.#closeLocal(call);
   }
 
-  /** Drops the messages that are queued for a call, and its wait for room. */
+  /** Discards a call's queued messages and removes the call from the backpressure wait lists. */
   drop(call: ServerCall): void {
     const { queue } = call;
     if (queue !== undefined) {
@@ -197,7 +197,7 @@ export class Sender implements CallSender {
       call.bytesQueued = 0;
     }
     if (call.awaitsRoom) this.room.forget(call);
-    // The flush calls handlers that wait for the room that is free now.
+    // Schedule a flush, which resumes any handlers waiting for the freed queue space.
     this.#output.schedule();
   }
 
@@ -221,15 +221,15 @@ export class Sender implements CallSender {
   }
 
   /**
-   * Changes every stream's window by the difference to the earlier initial window, also below zero (RFC 9113 6.9.2). Returns the number of
-   * calls that it visited: usually only those with queued messages.
+   * Adjusts every stream's window by the change in the initial window size; windows may go negative (RFC 9113 6.9.2). Returns the number of
+   * calls visited, usually only those with queued messages.
    */
   setPeerInitialWindow(bytes: number, calls: CallTable): number {
     const isLarger = bytes > this.#peerInitialWindowBytes;
     this.#peerInitialWindowBytes = bytes;
     let callsVisited = 0;
     if (bytes + this.#creditHighest > WINDOW_BYTES_MAX) {
-      // `#creditHighest` may be that of an ended call.
+      // Recompute `#creditHighest`, which may come from a call that has since ended.
       this.#creditHighest = calls.highestCredit();
       callsVisited += calls.size;
       if (bytes + this.#creditHighest > WINDOW_BYTES_MAX) throw windowOverflow();

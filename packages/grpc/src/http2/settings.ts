@@ -14,7 +14,7 @@ import {
 
 const ENTRY_BYTES = 6;
 
-/** The settings that the server uses; undefined: unchanged. */
+/** The client settings that matter to the server. An undefined field means that the setting is unchanged. */
 export interface PeerSettings {
   readonly headerTableBytes: number | undefined;
   readonly initialWindowBytes: number | undefined;
@@ -36,8 +36,8 @@ export function serverSettings(limits: Limits): Uint8Array {
 }
 
 /**
- * The last value of each setting counts, except for the table's size: the smallest does, because a smaller table loses entries. The
- * maximum frame size is only checked: the server's frames are never larger than FRAME_BYTES_DEFAULT.
+ * Parses a SETTINGS payload. If a setting repeats, the last value wins, except that the smallest header table size wins because shrinking
+ * evicts entries. MAX_FRAME_SIZE is only validated: the server never sends frames above FRAME_BYTES_DEFAULT.
  */
 export function parsePeerSettings(bytes: Uint8Array, start: number, end: number): PeerSettings {
   if ((end - start) % ENTRY_BYTES !== 0) throw new ConnectionError(ErrorCode.frameSizeError, 'SETTINGS are cut off');

@@ -13,8 +13,8 @@ export interface Codec<T> {
   /** Makes a message with every field at its default. */
   create(): T;
   /**
-   * Returns the message as bytes that later calls do not change. Throws RangeError for a number that its field cannot hold and for
-   * two members of one oneof, MessageTooLargeError for more than 2^31 - 1 bytes.
+   * Encodes the message. Later calls do not overwrite the result. Throws RangeError for an out-of-range number or a oneof with two fields
+   * set, and MessageTooLargeError above 2^31 - 1 bytes.
    */
   encode(message: MessageInit<T>): Uint8Array;
   /** Appends the message to a writer. If it throws, the writer is as it was before. */
@@ -29,13 +29,13 @@ export interface Codec<T> {
    * would have more than about `lengthMax` characters, escapes not counted; by default there is no limit.
    */
   toJson(message: MessageInit<T>, lengthMax?: number): JsonObject;
-  /** Returns the text of toJson() in parts. Long byte strings are those of the message: do not change them before the text is sent. */
+  /** Serializes the message to JSON in parts. Long byte fields are not copied, so do not modify them until the parts are sent. */
   toJsonParts(message: MessageInit<T>): readonly JsonPart[];
   /** Reads the message from the result of parseJson(). Throws ProtoError that names the field and its allowed values. */
   fromJson(json: unknown): T;
 }
 
-/** Small encoded messages share memory, as an allocation costs more than all the rest of encoding one. */
+/** Small encoded messages share a slab, because allocating a buffer costs more than encoding the message. */
 const SLAB_BYTES = 16 * 1024;
 const IN_SLAB_BYTES_MAX = SLAB_BYTES / 8;
 
@@ -55,7 +55,7 @@ function copied(bytes: Uint8Array): Uint8Array {
   return copy;
 }
 
-/** Largest memory that the shared writer keeps after a message, in bytes. */
+/** The shared writer is replaced after a message grows its buffer beyond this many bytes. */
 const KEPT_WRITER_BYTES_MAX = 1024 * 1024;
 
 /** Encoding and decoding are synchronous, so one reader and one writer serve all codecs. */
@@ -103,7 +103,7 @@ class MessageCodec<T> implements Codec<T> {
     try {
       this.#wire.read(reader, message);
     } finally {
-      // Let go of the bytes.
+      // Drop the reference to the input, so that it can be garbage collected.
       reader.reset(EMPTY_BYTES);
     }
     return message;

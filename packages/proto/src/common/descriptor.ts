@@ -7,7 +7,7 @@ export interface FieldDescriptor {
   readonly type: string;
   /** Whether the value is an identifier: a bigint with all 64 bits. Other 64-bit fields are numbers, rounded beyond 2^53. */
   readonly bigint?: true;
-  /** Whether a number beyond 2^53 is a bigint, although its type says number. */
+  /** Whether values beyond 2^53 are decoded as bigint, even though the field's TypeScript type is number. */
   readonly exact?: true;
   readonly repeated?: true;
   /** Whether JSON has the field even if it is 0. */
@@ -19,16 +19,16 @@ export interface FieldDescriptor {
 /** Fields by their proto names, in the order of their numbers. */
 export type MessageDescriptor = Readonly<Record<string, FieldDescriptor>>;
 
-/** Numbers by name; the first is 0. */
+/** Enum values by name. The first value is 0. */
 export type EnumDescriptor = Readonly<Record<string, number>>;
 
-/** Returns the name of a field's type, with its marks, for tables that differ by both. */
+/** Returns a field's type name with its `bigint` or `exact` suffix, for use as a lookup key. */
 export function scalarName({ type, bigint, exact }: FieldDescriptor): string {
   if (bigint === true) return `${type} bigint`;
   return exact === true ? `${type} exact` : type;
 }
 
-/** Returns a field's property in TypeScript by protobuf's rule for JSON names: `range_end` is rangeEnd, `peerURLs` stays. */
+/** Converts a proto field name to a property name by protobuf's JSON rule: `range_end` becomes rangeEnd; `peerURLs` is unchanged. */
 export function propertyName(protoName: string): string {
   return protoName.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase());
 }

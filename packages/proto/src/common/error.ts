@@ -6,7 +6,7 @@ export class ProtoError extends Error {
 /** Encoding failed: the message would be too large. */
 export class MessageTooLargeError extends RangeError {
   override readonly name = 'MessageTooLargeError';
-  /** Smallest length that the message would have: bytes in the wire format, characters in JSON. */
+  /** Lower bound on the message's length: bytes in the wire format, characters in JSON. */
   readonly length: number;
   /** Largest allowed length, in the same unit. */
   readonly lengthMax: number;

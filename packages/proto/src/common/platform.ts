@@ -1,4 +1,4 @@
-/** The two globals that this package uses. Every JavaScript platform has them, so their types are here. */
+/** TextEncoder and TextDecoder exist on every JavaScript platform. Declaring them here avoids depending on DOM or Node.js types. */
 interface Decoder {
   decode(bytes: Uint8Array): string;
 }

@@ -37,7 +37,7 @@ const ENUM_TABLE: Readonly<Record<string, EnumDescriptor>> = ENUMS;
 /** Characters around a field's name and value: two quotation marks, a colon, and a comma or a brace. */
 const NAME_CHARACTERS = 4;
 
-/** Adds up the length of a text before the text is made. */
+/** Adds up the length of the JSON output without building it, and throws above the limit. */
 class TextLength {
   readonly #max: number;
   #length = 0;
@@ -60,7 +60,7 @@ const MESSAGE_JSONS = new Map<string, MessageJson>();
 export class MessageJson {
   readonly #create: () => unknown;
   readonly #fields: readonly JsonField[];
-  /** Fields by both of their names. */
+  /** Fields by proto name and by camelCase name. */
   readonly #byName = new Map<string, JsonField>();
 
   constructor(name: string, create: () => unknown) {
@@ -204,7 +204,7 @@ function fieldOf([name, descriptor]: [name: string, descriptor: FieldDescriptor]
     isShownAtZero: descriptor.shownAtZero === true,
     oneof: descriptor.oneof,
     kind: values === undefined ? scalar : enumKind(new EnumNames(values)),
-    // Looked up late, because messages may contain each other.
+    // Resolved lazily, because message types can be mutually recursive.
     get message() {
       return MESSAGE_JSONS.get(descriptor.type);
     },

@@ -47,7 +47,7 @@ function integerKind(name: string, least: bigint, most: bigint, isText: boolean,
   };
 }
 
-/** Reads a number if that is exact, else a bigint. */
+/** Decodes to a number if the value is a safe integer, and to a bigint otherwise. */
 function exactKind(kind: JsonKind): JsonKind {
   return {
     ...kind,
@@ -58,7 +58,7 @@ function exactKind(kind: JsonKind): JsonKind {
   };
 }
 
-/** Writes all digits, where String() would write an exponent. A number that was rounded up beyond the largest integer becomes that again. */
+/** Formats an integer without exponent notation. Clamps to `most`, since rounding to a double can exceed the type's maximum. */
 function text(value: bigint | number, most: bigint): string {
   if (Number.isSafeInteger(value)) return String(value);
   const whole = BigInt(value);

@@ -1,8 +1,7 @@
 /**
- * JSON Merge Patch (RFC 7396).
+ * JSON Merge Patch (RFC 7396). Every replica applies the patch, so the output must be deterministic.
  *
- * The store applies patches, so every member must get the same bytes. The parts that a patch does not change keep their text, and numbers
- * keep all their digits.
+ * Unpatched parts keep their original text, and numbers keep all their digits.
  */
 import { UTF8_DECODER, UTF8_ENCODER } from '../common/platform.js';
 import { endOfString } from './depth.js';
@@ -55,7 +54,7 @@ class JsonPlace {
     return this.#text.charAt(this.#start) === 'n';
   }
 
-  /** The members of an object by their names. The last of several with the same name counts. */
+  /** Returns an object's members by name. For duplicate names, the last member wins. */
   members(): Map<string, Member> {
     const text = this.#text;
     const members = new Map<string, Member>();
@@ -66,7 +65,7 @@ class JsonPlace {
       const colon = endOf(SPACE, text, nameEnd);
       const value = new JsonPlace(text, this.#ends, endOf(SPACE, text, colon + 1));
       members.set(JSON.parse(name) as string, { name, value });
-      // After a comma, or after the object.
+      // Skip the comma or the closing brace.
       at = endOf(SPACE, text, endOf(SPACE, text, value.end) + 1);
     }
     return members;
@@ -79,7 +78,7 @@ function endOf(pattern: RegExp, text: string, start: number): number {
   return pattern.lastIndex;
 }
 
-/** Returns the place of the whole value, undefined if the bytes are no JSON or nested too deep. */
+/** Returns the root value, or undefined if the bytes are invalid JSON or nested too deeply. */
 function jsonIn(bytes: Uint8Array): JsonPlace | undefined {
   try {
     const text = UTF8_DECODER.decode(bytes);
@@ -92,7 +91,7 @@ function jsonIn(bytes: Uint8Array): JsonPlace | undefined {
   }
 }
 
-/** Undefined if the text is nested too deep, for which JSON.parse could take seconds. */
+/** Finds the matching close of each opening bracket. Returns undefined for excessive nesting, which could stall JSON.parse for seconds. */
 function endsOf(text: string): Int32Array | undefined {
   const ends = new Int32Array(text.length);
   const open: number[] = [];

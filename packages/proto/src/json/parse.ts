@@ -8,7 +8,7 @@ import { endOfString, isNestedTooDeep, JSON_DEPTH_MAX } from './depth.js';
 /** Prefix of an integer that parseJson quoted, which distinguishes it from a string. */
 export const QUOTED_INTEGER = '\u0000int:';
 
-/** Shortest integer that may be beyond 2^53. */
+/** An integer needs at least 16 digits to exceed 2^53. */
 const LONG_INTEGER = /\d{16}/;
 const LONG_INTEGER_AT = /-?\d{16,}(?![\d.eE])/y;
 

@@ -23,7 +23,7 @@ export type MessageInit<T> = T extends Uint8Array
 export interface WireCodec<T> {
   /** Makes a message with every field at its default. */
   create(): T;
-  /** Reads fields up to the reader's end. Replaces a value that `message` has, merges messages and appends to lists. */
+  /** Reads all remaining fields into `message`: overwrites scalars, merges nested messages and appends to lists. */
   read(reader: Reader, message: T): void;
   /** Appends the fields that are not at their default. */
   write(writer: Writer, message: MessageInit<T>): void;

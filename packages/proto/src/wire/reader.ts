@@ -5,7 +5,7 @@
 import { ProtoError } from '../common/error.js';
 import { UTF8_DECODER } from '../common/platform.js';
 
-/** Largest depth of nested messages, which limits every decoder's recursion. A transaction nests 128 deep, with two messages a level. */
+/** Maximum message nesting, which bounds decoder recursion. Allows transactions nested 128 deep, at two messages per level. */
 export const MAX_DEPTH = 300;
 
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
@@ -17,7 +17,7 @@ export const WIRE_FIXED32 = 5;
 
 const TWO_TO_32 = 4_294_967_296;
 
-/** Converts two 32-bit halves to a bigint: memory takes a tenth of the time of shifting bigints. */
+/** Scratch space for joining two 32-bit halves into a bigint, ten times faster than bigint shifts. */
 const SCRATCH = new DataView(new ArrayBuffer(8));
 
 function signedBigint(low: number, high: number): bigint {
@@ -36,7 +36,7 @@ export class Reader {
   #bytes: Uint8Array = EMPTY_BYTES;
   /** Index of the next byte. */
   position = 0;
-  /** Index after the last byte of the present message. */
+  /** Index after the last byte of the current message. */
   end = 0;
   #depth = 0;
   /** The two halves of the last varint, as int32. */
@@ -51,7 +51,7 @@ export class Reader {
     this.#depth = 0;
   }
 
-  /** Reads the next field's tag. Call it only before the end. */
+  /** Reads the next field's tag. Requires `position < end`. */
   tag(): number {
     const byte = this.#bytes[this.position] as number;
     if (byte < 0x80 && byte > 7) {
@@ -90,7 +90,7 @@ export class Reader {
     return this.#high * TWO_TO_32 + (this.#low >>> 0);
   }
 
-  /** Reads an int64 as a number, or beyond 2^53 as a bigint, which its type does not say. */
+  /** Reads an int64 without rounding. Values beyond 2^53 are returned as bigint, despite the declared return type. */
   exactInt64(): number {
     const value = this.int64();
     return Number.isSafeInteger(value) ? value : (signedBigint(this.#low, this.#high) as unknown as number);
@@ -148,7 +148,7 @@ export class Reader {
     this.end = outer;
   }
 
-  /** Skips an unknown field. Throws if its number is one of `known`: then the field has a wrong wire type, which etcd refuses too. */
+  /** Skips an unknown field. A field number in `known` means that the wire type is wrong, which is an error, as in etcd. */
   skip(tag: number, known: readonly number[]): void {
     const number = tag >>> 3;
     const wireType = tag & 7;
@@ -171,7 +171,7 @@ export class Reader {
       length = byte;
     } else {
       this.#varint();
-      // Any length above 2^32 is beyond the end.
+      // A length that does not fit in 32 bits always exceeds the input.
       length = this.#high === 0 ? this.#low >>> 0 : Number.POSITIVE_INFINITY;
     }
     if (length > this.end - this.position) throw this.#truncated();
@@ -205,7 +205,7 @@ export class Reader {
     this.#varintTail(low);
   }
 
-  /** Reads from the fifth byte on, which has four bits of #low and three of #high. The tenth byte may only be 0 or 1. */
+  /** Reads bytes 5 to 10 of a varint. Byte 5 carries four bits of #low and three of #high; byte 10 must be 0 or 1. */
   #varintTail(low: number): void {
     const bytes = this.#bytes;
     const { end } = this;

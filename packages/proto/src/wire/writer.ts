@@ -18,7 +18,7 @@ const INITIAL_BYTES = 4096;
 const MESSAGE_BYTES_MAX = 2 ** 31 - 1;
 const VARINT_BYTES_MAX = 10;
 
-/** Longest byte string that is copied by a loop, which is faster than a call for short ones. */
+/** Byte strings up to this length are copied in a loop, which is faster than set(). */
 const COPY_BY_LOOP_BYTES_MAX = 24;
 
 const TWO_TO_32 = 4_294_967_296;
@@ -48,7 +48,7 @@ interface Reference {
 export class Writer {
   #memory: Uint8Array;
   #position = 0;
-  /** Number of open messages, each within the one before. */
+  /** Current message nesting depth. */
   #depth = 0;
   readonly #referencedBytesMin: number;
   #references: Reference[] = [];
@@ -112,12 +112,12 @@ export class Writer {
     this.truncate(0);
   }
 
-  /** Drops the bytes after `length`, and the open messages. */
+  /** Discards the bytes after `length` and abandons any unfinished nested messages. */
   truncate(length: number): void {
     if (length > this.#position) throw new RangeError('a writer cannot be truncated to more than its length');
     this.#position = length;
     this.#depth = 0;
-    // A reference at `length` itself stays: a dropped one has its tag after `length`.
+    // Keep a reference at exactly `length`: its tag precedes the cut, so it belongs to the retained data.
     for (let last = this.#references.at(-1); last !== undefined && last.at > length; last = this.#references.at(-1)) {
       this.#references.pop();
       this.#referencedBytes -= last.bytes.length;
@@ -180,7 +180,7 @@ export class Writer {
     else this.#halves(value >>> 0, 0xffff_ffff);
   }
 
-  /** Writes a number as int64. 2^63 is written as 2^63 - 1, which reading rounds to 2^63. */
+  /** Writes a number as int64. Clamps 2^63 to 2^63 - 1, because the maximum int64 rounds up to 2^63 when read as a number. */
   int64(tag: number, value: number): void {
     this.#reserve(2 * VARINT_BYTES_MAX);
     this.#smallVarint(tag);
@@ -200,7 +200,7 @@ export class Writer {
     else this.int64(tag, value);
   }
 
-  /** Writes a number as uint64. 2^64 is written as 2^64 - 1, which reading rounds to 2^64. */
+  /** Writes a number as uint64. Clamps 2^64 to 2^64 - 1, because the maximum uint64 rounds up to 2^64 when read as a number. */
   uint64(tag: number, value: number): void {
     this.#reserve(2 * VARINT_BYTES_MAX);
     this.#smallVarint(tag);
@@ -235,7 +235,7 @@ export class Writer {
   }
 
   string(tag: number, value: string): void {
-    // UTF-8 takes at most three bytes for each of JavaScript's two-byte units.
+    // UTF-8 needs at most three bytes per UTF-16 code unit.
     const most = value.length * 3;
     const start = this.#leaveRoom(tag, value.length);
     this.#reserve(most);

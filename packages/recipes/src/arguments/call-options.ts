@@ -2,7 +2,7 @@
 import { milliseconds, signal, type Table } from './kinds.js';
 
 export interface CallOptions {
-  /** Longest time for the call, in milliseconds. Default: 10 s over the network, the member's `requestTimeoutMs` in a member. */
+  /** Timeout in milliseconds. Default: 10 s for a remote store, `requestTimeoutMs` for an embedded member. */
   readonly deadlineMs?: number;
   /** Ends the call when aborted. */
   readonly signal?: AbortSignal;
@@ -10,7 +10,7 @@ export interface CallOptions {
 
 export const CALL: Table<CallOptions> = { deadlineMs: milliseconds(0), signal };
 
-/** Returns the options that `call` and every other call share, and leaves out those that are undefined. */
+/** Extracts `deadlineMs` and `signal` from an options object, omitting undefined values. */
 export function callOf({ deadlineMs, signal: given }: CallOptions): CallOptions {
   return {
     ...(deadlineMs === undefined ? {} : { deadlineMs }),

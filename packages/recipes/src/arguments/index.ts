@@ -1,3 +1,3 @@
-/** `@quorate/recipes/arguments`: the checks of arguments, for clients that have errors of their own. */
+/** `@quorate/recipes/arguments`: argument validation, exported for clients that use their own error class. */
 export * from './kinds.js';
 export * from './selection.js';

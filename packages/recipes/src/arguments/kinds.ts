@@ -14,7 +14,7 @@ export type Check<Value> = (name: string, value: unknown) => Value;
 /** A check for every option of a type. An option without a check does not compile. */
 export type Table<Options> = { readonly [Name in keyof Options]-?: Check<Exclude<Options[Name], undefined>> };
 
-/** Largest number of characters that a message repeats of a string. */
+/** Strings quoted in error messages are truncated to this many characters. */
 const SHOWN_CHARS_MAX = 60;
 
 /** Undefined in a browser. */
@@ -50,7 +50,7 @@ export function kind<Value>(allowed: string, isOf: (value: unknown) => boolean):
 
 export const flag: Check<boolean> = kind('true or false', (value) => typeof value === 'boolean');
 export const text: Check<string> = kind('a string', (value) => typeof value === 'string');
-/** Refuses half characters, which slice() may leave of an emoji: they have no UTF-8. */
+/** Validates a name. Rejects lone surrogates (from slicing an emoji, say), which cannot be encoded as UTF-8. */
 export const name: Check<string> = kind(
   'a string that is not empty, of whole characters',
   (value) => typeof value === 'string' && value !== '' && !/\p{Surrogate}/u.test(value),
@@ -81,7 +81,7 @@ export function milliseconds(least: number): Check<number> {
 /** Longest time to live of a lease, in milliseconds. */
 const STORED_MS_MAX = 9e12;
 
-/** A time in milliseconds that the store counts. */
+/** Validates a duration in milliseconds that becomes a TTL in the store. */
 export function storedTime(least: number): Check<number> {
   return kind(
     `a number of milliseconds from ${least} to ${STORED_MS_MAX}`,
@@ -104,7 +104,7 @@ export const signal: Check<AbortSignal> = kind("an AbortSignal, such as an Abort
 
 const encoder = new TextEncoder();
 
-/** Returns whether the value is bytes. A Buffer of another realm counts too, as Jest and node:vm make them. */
+/** Like `instanceof Uint8Array`, but also accepts arrays from another realm, such as Jest or node:vm. */
 function isUint8Array(value: unknown): value is Uint8Array {
   return ArrayBuffer.isView(value) && Object.prototype.toString.call(value) === '[object Uint8Array]';
 }
@@ -152,8 +152,8 @@ export function textOf(value: Uint8Array): string {
 }
 
 /**
- * Returns a checked copy of the options. An option that is undefined stays undefined: it means the default, except in selections
- * (selection.ts). Errors name the function `owner`.
+ * Validates the options and returns a copy. `owner` is the function name for error messages. Explicit undefined values are preserved: they
+ * mean "use the default", except in key selections (selection.ts).
  */
 export function optionsOf<Options extends object>(owner: string, given: unknown, table: Table<Options>): Options {
   const taken: Record<string, unknown> = {};

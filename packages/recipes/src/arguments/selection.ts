@@ -28,7 +28,7 @@ export interface SelectionOptions {
 
 type Field = keyof SelectionOptions;
 
-/** For each field, the fields that it excludes. */
+/** For each field, the fields that cannot be combined with it. */
 interface Excluded {
   readonly key: 'prefix' | 'from' | 'to';
   readonly prefix: 'key' | 'from' | 'to';
@@ -45,8 +45,8 @@ type Present<Given> = {
 }[Known<Given> & Field];
 
 /**
- * The type of options with a selection: `<Given extends Selecting<Given, Options>>`. These do not compile: a field that may be undefined
- * (even without exactOptionalPropertyTypes), two fields that exclude each other, and an unknown option.
+ * Constraint for options that select keys, used as `<Given extends Selecting<Given, Options>>`. Rejects at compile time: unknown options,
+ * mutually exclusive fields, and selection fields that may be undefined (even without exactOptionalPropertyTypes).
  */
 export type Selecting<Given, Options> = Options & { readonly [Name in Present<Given>]: Bytes } & {
   readonly [Name in Excluded[Present<Given>]]?: undefined;
@@ -63,7 +63,7 @@ export interface KeyRange {
 }
 
 const NOTHING = new Uint8Array(0);
-/** As a start this is the smallest key, as an end it means no end. */
+/** A single zero byte: the smallest key as a range start, and "unbounded" as a range end. */
 const ZERO = new Uint8Array(1);
 const EVERY_KEY: KeyRange = { key: ZERO, rangeEnd: ZERO };
 
@@ -72,7 +72,7 @@ export const SELECTION: Table<SelectionOptions> = { key: bytes, prefix: bytes, f
 
 const FIELDS = Object.keys(SELECTION) as readonly Field[];
 
-/** Returns the range of checked options. `withoutFields` is the meaning of a selection without any field. */
+/** Converts validated options to a key range. `withoutFields` says how to treat options that have no selection field. */
 export function rangeOf(owner: string, options: SelectionOptions, withoutFields: 'every key' | 'refused'): KeyRange {
   const given = FIELDS.filter((field) => field in options);
   const named = given.filter((field) => options[field] !== undefined);

@@ -3,13 +3,13 @@ import type { Clock } from './clock.js';
 import { type Outcome, StoreError } from './errors.js';
 import { linked } from './signals.js';
 
-/** The limits of a call. */
+/** A call's timeout and abort signal. */
 export interface Bounds {
   readonly deadlineMs?: number;
   readonly signal?: AbortSignal;
 }
 
-/** Returns a function that gives what is left of the limits, for calls that send several requests. */
+/** Shares one deadline across several requests. The returned function gives the remaining time and the signal. */
 export function budget(clock: Clock, { deadlineMs, signal }: Bounds): () => Bounds {
   const endMs = clock.nowMs() + (deadlineMs ?? Infinity);
   return () => ({
@@ -18,10 +18,7 @@ export function budget(clock: Clock, { deadlineMs, signal }: Bounds): () => Boun
   });
 }
 
-/**
- * Runs `work`, or rejects as soon as the time is over or the signal is aborted. The work itself goes on then, and `outcome` is the outcome
- * in the error.
- */
+/** Runs `work`, but rejects on timeout or abort with an error that carries `outcome`. The work itself is not cancelled. */
 export async function bounded<Result>(
   clock: Clock,
   { deadlineMs = Infinity, signal }: Bounds,

@@ -1,4 +1,4 @@
-/** Time for everything that waits: the system's clock, or one that a test moves. */
+/** Source of time and timers: the system clock, or a fake clock in tests. */
 import { onAbort } from './signals.js';
 
 export interface Clock {
@@ -23,7 +23,7 @@ export const systemClock: Clock = {
       const partMs = Math.min(Math.max(0, leftMs), DELAY_MS_MAX);
       leftMs -= partMs;
       timer = setTimeout(leftMs > 0 ? wait : callback, partMs);
-      // A browser's timers are numbers.
+      // In browsers, timer handles are numbers and have no unref().
       if (isIdle && typeof timer === 'object') timer.unref();
     };
     wait();

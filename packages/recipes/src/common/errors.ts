@@ -9,10 +9,10 @@ export type Outcome = 'rejected' | 'unknown' | 'invalid';
 /**
  * The kinds of errors, for a `switch`:
  * - `invalid`: an argument is wrong. The message names it, and what is allowed.
- * - `conflict`: somebody else was quicker or holds the lock. Read again, or wait.
+ * - `conflict`: another client wrote first or holds the lock. Read again, or wait.
  * - `lock-lost`: the lock of a fenced write has ended. Nothing was written.
  * - `unavailable`: no member could carry out the request. Nothing was written: try again.
- * - `outcome-unknown`: the answer was lost, so a write may have been applied. Look, or repeat a write that has `once`.
+ * - `outcome-unknown`: the answer was lost, so a write may have been applied. Read to check, or retry if the write used `once`.
  * - `denied`: the user lacks the permission, or gave a wrong password.
  * - `no-space`: the store has reached its quota. Delete keys and compact.
  * - `cancelled`: the caller's signal ended the call. Nothing was written.
@@ -102,7 +102,7 @@ const KINDS: Readonly<Record<AnyErrorCode, ErrorKind>> = {
   unhealthy: 'unavailable',
 };
 
-/** The error of every failed call. `kind` says what to do, and `code` is the precise cause. */
+/** The error thrown by every failed call. `kind` is the broad category to handle, and `code` is the precise cause. */
 export class StoreError extends Error {
   readonly code: AnyErrorCode;
   /** Whether the request was applied. */
@@ -115,13 +115,13 @@ export class StoreError extends Error {
     this.outcome = outcome;
   }
 
-  /** The group of the code, for a `switch`. */
+  /** The error's category, suitable for a `switch`. */
   get kind(): ErrorKind {
     return this.outcome === 'unknown' ? 'outcome-unknown' : KINDS[this.code];
   }
 }
 
-/** The error of calls to a store that its program has closed. */
+/** The error for calls made after close(). */
 export const STORE_CLOSED: StoreError = new StoreError('stopped', 'rejected', 'the store was closed');
 
 /** Makes the error for a wrong argument. */

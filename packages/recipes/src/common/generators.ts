@@ -1,6 +1,6 @@
-/** Generators that end when their reader leaves, even while they wait for something. */
+/** Async generators that stop promptly when the consumer exits its loop, even in the middle of an await. */
 
-/** Makes return() call `left` first: a waiting generator would not react to it. */
+/** Makes return() call `left` first, to wake up the generator. Otherwise return() would block until the next yield. */
 export function leaving<Item>(
   generator: AsyncGenerator<Item, void, undefined>,
   left: () => void,
@@ -14,7 +14,7 @@ export function leaving<Item>(
   });
 }
 
-/** Makes a generator with a signal that is aborted when its reader leaves. */
+/** Creates a generator and passes it a signal that is aborted when the consumer stops iterating. */
 export function endable<Item>(
   make: (left: AbortSignal) => AsyncGenerator<Item, void, undefined>,
 ): AsyncGenerator<Item, void, undefined> {

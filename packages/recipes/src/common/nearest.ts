@@ -14,11 +14,11 @@ export function editDistance(left: string, right: string): number {
   return previous[right.length] ?? 0;
 }
 
-/** Shorter names are near to everything, and longer ones take long to compare. */
+/** Length limits for suggestions: very short names resemble everything, and very long names are slow to compare. */
 const NAME_LENGTH_MIN = 3;
 const NAME_LENGTH_MAX = 64;
 
-/** Returns undefined if more than half of the name would have to change. Ignores case and underscores. */
+/** Returns the closest known name, ignoring case and underscores, or undefined if over half of the characters differ. */
 export function nearest(name: string, known: readonly string[]): string | undefined {
   if (name.length < NAME_LENGTH_MIN || name.length > NAME_LENGTH_MAX) return undefined;
   const plain = plainOf(name);

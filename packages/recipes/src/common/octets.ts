@@ -1,4 +1,4 @@
-/** Bytes in results: a Buffer in Node.js. In a browser a Uint8Array whose toString() is the text, too. */
+/** The byte type of results: Buffer in Node.js; in browsers, a Uint8Array whose toString() decodes UTF-8 as Buffer's does. */
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -11,7 +11,7 @@ class TextBytes extends Uint8Array {
 
 const hasBuffer = typeof globalThis.Buffer === 'function';
 
-/** Returns the same memory as a Buffer, or as what stands for one in a browser. */
+/** Wraps bytes in a Buffer (TextBytes in browsers) without copying. */
 export function octets(bytes: Uint8Array | string): Buffer {
   const { buffer, byteOffset, byteLength } = typeof bytes === 'string' ? encoder.encode(bytes) : bytes;
   if (hasBuffer) return Buffer.from(buffer, byteOffset, byteLength);

@@ -1,24 +1,24 @@
-/** Listening to signals, and signals that follow several others. */
+/** Helpers for listening to and combining AbortSignals. */
 import { StoreError } from './errors.js';
 
-/** Undefined in a browser, which does not count listeners. */
+/** Undefined in browsers, which have no listener limit to raise. */
 const events: { setMaxListeners(count: number, target: EventTarget): void } | undefined =
   globalThis.process?.getBuiltinModule?.('node:events');
 
-/** Calls the listener once when the signal is aborted, at once if it is already. Returns a function that removes the listener. */
+/** Calls the listener once on abort, or immediately if the signal is already aborted. Returns a function that unsubscribes. */
 export function onAbort(signal: AbortSignal | undefined, listener: () => void): () => void {
   if (signal === undefined) return () => {};
   if (signal.aborted) {
     listener();
     return () => {};
   }
-  // Many calls may share a signal. Node.js would warn of a leak at the eleventh one.
+  // Many calls may share a signal, so disable Node.js's leak warning for more than 10 listeners.
   events?.setMaxListeners(0, signal);
   signal.addEventListener('abort', listener, { once: true });
   return () => signal.removeEventListener('abort', listener);
 }
 
-/** The error of a call that its caller has ended before anything was written. */
+/** Creates the error for a call that was aborted before anything was written. */
 export function cancelled(signal: AbortSignal): StoreError {
   return new StoreError('cancelled', 'rejected', 'the caller has ended this call', { cause: signal.reason });
 }
@@ -44,13 +44,13 @@ export interface Linked {
   readonly signal: AbortSignal;
   /** Aborts the signal. */
   abort(reason?: unknown): void;
-  /** Stops following the sources. AbortSignal.any() would leave an entry at a source that lives as long as the program. */
+  /** Unsubscribes from the source signals. AbortSignal.any() cannot do this, and leaks memory on long-lived sources. */
   end(): void;
 }
 
 /**
- * Returns a signal that is aborted when one of the given ones is. Its `aborted` asks them, because the signal of a lease checks the time
- * whenever it is read: after a pause of the process it is aborted before any timer runs.
+ * Returns a signal that aborts when any source signal does. Reading `aborted` also polls the sources, so that a lease that expired during a
+ * process pause is detected before any timer runs.
  */
 export function linked(...given: readonly (AbortSignal | undefined)[]): Linked {
   const controller = new AbortController();

@@ -1,6 +1,8 @@
 /**
- * Barriers: processes wait for each other. Each writes a key that ends with its lease, and all see the same keys in the same order. So
- * everybody notices that the last one has arrived, even if others have gone on by then.
+ * Barriers: processes wait for each other.
+ *
+ * Each process writes a leased key, and all processes see the same changes in the same order. So every process sees the last arrival, even
+ * if others have already left.
  */
 import { name as nameOf, optionsOf, type Table, wholeNumber } from '../arguments/kinds.js';
 import type { BasicStore } from '../store/basic-store.js';
@@ -23,7 +25,7 @@ export async function barrier(store: BasicStore, name: string, options: BarrierO
     const place = await takeTurn(store, name, { ...turn, signal }, { places: Infinity });
     let isOpen = false;
     try {
-      // Begin with this process's own arrival: others may have come and gone since then.
+      // Start at the revision of this process's arrival, because others may have arrived and left since then.
       for await (const { state } of follow(store, { prefix: `${name}/` }, { signal, revision: place.revision })) {
         isOpen = lineOf(name, state.values()).length >= wanted;
         if (isOpen) return place;

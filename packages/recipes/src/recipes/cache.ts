@@ -1,4 +1,4 @@
-/** Caches: a Map of some keys that a watch keeps current, so reading it takes no time. */
+/** Caches: an in-memory Map of the keys under a prefix, kept up to date by a watch. */
 import { CALL, type CallOptions } from '../arguments/call-options.js';
 import { type Bytes, bytes, optionsOf, signal as signalOf, type Table, textOf } from '../arguments/kinds.js';
 import { StoreError } from '../common/errors.js';
@@ -8,7 +8,7 @@ import type { Codec } from './codecs.js';
 import { type Change, follow } from './follow.js';
 
 export interface CacheOptions {
-  /** Beginning of the keys. The names in the cache are without it. */
+  /** Key prefix to cache. The prefix is stripped from the cache's keys. */
   readonly prefix: Bytes;
   /** Ends the cache when aborted. */
   readonly signal?: AbortSignal;
@@ -16,7 +16,7 @@ export interface CacheOptions {
 
 const CACHE: Table<CacheOptions> = { prefix: bytes, signal: signalOf };
 
-/** The keys with a prefix and their values. Each change in the store appears here within moments. */
+/** A read-only, in-memory Map of the keys under a prefix. A watch applies changes shortly after they happen in the store. */
 export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable {
   readonly #store: BasicStore;
   readonly #prefix: Uint8Array;
@@ -26,7 +26,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   readonly #closed = new AbortController();
   /** Calls of current() that wait for changes. */
   #waiting: (() => void)[] = [];
-  /** Revision of the last change of these keys that the cache has. */
+  /** Store revision that the cache reflects. */
   #revision = 0;
   #keys = 0;
   #problem: unknown;
@@ -101,7 +101,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
       ...call,
     });
     const lastPut = keyValues[0]?.modRevision ?? 0;
-    // With the last put, only deletes can be missing. They are all there when the number of keys is right.
+    // Once the cache has the latest put, only deletes can be outstanding. A matching key count shows that none are.
     const isCurrent = (): boolean =>
       this.#revision >= revision || (this.#revision >= lastPut && this.#keys === count && this.#revision > 0);
     while (!isCurrent()) {
@@ -148,7 +148,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     if (events === undefined) {
       const [values, refused] = [new Map<string, Value>(), new Map<string, StoreError>()];
       for (const { key, value } of state.values()) await this.#read(key, value, values, refused);
-      // Replace all at once: readers never see a part.
+      // Swap in the complete maps, so that readers never see a partial reload.
       [this.#values, this.#refused] = [values, refused];
     } else {
       for (const { type, keyValue } of events) {

@@ -6,7 +6,7 @@ import { invalid } from '../common/errors.js';
 export interface Codec<Input, Output> {
   encode(value: Input): Bytes | Promise<Bytes>;
   decode(bytes: Uint8Array): Output | Promise<Output>;
-  /** The value of a key that does not exist. */
+  /** Value to use when the key does not exist. */
   absent?(): Promise<Output | undefined>;
 }
 
@@ -47,8 +47,8 @@ export function asJson<Type>(): Codec<Type, Type> {
 }
 
 /**
- * Stores what was given, not what the schema makes of it. So a schema that converts a value converts it once, when it is read. Before that it
- * checks the value as it will be read: JSON turns a Date into a string.
+ * A JSON codec that validates with a schema. Stores the schema's input, not its output, so that transforms apply only once, on read. Writes
+ * are validated after a JSON round trip, which can change a value (a Date becomes a string).
  */
 export function checkedBy<Input, Output>(schema: Schema<Input, Output>): Codec<Input, Output> {
   const check = async (value: unknown): Promise<Output> => {

@@ -1,6 +1,8 @@
 /**
- * Elections: one process leads, and another one follows when it dies. The candidates wait in line like those for a lock; the value of each
- * key is the candidate's name. These are the keys of etcd's `concurrency.Election`.
+ * Leader election: one process leads, and another takes over when the leader dies.
+ *
+ * Candidates queue up as they do for a lock, and each key's value is the candidate's name. The key layout matches etcd's
+ * `concurrency.Election`.
  */
 import {
   callback,
@@ -25,7 +27,7 @@ export interface LeadOptions extends Omit<TurnOptions, 'waitMs'> {
   readonly as?: string;
 }
 
-/** Work of a leader. It must end soon after `leadership.signal` is aborted. */
+/** Callback that runs while this process is the leader. It must return soon after `leadership.signal` is aborted. */
 export type LeaderWork = (leadership: Turn) => unknown;
 
 /** The process that leads. */
@@ -64,16 +66,16 @@ export async function lead(store: BasicStore, name: string, work: LeaderWork, op
   }
 }
 
-/** Returns whether the work has ended by itself, or was told to end. */
+/** Runs `work` for one period of leadership. Returns false if leadership was lost and the caller should campaign again. */
 async function leadOnce(leadership: Turn, work: LeaderWork, signal: AbortSignal): Promise<boolean> {
   const ends = linked(leadership.signal, signal);
   try {
-    // An aborted signal emits no event, so work that waits for the event would never end.
+    // Check before starting: an already aborted signal fires no event, so a callback waiting for `abort` would hang.
     if (ends.signal.aborted) return signal.aborted;
     await work({ ...leadership, signal: ends.signal });
     return signal.aborted || !leadership.signal.aborted;
   } catch (error) {
-    // Work may answer the signal by throwing.
+    // Throwing is a normal reaction to an abort, not a failure.
     if (!ends.signal.aborted) throw error;
     return signal.aborted;
   } finally {
@@ -82,7 +84,7 @@ async function leadOnce(leadership: Turn, work: LeaderWork, signal: AbortSignal)
   }
 }
 
-/** Reports the present leader, then each change. Undefined: nobody leads. */
+/** Yields the current leader, then every change of leader. Yields undefined when there is no leader. */
 export function leader(
   store: BasicStore,
   name: string,

@@ -1,6 +1,6 @@
 /**
- * The present state of some keys, then each change, none missed: reads the keys, and watches them from the next revision on. If the changes
- * since then are compacted, it reads again. All recipes that keep an eye on keys are made of it.
+ * Yields the current state of a key range, then every change: reads the keys, then watches from the next revision. Rereads the keys if that
+ * revision has been compacted. Recipes that track keys build on this.
  */
 
 import type { Selecting, SelectionOptions } from '../arguments/selection.js';
@@ -11,21 +11,21 @@ import type { KeyValue, WatchEvent } from '../store/backend.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { persist } from './retry.js';
 
-/** The keys by their names, with one character per byte. */
+/** Key-value pairs, indexed by idOf(key). */
 export type State = ReadonlyMap<string, KeyValue>;
 
 export interface Change {
-  /** All keys after the change. The map is the same each time, and later changes change it. */
+  /** All keys after the change. The map is reused and mutated by later changes. */
   readonly state: State;
   /** Revision up to which the state is complete. */
   readonly revision: number;
-  /** The changes since the last time. Undefined if the keys were read, at the start and after a compaction. */
+  /** Events since the previous Change. Undefined after a full read, which happens at the start and after a compaction. */
   readonly events: readonly WatchEvent[] | undefined;
 }
 
 const NO_VALUE = octets('');
 
-/** Returns the name of a key as State uses it. */
+/** Converts a key to a string with one character per byte, for use as a Map key. */
 export function idOf(key: Uint8Array): string {
   let id = '';
   for (const byte of key) id += String.fromCharCode(byte);
@@ -34,7 +34,7 @@ export function idOf(key: Uint8Array): string {
 
 export interface FollowOptions {
   readonly signal?: AbortSignal | undefined;
-  /** Aborted when the reader has left. */
+  /** Aborted when the consumer stops iterating. */
   readonly left?: AbortSignal;
   /** Revision of the first state. Default: the newest. */
   readonly revision?: number;

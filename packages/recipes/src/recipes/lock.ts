@@ -9,19 +9,19 @@ import { STORE_CLOSED, StoreError } from '../common/errors.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { TURN, type Turn, type TurnOptions, takeTurn } from './turns.js';
 
-/** A lock that this process holds: `signal` is aborted before others can hold it, and `release()` ends it. */
+/** A lock held by this process. `signal` is aborted before another process can acquire the lock. Call `release()` to unlock. */
 export type Lock = Turn;
 
 export type LockOptions = TurnOptions;
 
-/** Work that runs while the lock is held. Pass `lock.signal` to everything that must stop without it. */
+/** Callback that runs while the lock is held. Pass `lock.signal` to anything that must stop if the lock is lost. */
 export type LockedWork<Result> = (lock: Lock) => Result | PromiseLike<Result>;
 
 export async function lock(store: BasicStore, name: string, options?: LockOptions): Promise<Lock> {
   return await takeTurn(store, nameOf('name', name), optionsOf('lock', options, TURN));
 }
 
-/** Runs `work` and releases its turn afterwards. Rejects with `lock-lost` if the turn ended before the work did. */
+/** Runs `work`, then releases the lock `turn`. Rejects with `lock-lost` if the lock was lost before the work finished. */
 export async function during<Result>(turn: Turn, work: LockedWork<Result>): Promise<Result> {
   let isLost: boolean;
   let result: Result;

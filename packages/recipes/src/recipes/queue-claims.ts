@@ -1,4 +1,4 @@
-/** The store's side of a queue's worker: claims jobs, and records how they end. See queue.ts for the keys. */
+/** Store operations of a queue worker: claiming jobs and recording their results. See queue.ts for the key layout. */
 import { textOf } from '../arguments/kinds.js';
 import { StoreError } from '../common/errors.js';
 import { linked } from '../common/signals.js';
@@ -36,7 +36,7 @@ export interface Claim {
   readonly revision: number;
 }
 
-/** Longest message of an error that is stored with a job. */
+/** Error messages stored with a job are truncated to this length. */
 const ERROR_CHARS_MAX = 500;
 
 export class Claims {
@@ -48,7 +48,7 @@ export class Claims {
     this.#queue = queue;
   }
 
-  /** Claims a job. Returns undefined if somebody else was quicker, and `lost` if the store no longer has the lease. */
+  /** Claims a job. Returns undefined if another worker got it first, or `lost` if the lease no longer exists. */
   async take(id: string, lease: Lease): Promise<Claim | 'lost' | undefined> {
     const [at, claim, delay] = [this.#key('jobs', id), this.#key('claims', id), this.#key('delays', id)];
     const txn = this.#store
@@ -70,14 +70,14 @@ export class Claims {
       ends.end();
     }
     const [held, found] = [firstOf(results[1]), firstOf(results[2])];
-    // After a lost answer, the claim may be this worker's own.
+    // Compare leases instead of using `succeeded`: a retry after a lost response finds this worker's own claim.
     if (found === undefined || held?.lease !== lease.id) return undefined;
     return { id, job: JSON.parse(textOf(found.value)) as StoredJob, revision: held.createRevision };
   }
 
   /**
-   * Counts the attempt before it begins: a job that kills its process must be given up, too. Returns the job's revision, or undefined if there
-   * is nothing to do.
+   * Counts the attempt as failed up front, so that a job that crashes its process still runs out of attempts. Returns the job's revision,
+   * or undefined if the job must not run.
    */
   async begin({ id, job, revision }: Claim): Promise<number | undefined> {
     const at = this.#key('jobs', id);
@@ -114,7 +114,7 @@ export class Claims {
     await this.#endClaim(claim, op.put(this.#key('jobs', claim.id), JSON.stringify(claim.job)));
   }
 
-  /** Records a failed attempt: the job waits for the next one, or is given up. */
+  /** Records a failed attempt. Schedules a retry, or marks the job as failed if it has no attempts left. */
   async fail(claim: Claim, error: unknown): Promise<void> {
     const { id, job } = claim;
     const { attempts, retryAfterMs: ttlMs } = this.#queue;
@@ -129,7 +129,7 @@ export class Claims {
     await this.#endClaim(claim, op.put(at, JSON.stringify(failed)), ...delay);
   }
 
-  /** Ends a claim whose job could not be recorded. */
+  /** Releases a claim, best effort, after recording the job's result failed. */
   async drop({ id, revision }: Claim): Promise<void> {
     await this.#mine(id, revision)
       .do(op.delete(this.#key('claims', id)))
@@ -147,8 +147,8 @@ export class Claims {
   }
 
   /**
-   * Repeats a write until it succeeds or the store is closed. Ending the worker does not end this: the outcome of its last jobs must be
-   * recorded, too.
+   * Retries a write until it succeeds or the store is closed. Continues after the worker stops, so that the results of its last jobs are
+   * still recorded.
    */
   #surely<Result>(write: () => Promise<Result>): Promise<Result | undefined> {
     return persist(this.#store, this.#store.closed, write, isPassingSomeDay);

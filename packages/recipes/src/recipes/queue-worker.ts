@@ -21,7 +21,7 @@ import { isPassingSomeDay, persist, warn } from './retry.js';
 export interface Job<Type> {
   readonly id: string;
   readonly value: Type;
-  /** Number of this attempt, from 1 on. */
+  /** Attempt number, starting at 1. */
   readonly attempt: number;
 }
 
@@ -34,7 +34,7 @@ export interface WorkOptions {
   readonly signal?: AbortSignal;
 }
 
-/** Does a job. `signal` is aborted when the job was lost to another process, and when the work is to end. */
+/** Job handler. `signal` is aborted when the worker loses its claim on the job or is stopping. */
 export type JobWork<Type> = (job: Job<Type>, context: { readonly signal: AbortSignal }) => unknown;
 
 const WORK: Table<WorkOptions> = { parallel: wholeNumber(1), ttlMs: storedTime(1), signal: signalOf };
@@ -55,7 +55,7 @@ export async function work<Type>(
   }
 }
 
-/** Largest number of jobs that a worker skips when others were quicker. */
+/** Maximum number of jobs that a worker skips after losing races for claims. */
 const SKIPPED_MAX = 64;
 
 class Worker<Type> {
@@ -178,12 +178,12 @@ class Worker<Type> {
     const begun = await this.#claims.begin(claim);
     if (begun === undefined) return;
     try {
-      // An aborted signal emits no event, so work that waits for the event would never end.
+      // Check before starting: an already aborted signal fires no event, so a callback waiting for `abort` would hang.
       signal.throwIfAborted();
       const value = await this.#queue.codec.decode(octets(JSON.stringify(job.value)));
       await this.#handler({ id, value, attempt: job.failures + 1 }, { signal });
     } catch (error) {
-      // Work may answer the signal by throwing.
+      // Throwing is a normal reaction to an abort, not a failure.
       await (signal.aborted ? this.#claims.giveBack(claim) : this.#claims.fail(claim, error));
       return;
     }

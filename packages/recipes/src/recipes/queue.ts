@@ -1,15 +1,15 @@
 /**
- * Queues: each job is done by one process, and comes back when that process dies.
+ * Queues: each job is handled by one process, and is requeued if that process dies.
  *
- * A job is a key. It waits while it has neither a claim nor a delay, which are keys of their own with leases:
+ * A job is a key. The job is ready to run when it has neither a claim key nor a delay key:
  *
- *     <queue>/jobs/<id>     the job: its value and the number of failed attempts
- *     <queue>/claims/<id>   a worker has the job. The key ends with the worker's lease
- *     <queue>/delays/<id>   the job waits. The key ends with a lease of that length
+ *     <queue>/jobs/<id>     the job's value and its number of failed attempts
+ *     <queue>/claims/<id>   a worker is running the job; expires with the worker's lease
+ *     <queue>/delays/<id>   the job is delayed; expires when the delay is over
  *     <queue>/failed/<id>   all attempts have failed
- *     <queue>/done/<id>     the job is done. The key remembers the id for `rememberMs`
+ *     <queue>/done/<id>     the job is done; kept for `rememberMs` to detect duplicate ids
  *
- * A job whose worker was paused for too long may run twice at the same time, like a lock's work: pass `signal` on, or write with a fence.
+ * If a worker is paused for too long, its job may run twice concurrently. As with locks, pass `signal` on or use fenced writes.
  */
 
 import { CALL, type CallOptions } from '../arguments/call-options.js';
@@ -30,20 +30,20 @@ export interface QueueOptions<Type> {
   readonly schema?: Schema<Type>;
   /** Pause before a job that has failed is tried again, in milliseconds. Default: 10,000. */
   readonly retryAfterMs?: number;
-  /** Number of failed attempts after which a job is given up: see failed(). Default: 5. */
+  /** Maximum attempts per job. Jobs that use up their attempts are listed by failed(). Default: 5. */
   readonly attempts?: number;
   /** Time for which the ids of done jobs are remembered, in milliseconds. Default: an hour. */
   readonly rememberMs?: number;
 }
 
 export interface NewJobOptions extends CallOptions {
-  /** Adding a job with the same id again does nothing, also for `rememberMs` after it is done. Default: an id of its own. */
+  /** Deduplication id. Adding the same id again is a no-op until `rememberMs` after the job is done. Default: a random UUID. */
   readonly id?: string;
   /** Time before the job can begin, in milliseconds. etcd counts in whole seconds and rounds up. */
   readonly delayMs?: number;
 }
 
-/** A job that was given up. */
+/** A job that failed on every attempt. */
 export interface FailedJob<Type> {
   readonly id: string;
   readonly value: Type;
@@ -68,7 +68,7 @@ export class Queue<Type> {
   readonly #options: { readonly retryAfterMs: number; readonly attempts: number };
   readonly #memory: Memory;
 
-  /** Made by Store.queue(). */
+  /** Created by Store.queue(). */
   constructor(store: BasicStore, name: string, options?: QueueOptions<Type>) {
     const { schema, retryAfterMs = 10_000, attempts = 5, rememberMs = HOUR_MS } = optionsOf('queue', options, QUEUE);
     this.#store = store;
@@ -78,7 +78,7 @@ export class Queue<Type> {
     this.#memory = new Memory(store.leases, store.clock, rememberMs);
   }
 
-  /** Adds a job. `added` is false if a job with this id is there already, or was done lately. */
+  /** Adds a job. `added` is false if a job with this id already exists or was recently completed. */
   async add(value: Type, options?: NewJobOptions): Promise<{ readonly id: string; readonly added: boolean }> {
     const { id: given, delayMs = 0, ...call } = optionsOf('add', options, ADD);
     const id = given ?? crypto.randomUUID();
@@ -93,22 +93,22 @@ export class Queue<Type> {
       .txn()
       .when(...absent)
       .do(...operations);
-    // The id makes it safe to repeat this after a lost answer.
+    // The job id makes the transaction idempotent, so it is safe to retry after a lost response.
     const { result, isRepeated } = await certain(() => txn.commit(left()));
     const added = result.succeeded || (isRepeated && given === undefined);
     return { id, added };
   }
 
   /**
-   * Works on jobs, up to `parallel` at a time, until the signal is aborted. A job is done when `handler` returns, and tried again later if it
-   * throws. Resolves when the last one has ended.
+   * Processes jobs, up to `parallel` at a time, until the signal is aborted. A job is done when `handler` returns, and is retried later if
+   * `handler` throws. Resolves once the worker has stopped and its running jobs have finished.
    */
   async work(handler: JobWork<Type>, options?: WorkOptions): Promise<void> {
     const queue = { name: this.#name, codec: this.#codec, memory: this.#memory, ...this.#options };
     await this.#store.task(work(this.#store, queue, handler, options));
   }
 
-  /** Returns the jobs that were given up. */
+  /** Returns the jobs that failed on every attempt. */
   async failed(options?: CallOptions): Promise<readonly FailedJob<Type>[]> {
     const call = optionsOf('failed', options, CALL);
     const prefix = this.#key('failed', '');
@@ -119,7 +119,7 @@ export class Queue<Type> {
     });
   }
 
-  /** Gives a job that was given up all its attempts again. Returns whether there was one. */
+  /** Requeues a failed job and resets its attempt count. Returns false if no failed job has this id. */
   async retry(id: string, options?: CallOptions): Promise<boolean> {
     const call = optionsOf('retry', options, CALL);
     const at = this.#key('failed', nameOf('id', id));

@@ -1,8 +1,8 @@
 /**
- * Rate limits: at most `count` calls in any `perMs` milliseconds, over all processes.
+ * Rate limits: at most `count` calls in any `perMs` milliseconds, across all processes.
  *
- * Each allowed call takes one of `count` keys, which the store deletes after `perMs`. So the clocks of the processes do not matter, and the
- * limit also holds where two fixed windows would meet.
+ * Each allowed call occupies one of `count` slots: keys that the store deletes after `perMs`. So process clocks do not matter, and, unlike
+ * with fixed windows, no burst is possible at a window boundary.
  */
 import { CALL, type CallOptions } from '../arguments/call-options.js';
 import { name as nameOf, optionsOf, storedTime, type Table, textOf, wholeNumber } from '../arguments/kinds.js';
@@ -22,11 +22,11 @@ export interface RateLimitResult {
   readonly allowed: boolean;
   /** Number of calls that are still allowed now. */
   readonly remaining: number;
-  /** Milliseconds until the next call may be allowed, 0 if this one was. */
+  /** Milliseconds to wait before retrying, or 0 if the call was allowed. */
   readonly retryAfterMs: number;
 }
 
-/** Beginning of the keys. A limit and a lock may have the same name. */
+/** Key prefix, so that a rate limit does not collide with a lock of the same name. */
 const PREFIX = 'quorate/limits/';
 
 const RATE_LIMIT: Table<RateLimitOptions> = { ...CALL, count: wholeNumber(1), perMs: storedTime(1) };
@@ -44,17 +44,17 @@ export async function rateLimit(store: BasicStore, name: string, options: RateLi
     if (free.length === 0) {
       const oldest = keyValues.toSorted((one, other) => one.createRevision - other.createRevision)[0];
       const { remainingSeconds } = await store.leases.timeToLive(oldest?.lease ?? 0n, left());
-      // The store rounds down: after one second more, the place is free.
+      // Add a second, because the store rounds the remaining TTL down.
       return { allowed: false, remaining: 0, retryAfterMs: (Math.max(0, remainingSeconds) + 1) * 1000 };
     }
-    // Any free place will do. A random one is rarely taken by somebody else at the same moment.
+    // Pick a free slot at random, so that concurrent callers rarely collide.
     const place = free[Math.floor(store.random() * free.length)] ?? '0';
     const isTaken = await take(store, `${prefix}${place}`, ttlMs, left);
     if (isTaken) return { allowed: true, remaining: free.length - 1, retryAfterMs: 0 };
   }
 }
 
-/** Takes a place for `ttlMs` from now on. Returns false if somebody else was quicker, or if this process was too slow. */
+/** Occupies a slot for `ttlMs`. Returns false if another caller took the slot first, or if the lease expired in the meantime. */
 async function take(store: BasicStore, key: string, ttlMs: number, left: () => CallOptions): Promise<boolean> {
   const { id: lease } = await store.leases.unused({ ttlMs, keepAlive: false, ...left() });
   try {
@@ -63,7 +63,7 @@ async function take(store: BasicStore, key: string, ttlMs: number, left: () => C
       .when(when.absent(key))
       .do(op.put(key, '', { lease }))
       .commit(left());
-    // The lease is older than the place. Renew it, so that the place is taken for the whole time.
+    // The lease started before the slot was taken. Renew it, so that the slot stays occupied for the full window.
     if (succeeded) return (await store.leases.keepAliveOnce(lease, left())) > 0;
   } catch (error) {
     if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;

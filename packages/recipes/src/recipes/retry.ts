@@ -1,4 +1,4 @@
-/** Repeats work that goes on in the background while the store cannot be reached. */
+/** Retries background work while the store is unreachable. */
 import { pause } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
 import type { BasicStore } from '../store/basic-store.js';
@@ -7,7 +7,7 @@ import type { BasicStore } from '../store/basic-store.js';
 const PAUSE_MS = 50;
 const PAUSE_MS_MAX = 5_000;
 
-/** Reports an error of work in the background for which the program has given no `onError`. */
+/** Reports a background error when the application has provided no `onError` callback. */
 export function warn(what: string, error: unknown): void {
   const text = `${what}: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`;
   const { process, reportError } = globalThis as Partial<Pick<typeof globalThis, 'process'>> & {
@@ -22,14 +22,14 @@ export function isPassing(error: unknown): boolean {
   return error instanceof StoreError && (error.kind === 'unavailable' || error.kind === 'outcome-unknown');
 }
 
-/** Like isPassing(), for work without an end: the store may also have space again some day. */
+/** Like isPassing(), but also treats `no-space` as transient. For background work that runs indefinitely. */
 export function isPassingSomeDay(error: unknown): boolean {
   return isPassing(error) || (error instanceof StoreError && error.kind === 'no-space');
 }
 
 /**
- * Calls `work` until it succeeds, with pauses. `work` must be safe to repeat. Returns undefined once the signal is aborted, and throws errors
- * that do not pass.
+ * Retries `work` with backoff until it succeeds; `work` must be idempotent. Returns undefined once the signal is aborted, and rethrows
+ * errors that are not transient.
  */
 export async function persist<Result>(
   store: BasicStore,
@@ -51,7 +51,7 @@ export async function persist<Result>(
 
 const REPEATS_MAX = 3;
 
-/** Repeats a write whose outcome is unknown. Use it only for writes that are carried out once however often they are sent. */
+/** Retries a write whose outcome is unknown. Use only for idempotent writes. */
 export async function certain<Result>(
   write: () => Promise<Result>,
 ): Promise<{ readonly result: Result; readonly isRepeated: boolean }> {

@@ -1,8 +1,8 @@
 /**
- * Schedules: work at set times, done by one of all processes.
+ * Cron schedules: each run is executed by one of the participating processes.
  *
- * At each time all processes ask for the same lock. The first one works and records the time; the others see the record and wait for the next
- * time. If the process dies before it has recorded the time, the next one in the line works.
+ * When a run is due, all processes compete for a lock. The winner does the work and records the run; the others see the record and skip the
+ * run. If the winner dies before recording the run, the next process in line takes over.
  */
 import {
   callback,
@@ -28,11 +28,11 @@ export interface ScheduleOptions {
   readonly ttlMs?: number;
   /** Ends the schedule in this process when aborted. */
   readonly signal?: AbortSignal;
-  /** Receives the errors of the work. The schedule goes on. Default: a warning of the process. */
+  /** Called when a run throws. The schedule continues. Default: emits a process warning. */
   readonly onError?: (error: unknown) => void;
 }
 
-/** One run of the work. It is a lock: use it as a `fence`, and stop when `signal` is aborted. */
+/** One scheduled run. Also acts as a lock: pass it to writes as `fence`, and stop when `signal` is aborted. */
 export interface Run extends Turn {
   /** Time for which the run was planned. */
   readonly plannedAt: Date;
@@ -45,14 +45,14 @@ const SCHEDULE: Table<ScheduleOptions> = {
   onError: callback(),
 };
 
-/** Longest wait in milliseconds before the clock is read again: somebody may have set it. */
+/** Maximum sleep in milliseconds before rereading the wall clock, which may have been adjusted. */
 const WAIT_MS_MAX = 60_000;
-/** Largest difference between the clocks of two processes, in milliseconds. */
+/** Maximum tolerated clock skew between processes, in milliseconds. */
 const CLOCKS_DIFFER_MS = 60_000;
-/** Beginning of the keys. A schedule and a lock may have the same name. */
+/** Key prefix, so that a schedule does not collide with a lock of the same name. */
 const PREFIX = 'quorate/schedules/';
 
-/** Resolves when the signal is aborted or the store is closed. Runs do not overlap: a time that passes during a run is left out. */
+/** Resolves when the signal is aborted or the store is closed. A run that falls due during the previous run is skipped. */
 export async function schedule(
   store: BasicStore,
   name: string,
@@ -66,7 +66,7 @@ export async function schedule(
     ttlMs = 10_000,
     onError = (error: unknown) => warn(`the schedule ${name}`, error),
   } = optionsOf('schedule', options, SCHEDULE);
-  // Import late: few programs need the library for patterns.
+  // Import lazily: few programs need the cron library.
   const { timesOf } = await import('./times.js');
   const times = timesOf(text('pattern', pattern), timeZone);
   const run = callback<typeof work>()('work', work);
@@ -91,7 +91,7 @@ export async function schedule(
   }
 }
 
-/** Does the work planned for that time, unless another process has done it. */
+/** Executes the run scheduled for `plannedAt`, unless another process already has. */
 async function runOnce(
   store: BasicStore,
   name: string,
@@ -104,7 +104,7 @@ async function runOnce(
     const last = await store.kv.get(record, { signal: options.signal });
     const doneMs = last === undefined ? 0 : Date.parse(textOf(last.value));
     if (doneMs <= store.clock.dateMs() + CLOCKS_DIFFER_MS) return doneMs >= plannedAt.getTime();
-    // A process whose clock is wrong must not silence the others.
+    // Ignore a record from the future, so that one process with a wrong clock cannot suppress all runs.
     const date = new Date(doneMs).toISOString();
     globalThis.process?.emitWarning(`the schedule ${name} was run by a process whose clock says ${date}`);
     return false;
@@ -118,11 +118,11 @@ async function runOnce(
     try {
       await work({ ...turn, signal: ends.signal, plannedAt });
     } catch (error) {
-      // Another process goes on with work that lost its lock or was told to stop.
+      // The run lost its lock or was aborted. Leave it unrecorded, so that another process takes over.
       if (ends.signal.aborted) return {};
       ended = { error };
     }
-    // Record a failed run as well: the same error would otherwise end one process after the other.
+    // Record failed runs too. Otherwise every process in turn would repeat the run and hit the same error.
     const keep = (): Promise<unknown> => store.kv.put(record, plannedAt.toISOString(), { fence: turn });
     await persist(store, store.closed, keep, isPassingSomeDay);
     return ended;

@@ -4,7 +4,7 @@ import type { BasicStore } from '../store/basic-store.js';
 import { TURN, type Turn, type TurnOptions, takeTurn } from './turns.js';
 
 export interface SemaphoreOptions extends TurnOptions {
-  /** Number of processes that may hold it at the same time. All of them must give the same number. */
+  /** Maximum number of concurrent holders. All processes must pass the same value. */
   readonly count: number;
 }
 

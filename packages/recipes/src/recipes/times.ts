@@ -1,12 +1,12 @@
-/** The times of cron patterns. schedule.ts loads this file when a program first needs it. */
+/** Evaluates cron patterns. Loaded lazily by schedule.ts. */
 import { Cron } from 'croner';
 import { invalid } from '../common/errors.js';
 
-/** Throws if the pattern or the time zone is wrong, or if no time is still to come. */
+/** Parses a cron pattern. Throws if the pattern or time zone is invalid, or if the pattern matches no future time. */
 export function timesOf(pattern: string, timeZone: string): Cron {
   try {
     const times = new Cron(pattern, { timezone: timeZone });
-    // An unknown time zone is noticed only here.
+    // An unknown time zone throws in nextRun(), not in the constructor.
     if (times.nextRun() !== null) return times;
   } catch (error) {
     throw invalid(`the schedule "${pattern}": ${error instanceof Error ? error.message : String(error)}`, error);

@@ -1,9 +1,9 @@
 /**
- * Waiting in line: the base of locks, semaphores and elections.
+ * The wait queue underlying locks, semaphores and elections.
  *
- * Each participant writes a key `<name>/<its lease in hexadecimal digits>`, attached to that lease. The participants with the lowest create
- * revisions have their turn. The others wait until a key before theirs is deleted, which the store does when its process dies. These are
- * the keys of etcd's `concurrency` package, so programs in Go and `etcdctl lock` wait in the same line.
+ * Each participant writes a key `<name>/<lease ID in hex>`, attached to that lease. The participants with the lowest create revisions are
+ * the holders. The others wait for an earlier key to be deleted, which also happens when its process dies. The layout matches etcd's
+ * `concurrency` package, so Go programs and `etcdctl lock` share the same queue.
  */
 import { milliseconds, signal as signalOf, storedTime, type Table, textOf } from '../arguments/kinds.js';
 import { pause } from '../common/clock.js';
@@ -17,7 +17,7 @@ import type { WatchOptions } from '../store/watches.js';
 import { persist } from './retry.js';
 
 export interface TurnOptions {
-  /** Time after which others may follow if this process dies, in milliseconds. Default: 10,000. */
+  /** Lease TTL in milliseconds: if this process dies, others can take over after this time. Default: 10,000. */
   readonly ttlMs?: number;
   /** Longest time to wait for others, in milliseconds. Then the call rejects with `conflict`. Default: no limit. */
   readonly waitMs?: number;
@@ -29,25 +29,25 @@ export const TURN: Table<TurnOptions> = { ttlMs: storedTime(1), waitMs: millisec
 
 const TTL_MS = 10_000;
 
-/** A place in the line: a lock, a leadership or a part of a semaphore. It is held until it is released or its lease ends. */
+/** A lock, leadership or semaphore permit. Held until it is released or its lease expires. */
 export interface Turn extends AsyncDisposable {
   readonly name: string;
   readonly key: string;
   /** Revision at which the key was created. Each holder has a higher one than those before, so it is a fencing token. */
   readonly revision: number;
   /**
-   * Aborted when this process no longer holds its place: when it releases it, and before the store lets others follow because the lease has
-   * ended. If somebody deletes the key, the signal follows a moment later.
+   * Aborted when this process stops being the holder: on release, or on lease expiry before another process can take over. If the key is
+   * deleted externally, the signal is aborted shortly afterwards.
    */
   readonly signal: AbortSignal;
-  /** Lets the next one follow. If the store cannot be reached, that happens after `ttlMs`. Never rejects, and may be called twice. */
+  /** Hands over to the next waiter. If the store is unreachable, the handover happens after `ttlMs`. Idempotent; never rejects. */
   release(): Promise<void>;
 }
 
 const RELEASED = new StoreError('lock-lost', 'rejected', 'the lock was released');
-/** Time after which a turn also notices that somebody has deleted its key. Most turns are shorter, and need no watch. */
+/** Delay before a holder starts watching for deletion of its key. Most locks are released sooner and never need the watch. */
 const GUARDED_AFTER_MS = 1_000;
-/** Longest time that a cancelled call waits until it has given back its place. */
+/** Maximum time that a cancelled call waits for its key to be removed from the wait queue. */
 const ABANDON_MS = 100;
 
 function turnOf(
@@ -79,14 +79,14 @@ function turnOf(
   return { name, key, revision, signal, release, [Symbol.asyncDispose]: release };
 }
 
-/** Releases a turn that its caller no longer wants, and waits only a moment for that. */
+/** Releases a turn that is no longer wanted, waiting at most ABANDON_MS for the release to complete. */
 export async function abandon(store: BasicStore, turn: Turn): Promise<void> {
   const done = new AbortController();
   const released = turn.release().finally(() => done.abort());
   await Promise.race([released, pause(store.clock, ABANDON_MS, done.signal)]);
 }
 
-/** Returns the participants in their order. Other keys below the name are none: data, or the participants of `<name>/<more>`. */
+/** Returns the participants in queue order. Ignores other keys under `name`, such as data or the participants of `<name>/<more>`. */
 export function lineOf(name: string, keyValues: Iterable<KeyValue>): readonly KeyValue[] {
   return Array.from(keyValues)
     .filter(({ key, lease }) => {
@@ -97,13 +97,13 @@ export function lineOf(name: string, keyValues: Iterable<KeyValue>): readonly Ke
 }
 
 export interface Place {
-  /** Number of processes that may have their turn at the same time. Default: 1. */
+  /** Maximum number of concurrent holders. Default: 1. */
   readonly places?: number;
-  /** Text that others see of this process. Default: none. */
+  /** Value of this participant's key, visible to other processes. Default: empty. */
   readonly value?: string;
 }
 
-/** Waits until this process is one of the first in the line. */
+/** Joins the wait queue and resolves when this process is among the first `places` participants. */
 export async function takeTurn(
   store: BasicStore,
   name: string,
@@ -123,8 +123,8 @@ export async function takeTurn(
 }
 
 /**
- * Runs `work` until it ends, the caller's signal is aborted, or `waitMs` are over. `work` calls `waits` with the reason for its wait, which
- * the error then names.
+ * Runs `work` until it finishes, the caller aborts, or `waitMs` elapses. `work` calls `waits` to say what it is waiting for, which goes
+ * into the timeout's error message.
  */
 export async function patiently<Result>(
   store: BasicStore,
@@ -156,7 +156,7 @@ export async function patiently<Result>(
   }
 }
 
-/** Writes a key at the end of the line. Returns undefined if its lease has ended before that. */
+/** Joins the wait queue by writing a leased key. Returns undefined if the lease ends or the caller aborts first. */
 async function enter(
   store: BasicStore,
   name: string,
@@ -182,12 +182,12 @@ async function enter(
     return turn;
   } finally {
     ends.end();
-    // The key may exist if the answer was lost.
+    // Clean up: the key may have been written even though no response arrived.
     if (turn === undefined) await abandon(store, turnOf(store, lease, { name, key, revision: 0 }));
   }
 }
 
-/** Somebody may have revoked the lease: then the participant starts again. */
+/** Swallows `lease-not-found`, so that a participant whose lease was revoked starts over. */
 function withoutLease(error: unknown): undefined {
   if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;
 }
@@ -211,7 +211,7 @@ async function hasItsTurn(
   let isHeld = false;
   try {
     while (!ends.signal.aborted) {
-      // With values, because etcd 3.7 omits the leases from results with `keysOnly`.
+      // Do not use `keysOnly`: etcd 3.7 would omit the lease IDs from the result.
       const read = await persist(store, ends.signal, () =>
         store.kv.range({ prefix: `${turn.name}/`, signal: ends.signal }),
       );
@@ -224,7 +224,7 @@ async function hasItsTurn(
       }
       if (!isPatient) throw new StoreError('conflict', 'rejected', `${turn.name} is held by others`);
       waits('still held by others');
-      // With one place, each participant waits for the one before it: a release wakes up one process, not all.
+      // For an exclusive lock, watch only the predecessor, so that a release wakes one waiter instead of all.
       const awaited = places === 1 ? { key: line[before - 1]?.key ?? '' } : { prefix: `${turn.name}/` };
       await deletion(store, { ...awaited, startRevision: read.revision + 1, signal: ends.signal });
     }
@@ -235,7 +235,7 @@ async function hasItsTurn(
   }
 }
 
-/** Waits until one of the keys is deleted, or may have been. Returns whether one surely was. */
+/** Waits for a watched key to be deleted and returns true. Returns false if the watch ends or its revision is compacted. */
 async function deletion(store: BasicStore, options: WatchOptions): Promise<boolean> {
   try {
     for await (const _ of store.watch({ ...options, noPut: true })) return true;

@@ -22,14 +22,14 @@ import { follow } from './follow.js';
 import { warn } from './retry.js';
 
 export interface Initial<Output> {
-  /** Value of a key that does not exist. */
+  /** Value to use when the key does not exist. */
   readonly initial: Output;
 }
 
 export interface FollowSettings {
   /** Ends the loop when aborted. */
   readonly signal?: AbortSignal;
-  /** Receives the error of a value that does not fit, which is left out. Default: a warning of the process. */
+  /** Called for each value that fails decoding or validation; the value is skipped. Default: emits a process warning. */
   readonly onError?: (error: unknown) => void;
 }
 
@@ -40,8 +40,8 @@ const INITIAL: Table<Initial<unknown>> = { initial: (_, value) => value };
 const PAUSE_MS_MAX = 100;
 
 /**
- * One key with a typed value. `Input` is what you write and `Output` what you read: they differ for schemas that convert values or add
- * defaults. `Absent` is what get() returns for a key that does not exist: undefined, or nothing special with an initial value.
+ * A key with a typed value. You write `Input` and read `Output`; the two differ if the schema transforms values or adds defaults. `Absent`
+ * is get()'s result type for a missing key: `undefined`, or `never` if there is an initial value.
  */
 export class Value<Input, Output = Input, Absent = undefined> {
   readonly #store: BasicStore;
@@ -49,7 +49,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
   readonly #codec: Codec<Input, Output>;
   readonly #initial: Initial<Output> | undefined;
 
-  /** Made by Store.value(). */
+  /** Created by Store.value(). */
   constructor(store: BasicStore, key: Bytes, codec: Codec<Input, Output>, initial?: Initial<Output>) {
     this.#store = store;
     this.#key = keyOf('key', key);
@@ -61,7 +61,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
     return (await this.#read(await this.#store.kv.get(this.#key, options))) as Output | Absent;
   }
 
-  /** Writes the value. A schema refuses a wrong one before anything is sent. */
+  /** Writes the value. If there is a schema, an invalid value is rejected before anything is sent. */
   async put(value: Input, options?: PutOptions): Promise<PutResult> {
     return await this.#store.kv.put(this.#key, await this.#codec.encode(value), options);
   }
@@ -71,8 +71,8 @@ export class Value<Input, Output = Input, Absent = undefined> {
   }
 
   /**
-   * Writes what `change` makes of the present value. If somebody else has written meanwhile, it is called again with the newer value. Returns
-   * the value that was written, with `once` the present one. A key that does not exist needs an initial value.
+   * Atomically replaces the value with `change(old)`, calling `change` again after a conflicting write. Returns the written value, or the
+   * key's current value if `once` is set. Rejects if the key does not exist and has no initial value.
    */
   async update(change: (old: Output) => Input | PromiseLike<Input>, options: PutOptions = {}): Promise<Output> {
     const make = callback<typeof change>()('change', change);
@@ -90,13 +90,13 @@ export class Value<Input, Output = Input, Absent = undefined> {
       const { succeeded } = await this.#store.kv.compareAndSet(this.#key, found?.modRevision ?? 0, next, {
         ...options,
         ...left(),
-        // A value with a time to live keeps it.
+        // Preserve the key's existing lease, and with it the TTL.
         ...(found !== undefined && found.lease !== 0n && !hasLease && { keepLease: true }),
       } as PutOptions);
       if (succeeded) {
         const written = await this.#codec.decode(octets(next));
         if (options.once === undefined) return written;
-        // The first write with the same id may have written something else.
+        // Reread the key: if this write was deduplicated by `once`, the original write may have stored a different value.
         return (await this.#read(await this.#store.kv.get(this.#key, left()))) ?? written;
       }
       await pause(this.#store.clock, this.#store.random() * Math.min(PAUSE_MS_MAX, 2 ** attempts), options.signal);
@@ -104,8 +104,8 @@ export class Value<Input, Output = Input, Absent = undefined> {
   }
 
   /**
-   * Reports the present value, then each change, none missed. A key that does not exist or was deleted is reported only if it has an initial
-   * value. Ends when the signal is aborted or the store is closed.
+   * Yields the current value, then every change. A missing or deleted key yields the initial value if there is one, and is skipped
+   * otherwise. Ends when the signal is aborted or the store is closed.
    */
   follow(options?: FollowSettings): AsyncGenerator<Output, void, undefined> {
     return endable((left) => this.#follow(options, left));
@@ -153,7 +153,7 @@ export class BytesValue extends Value<Bytes, Buffer> {
   readonly #store: BasicStore;
   readonly #key: Bytes;
 
-  /** Made by Store.value(). */
+  /** Created by Store.value(). */
   constructor(store: BasicStore, key: Bytes) {
     super(store, key, asBytes);
     this.#store = store;
@@ -166,7 +166,7 @@ export class BytesValue extends Value<Bytes, Buffer> {
     return new Value(this.#store, this.#key, asText, options);
   }
 
-  /** JSON without a check: the type is your promise. A schema keeps it. */
+  /** Treats the value as JSON. `Type` is not checked at run time; use `store.value(key, schema)` for validation. */
   json<Type = unknown>(): Value<Type>;
   json<Type = unknown>(options: Initial<Type>): Value<Type, Type, never>;
   json<Type = unknown>(options?: Initial<Type>): Value<Type, Type, never> {

@@ -1,7 +1,7 @@
 /**
- * The calls that a store needs from below: from a member in this process, from a client over the network, or from a store for tests.
+ * The interface that a Store is built on, implemented by an embedded member, a network client or a test store.
  *
- * Requests have the form of etcd's messages, and their arguments are checked and copied already. Failures are StoreErrors.
+ * Requests are etcd messages whose arguments are already validated and copied. Failures are StoreErrors.
  */
 import type { Compare, MessageInit, RangeRequest, RequestOp, TxnRequest } from '@quorate/proto';
 import type { CallOptions } from '../arguments/call-options.js';
@@ -34,7 +34,7 @@ export type OperationResult =
   | {
       readonly kind: 'put';
       readonly previous: KeyValue | undefined;
-      /** The new value, if the store computed it. */
+      /** The new value after an increment, append or merge. */
       readonly value?: Buffer;
     }
   | { readonly kind: 'delete'; readonly deleted: number; readonly previous: readonly KeyValue[] }
@@ -64,7 +64,7 @@ export interface WatchEvent {
   readonly type: 'put' | 'delete';
   /** The pair after the change. For a delete only `key` and `modRevision` are set. */
   readonly keyValue: KeyValue;
-  /** The pair before the change, if you asked for it and it existed and is not compacted. */
+  /** The key-value pair before the change. Requires the `previous` option; undefined if the key is new or the pair was compacted. */
   readonly previous: KeyValue | undefined;
 }
 
@@ -105,13 +105,13 @@ export interface TimeToLive {
 export interface GrantedLease {
   readonly id: bigint;
   readonly ttlSeconds: number;
-  /** Aborted when the lease has ended, and before the store can end it. */
+  /** Aborted when the lease is lost. On expiry, this happens before the store deletes the lease. */
   readonly signal: AbortSignal;
   stopKeepAlive(): void;
 }
 
 export interface LeaseBackend {
-  /** `id` 0n lets the store choose one. */
+  /** Grants a lease. If `id` is 0n, the store chooses the ID. */
   grant(
     ttlSeconds: number,
     options: CallOptions & { readonly id: bigint; readonly keepAlive: boolean },
@@ -119,18 +119,18 @@ export interface LeaseBackend {
   revoke(id: bigint, call: CallOptions): Promise<void>;
   timeToLive(id: bigint, options: CallOptions & { readonly keys: boolean }): Promise<TimeToLive>;
   list(call: CallOptions): Promise<readonly bigint[]>;
-  /** Resolves with the seconds that the lease has then, 0 if there is no such lease. */
+  /** Renews a lease. Resolves with its new TTL in seconds, or 0 if the lease does not exist. */
   keepAliveOnce(id: bigint, call: CallOptions): Promise<number>;
 }
 
 export interface Backend {
   readonly clock: Clock;
-  /** Name of this process, as others see it. */
+  /** Name that identifies this process to other processes. */
   readonly name: string;
   /** Aborted when no more calls are possible. */
   readonly closed: AbortSignal;
   readonly leases: LeaseBackend;
-  /** Returns a number from 0 to below 1. */
+  /** Returns a random number in [0, 1). */
   random(): number;
   range(request: MessageInit<RangeRequest>, call: CallOptions): Promise<RangeResult>;
   txn(request: MessageInit<TxnRequest>, call: CallOptions): Promise<TxnResult>;

@@ -1,4 +1,4 @@
-/** The calls that every recipe is made of: keys and values, leases, watches and transactions. */
+/** The primitives that recipes are built on: keys and values, leases, watches and transactions. */
 import type { Selecting } from '../arguments/selection.js';
 import { type Clock, pause } from '../common/clock.js';
 import { linked, onAbort } from '../common/signals.js';
@@ -15,19 +15,19 @@ const LEAVING_MS = 2_000;
 export class BasicStore {
   readonly kv: Kv;
   readonly leases: Leases;
-  /** Time, as recipes see it. In a `testStore` the test moves it. */
+  /** The clock that recipes use. In a `testStore`, the test advances it. */
   readonly clock: Clock;
   /** Name of this process, as others see it: host and process ID. */
   readonly processName: string;
   readonly #backend: Backend;
   readonly #writes: Writes;
   readonly #closing = new AbortController();
-  /** Work in the background, which ends by itself after `closing`. */
+  /** Background tasks. They stop on their own once `closing` is aborted. */
   readonly #tasks = new Set<Promise<unknown>>();
-  /** Functions that release what the program holds without a piece of work. */
+  /** Release callbacks of manually managed locks, run by close(). */
   readonly #held = new Set<() => Promise<void>>();
 
-  /** `kvOf` makes `kv`, for stores with calls of their own. */
+  /** Subclasses can pass `kvOf` to supply an extended `kv`. */
   constructor(backend: Backend, kvOf: (backend: Backend, writes: Writes) => Kv = (...parts) => new Kv(...parts)) {
     this.#backend = backend;
     this.leases = new Leases(backend.leases);
@@ -48,7 +48,7 @@ export class BasicStore {
     return this.#backend.closed;
   }
 
-  /** Lets close() wait for work that ends after `closing`. Returns the same promise. */
+  /** Registers a background task for close() to wait for. The task must stop once `closing` is aborted. Returns `work`. */
   task<Result>(work: Promise<Result>): Promise<Result> {
     const settled = work.then(
       () => {},
@@ -59,13 +59,13 @@ export class BasicStore {
     return work;
   }
 
-  /** Lets close() release something. Returns a function that forgets it. */
+  /** Registers a cleanup callback for close() to run. Returns a function that unregisters it. */
   hold(release: () => Promise<void>): () => void {
     this.#held.add(release);
     return () => void this.#held.delete(release);
   }
 
-  /** Ends the work in the background, and waits a moment for it: others need not wait for the leases of this process to end. */
+  /** Stops background tasks and releases locks, waiting up to `waitMs`, so that other processes need not wait for lease expiry. */
   protected async leave(reason: unknown, waitMs: number = LEAVING_MS): Promise<void> {
     if (this.#closing.signal.aborted) return;
     this.#closing.abort(reason);
@@ -74,7 +74,7 @@ export class BasicStore {
     await Promise.race([all.finally(() => done.abort()), pause(this.clock, waitMs, done.signal)]);
   }
 
-  /** Returns a number from 0 to below 1, like Math.random(). In a `testStore` it comes from the seed. */
+  /** Returns a random number in [0, 1), like Math.random(). Seeded in a `testStore`. */
   random(): number {
     return this.#backend.random();
   }

@@ -1,4 +1,4 @@
-/** Counters: numbers that many processes add to. Additions of one process to the same key that wait for an answer share the next write. */
+/** Shared counters. While a write to a key is in flight, further increments from this process are batched into the next write. */
 
 import type { CallOptions } from '../arguments/call-options.js';
 import { StoreError } from '../common/errors.js';
@@ -15,14 +15,14 @@ interface Addition {
 
 export class Counters {
   readonly #writes: Writes;
-  /** Additions that wait for the present write of their key, by the key's text. */
+  /** Increments queued until the in-flight write completes, by key. */
   readonly #waiting = new Map<string, Addition[]>();
 
   constructor(writes: Writes) {
     this.#writes = writes;
   }
 
-  /** An addition with options of its own is sent alone. */
+  /** Increments a counter and returns its new value. Calls with options are not batched. */
   async add(key: Uint8Array, by: number, options: CallOptions & Guards): Promise<number> {
     if (Object.values(options).some((option) => option !== undefined)) return await this.#write(key, by, options);
     const id = String.fromCharCode(...key);
@@ -54,7 +54,7 @@ export class Counters {
           resolve(total);
         }
       } catch (error) {
-        // One wrong number must not spoil the others: send each alone.
+        // One invalid increment must not fail the whole batch, so retry each separately.
         const isShared = together.length > 1 && error instanceof StoreError && error.kind === 'invalid';
         for (const { by, resolve, reject } of together) {
           if (isShared) await this.#write(key, by, {}).then(resolve, reject);
@@ -69,7 +69,7 @@ export class Counters {
   }
 }
 
-/** Runs an operation that computes a value. Returns the new value, with `once` that of the first call with the same id. */
+/** Runs an increment, append or merge and returns the new value. A call deduplicated by `once` returns the original result. */
 export async function newValue(writes: Writes, operation: Operation, options: CallOptions & Guards): Promise<Buffer> {
   const transaction = { compare: [], success: [operation], failure: [], note: { text: operation } };
   const { results, first } = await writes.run(transaction, options);

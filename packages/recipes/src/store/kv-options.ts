@@ -26,7 +26,7 @@ export interface Sort {
 
 /** Without `key`, `prefix`, `from` and `to`, a read returns every key. */
 export interface RangeOptions extends GetOptions, SelectionOptions {
-  /** Largest number of keys in the result. Default: no limit. */
+  /** Maximum number of keys in the result. Default: no limit. */
   readonly limit?: number;
   /** Whether to leave out the values. Default: false. */
   readonly keysOnly?: boolean;
@@ -37,13 +37,13 @@ export interface RangeOptions extends GetOptions, SelectionOptions {
 }
 
 export interface ScanOptions extends Omit<RangeOptions, 'limit' | 'countOnly' | 'sort'> {
-  /** Largest number of keys in a request. Default: 1,000. */
+  /** Maximum number of keys in a request. Default: 1,000. */
   readonly pageKeys?: number;
 }
 
 export interface AllPutOptions extends CallOptions, PutSettings, Guards {}
 
-/** A put has either `ttlMs`, or a lease. */
+/** Options of a put. `ttlMs` cannot be combined with `lease` or `keepLease`. */
 export type PutOptions = Omit<AllPutOptions, 'ttlMs' | 'lease' | 'keepLease'> &
   (
     | (Pick<AllPutOptions, 'ttlMs'> & { readonly lease?: undefined; readonly keepLease?: undefined })
@@ -54,7 +54,7 @@ export interface PutResult {
   readonly revision: number;
   /** Whether the key did not exist before. */
   readonly created: boolean;
-  /** The pair before the put, if you asked for it and the key existed. */
+  /** The previous key-value pair, if the `previous` option was set and the key existed. */
   readonly previous?: KeyValue | undefined;
 }
 
@@ -71,9 +71,9 @@ export interface DeleteOptions extends CallOptions, Guards {
 
 export interface DeleteResult {
   readonly revision: number;
-  /** Number of keys deleted. A repeated deleteRange() with `once` does not know it and says 0. */
+  /** Number of keys deleted. Always 0 when a range delete is deduplicated by `once`. */
   readonly deleted: number;
-  /** The deleted pairs, empty unless you asked for them. */
+  /** The deleted key-value pairs. Empty unless the `previous` option was set. */
   readonly previous?: readonly KeyValue[];
 }
 

@@ -44,7 +44,7 @@ const PAGE_KEYS_DEFAULT = 1_000;
 const FIRST_PAGE_KEYS = 32;
 /** Intended size of a page in bytes. */
 const PAGE_BYTES = 1024 * 1024;
-/** Notes that `once` keeps: a put has created the key, a delete has found it. */
+/** Results saved with a `once` id, so that a retry can report whether the original write created or deleted the key. */
 const CREATED = 'created';
 const DELETED = 'deleted';
 
@@ -54,7 +54,7 @@ export class Kv {
   readonly #writes: Writes;
   readonly #counters: Counters;
 
-  /** Made by a Store. */
+  /** Created by a Store. */
   constructor(backend: Backend, writes: Writes) {
     this.#backend = backend;
     this.#writes = writes;
@@ -112,7 +112,7 @@ export class Kv {
     return { revision, created: succeeded, previous: undefined };
   }
 
-  /** Writes a value only if the key's modRevision is `expectedModRevision`, 0 for a key that does not exist. */
+  /** Writes a value only if the key's modRevision equals `expectedModRevision`. Pass 0 to require that the key does not exist. */
   async compareAndSet(key: Bytes, expectedModRevision: number, value: Bytes, options?: PutOptions): Promise<SetResult> {
     const taken = optionsOf('compareAndSet', options, PUT_OPTIONS);
     const name = keyOf('key', key);
@@ -133,8 +133,8 @@ export class Kv {
   }
 
   /**
-   * Changes members of a JSON object: `merge('users/7', { city: 'Oslo', phone: null })` writes one member and removes another (RFC 7396). A key
-   * that does not exist counts as {}. Returns the new value.
+   * Applies a JSON Merge Patch (RFC 7396): `merge('users/7', { city: 'Oslo', phone: null })` sets `city` and removes `phone`. A missing key
+   * counts as {}. Returns the new value.
    */
   async merge(key: Bytes, patch: JsonPatch, options?: UpdateOptions): Promise<unknown> {
     const value = await newValue(this.#writes, op.merge(key, patch), optionsOf('merge', options, UPDATE));
@@ -160,7 +160,7 @@ export class Kv {
     return new Txn(this.#writes);
   }
 
-  /** Deletes the history before `revision`. The store also compacts by itself, so history that is gone already is no error. */
+  /** Discards history before `revision`. Succeeds if the revision is already compacted, since the store also compacts automatically. */
   async compact(revision: number, options?: CallOptions): Promise<void> {
     const before = count('revision', revision);
     try {
@@ -210,7 +210,7 @@ export class Kv {
       try {
         page = await this.#backend.range(request, callOf(options));
       } catch (error) {
-        // The response was too large: these values are larger than the ones before.
+        // The page was too large, because its values are bigger than estimated. Retry with fewer keys.
         if (limit === 1 || !(error instanceof StoreError) || error.code !== 'busy') throw error;
         limit = Math.ceil(limit / 8);
         continue;
@@ -231,7 +231,7 @@ function readOf({ revision, consistency }: GetOptions): MessageInit<RangeRequest
   return { revision, serializable: consistency === 'serializable' };
 }
 
-/** Picks the selection's fields, which tell a missing field from an undefined one. */
+/** Extracts the key selection fields, preserving the difference between an absent field and an undefined value. */
 function selectionOf(options: SelectionOptions): SelectionOptions {
   return Object.fromEntries(Object.entries(options).filter(([name]) => name in SELECTION)) as SelectionOptions;
 }

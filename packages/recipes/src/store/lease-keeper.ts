@@ -1,18 +1,18 @@
 /**
- * Keeps the leases of this process alive: renews each after a third of its time.
+ * Keeps this process's leases alive by renewing each after a third of its TTL.
  *
- * The signal of a lease is aborted when its time is over since the last renewal was requested, so before the store can end it. A timer alone
- * would be late after a pause of the process. So reading `aborted` also checks the time.
+ * A lease's signal is aborted one TTL after its last successful renewal was sent, which is before the store can expire the lease. A timer
+ * alone would fire late after a process pause, so reading `aborted` also checks for expiry.
  */
 import type { Clock } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
 import { punctual } from '../common/signals.js';
 import type { GrantedLease } from './backend.js';
 
-/** A lease is renewed after 1/RENEWALS_PER_TTL of its time, and a failed renewal is repeated after 1/REPEATS_PER_TTL. */
+/** A lease is renewed every TTL / RENEWALS_PER_TTL. A failed renewal is retried after TTL / REPEATS_PER_TTL. */
 const RENEWALS_PER_TTL = 3;
 const REPEATS_PER_TTL = 20;
-/** Share of its time to live for which a lease counts here: the clocks of this process and of the leader may run at different speeds. */
+/** Fraction of the TTL for which a lease is trusted locally. The margin covers clock drift between this process and the leader. */
 const COUNTED = 0.99;
 
 export interface LeaseTimes {
@@ -22,7 +22,7 @@ export interface LeaseTimes {
   readonly askedMs: number;
 }
 
-/** Resolves with the seconds that the lease has now, 0 if there is none. */
+/** Renews a lease. Resolves with its new TTL in seconds, or 0 if the lease does not exist. */
 export type Renew = (id: bigint) => Promise<number>;
 
 export class LeaseKeeper {
@@ -131,7 +131,7 @@ class KeptLease implements GrantedLease {
       if (seconds <= 0) this.#lose('the store no longer has the lease');
       else this.extend(askedMs, seconds);
     } catch {
-      // The store has no leader. If that lasts, the lease ends.
+      // The renewal failed, perhaps for lack of a leader. Retry at short intervals until the lease expires.
       delayMs = ttlMs / REPEATS_PER_TTL;
     }
     if (!isStopped && !this.#isOver) this.#renewAfter(delayMs);

@@ -23,7 +23,7 @@ export interface Lease extends AsyncDisposable {
   readonly id: bigint;
   /** Seconds to live that the store granted, which may be more than you asked for. */
   readonly ttlSeconds: number;
-  /** Aborted when the lease has ended, and before the store can end it. Pass it to work that must stop without the lease. */
+  /** Aborted when the lease is lost; on expiry, before the store deletes its keys. Pass the signal to work that depends on the lease. */
   readonly signal: AbortSignal;
   timeToLive(options?: TimeToLiveOptions): Promise<TimeToLive>;
   /** Ends the lease, which deletes its keys. If the call fails, the lease ends after its time to live. */
@@ -39,7 +39,7 @@ const seconds = wholeNumber(1);
 export class Leases {
   readonly #backend: LeaseBackend;
 
-  /** Made by a Store. */
+  /** Created by a Store. */
   constructor(backend: LeaseBackend) {
     this.#backend = backend;
   }
@@ -68,8 +68,8 @@ export class Leases {
   }
 
   /**
-   * Like grant(), for a caller that has written nothing before. A lease that was granted without an answer has no keys and ends by itself, so
-   * the error never says that the outcome is unknown.
+   * Like grant(), but reports an `unknown` outcome as `rejected`, for callers that have not written anything yet. This is safe because a
+   * lease whose response was lost has no keys and simply expires.
    */
   async unused(options: GrantOptions & { readonly ttlMs: number }): Promise<Lease> {
     try {
@@ -96,7 +96,7 @@ export class Leases {
     return await this.#backend.list(optionsOf('list', options, CALL));
   }
 
-  /** Renews a lease once. Returns the seconds that it has then, 0 if there is no such lease. */
+  /** Renews a lease once. Returns its new TTL in seconds, or 0 if the lease does not exist. */
   async keepAliveOnce(id: bigint, options?: CallOptions): Promise<number> {
     return await this.#backend.keepAliveOnce(leaseId('id', id), optionsOf('keepAliveOnce', options, CALL));
   }

@@ -1,4 +1,4 @@
-/** Leases for keys that only remember something for a while, such as the ids of writes. Many keys share one lease. */
+/** Shared leases for temporary marker keys, such as the ids that deduplicate writes. */
 import { type Bounds, bounded } from '../common/bounds.js';
 import type { Clock } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
@@ -22,7 +22,10 @@ export class Memory {
     this.#leastMs = leastMs;
   }
 
-  /** Calls `write` with the present lease, and again with a new one if the store no longer has it. `left`: what is left of the call's limits. */
+  /**
+   * Calls `write` with the current lease, and retries once with a new lease if the current lease no longer exists. `left` returns the
+   * call's remaining time and its signal.
+   */
   async use<Result>(left: () => Bounds, write: (lease: bigint) => Promise<Result>): Promise<Result> {
     const period = this.#present();
     // All callers share the request for the lease, so none can cancel it.

@@ -65,19 +65,19 @@ export const when: Conditions = {
 };
 
 export interface PutSettings {
-  /** Lease that deletes the key when it ends. Default: none, even if the key had one. */
+  /** Lease to attach the key to; the key is deleted when the lease ends. Default: none, which detaches any existing lease. */
   readonly lease?: bigint;
-  /** Whether to keep the lease of the key, which must exist. Default: false. */
+  /** Whether to keep the key's current lease. The key must exist. Default: false. */
   readonly keepLease?: boolean;
-  /** Whether to return the pair before the put. Default: false. */
+  /** Whether to return the previous key-value pair. Default: false. */
   readonly previous?: boolean;
-  /** Time after which the store deletes the key, in milliseconds. Excludes `lease` and `keepLease`. etcd rounds up to whole seconds. */
+  /** Time to live of the key in milliseconds. Cannot be combined with `lease` or `keepLease`. Rounded up to seconds on etcd. */
   readonly ttlMs?: number;
 }
 
 export const PUT: Table<PutSettings> = { lease: leaseId, keepLease: flag, previous: flag, ttlMs: storedTime(1) };
 
-/** Members of a JSON object to write, or the JSON text with them. A member that is null is removed. */
+/** A JSON Merge Patch, as an object or as JSON text. Properties set to null are removed. */
 export type JsonPatch = object | string;
 
 export interface RangeSettings extends SelectionOptions {
@@ -105,7 +105,7 @@ export interface Operations {
   readonly increment: (key: Bytes, by?: number) => Operation;
   /** Adds bytes at the end of the value. A missing key counts as empty. */
   readonly append: (key: Bytes, value: Bytes) => Operation;
-  /** Changes members of a JSON object, by JSON Merge Patch (RFC 7396). A missing key counts as {}. */
+  /** Applies a JSON Merge Patch (RFC 7396) to the value. A missing key counts as {}. */
   readonly merge: (key: Bytes, patch: JsonPatch) => Operation;
   readonly delete: <Keys extends SelectingKeys<Keys>>(keys: Keys, settings?: DeleteSettings) => Operation;
   readonly txn: (
@@ -133,7 +133,7 @@ export const op: Operations = {
   txn: (compare, success, failure = []) => ({ requestTxn: { compare, success, failure } }),
 };
 
-/** Makes a put of checked arguments. */
+/** Builds a put operation from already validated arguments. */
 export function putOf(
   name: Uint8Array,
   value: Uint8Array,
@@ -144,7 +144,7 @@ export function putOf(
   return { requestPut: { key: name, value, prevKv: previous, ttlMs: Math.ceil(ttlMs), ...REFUSED_ELSEWHERE } };
 }
 
-/** Fields that exclude each other in etcd. So servers that do not know the others refuse the put, and write nothing wrong. */
+/** A field combination that etcd rejects. Makes servers without `ttlMs` and `change` fail the put instead of ignoring those fields. */
 const REFUSED_ELSEWHERE = { lease: 1n, ignoreLease: true } as const;
 
 const anyNumber = wholeNumber(Number.MIN_SAFE_INTEGER);

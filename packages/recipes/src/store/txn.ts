@@ -20,7 +20,7 @@ export class Txn {
   readonly #success: Operation[] = [];
   readonly #failure: Operation[] = [];
 
-  /** Made by Store.txn(). */
+  /** Created by Store.txn(). */
   constructor(writes: Writes) {
     this.#writes = writes;
   }
@@ -46,7 +46,7 @@ export class Txn {
     return this;
   }
 
-  /** With `once`, a repeated transaction has no results, but `succeeded` and `revision` of the first one. */
+  /** Sends the transaction. If `once` deduplicates it, `results` is empty and `succeeded` and `revision` come from the original. */
   async commit(options?: CommitOptions): Promise<TxnResult> {
     const taken = optionsOf('commit', options, COMMIT);
     const transaction = { compare: this.#compare, success: this.#success, failure: this.#failure };

@@ -1,8 +1,8 @@
 /**
- * Puts whose new value the store computes, and puts with a time to live.
+ * Put extensions: server-computed values (increment, append, merge) and per-key TTLs. They need Quorate at cluster version 3 or later.
  *
- * Only Quorate knows them, from cluster version 3 on. Other servers refuse a transaction with such a put before they do anything, because it
- * has a lease and keeps its lease. Then this file computes the values, and the transaction requires that nobody has changed the present ones.
+ * Other servers reject these puts without side effects, because the puts set both `lease` and `ignoreLease`. This file then falls back to
+ * computing the values locally and writing them with compare-and-swap.
  */
 import type { MessageInit, PutRequest, TxnRequest } from '@quorate/proto';
 import { type Computation, UPDATE_REFUSALS, updatedValue } from '@quorate/proto/updates';
@@ -24,14 +24,14 @@ const COMPUTATIONS: Readonly<Record<string, Computation>> = {
   MERGE: 'merge',
 };
 
-/** Answers of servers and clusters that do not know the fields: etcd, its gateway, and a Quorate that is being upgraded. */
+/** Matches errors from servers without the put extensions: etcd, its gateway, and a Quorate cluster in mid-upgrade. */
 const UNKNOWN_TO_SERVER = /lease is provided|unknown field|needs cluster version/;
-/** Time in milliseconds after which a server is asked again whether it knows the fields: it may have been upgraded. */
+/** Milliseconds before trying the put extensions again on a server that rejected them. The server may have been upgraded. */
 const ASK_AGAIN_MS = 60_000;
-/** Longest pause in milliseconds before an attempt after somebody else was quicker. */
+/** Maximum backoff in milliseconds after a write conflict. */
 const PAUSE_MS_MAX = 50;
 
-/** A put that keeps the new value of another one in the same transaction, after its own value. */
+/** Requests that the value computed by operation `of` be appended to the value of put `in`, within the same transaction. */
 export interface Note {
   readonly in: Operation;
   readonly of: Operation;
@@ -46,7 +46,7 @@ function hasExtensions({ success = [], failure = [] }: MessageInit<TxnRequest>):
   return success.some(isExtended) || failure.some(isExtended);
 }
 
-/** The operations with extensions, at every depth. */
+/** Yields the puts that use `change` or `ttlMs`, including those in nested transactions. */
 function* extensionsOf({ success = [], failure = [] }: MessageInit<TxnRequest>): Generator<Operation> {
   for (const operation of [...success, ...failure]) {
     if (operation.requestTxn !== undefined) yield* extensionsOf(operation.requestTxn);
@@ -54,14 +54,14 @@ function* extensionsOf({ success = [], failure = [] }: MessageInit<TxnRequest>):
   }
 }
 
-/** A plain put for servers that do not know the extension in an operation. */
+/** A standard etcd put that replaces an extended put on servers without the extensions. */
 interface Plain {
   readonly put: Put;
   /** The new value, if it was computed. */
   readonly value?: Uint8Array;
 }
 
-/** Throws for a wrong value, even in a branch that will not run: unlike the store, this process does not know which one will. */
+/** Computes a put's new value. Throws for invalid input even in an untaken branch, as the client cannot know which branch will run. */
 function computed(put: Put, present: KeyValue | undefined): Uint8Array | undefined {
   const computation = COMPUTATIONS[put.change ?? 'SET'];
   if (computation === undefined) return undefined;
@@ -78,7 +78,7 @@ function plainOf(put: Put, present: KeyValue | undefined, lease: bigint | undefi
   return { put: { key, prevKv, value: value ?? put.value, ...leased }, ...(value !== undefined && { value }) };
 }
 
-/** The request with the plain puts. */
+/** Returns the request with each extended put replaced by its standard equivalent. */
 function replaced(
   { compare, success = [], failure = [] }: MessageInit<TxnRequest>,
   plain: ReadonlyMap<Operation, Plain>,
@@ -91,7 +91,7 @@ function replaced(
   return { compare, success: success.map(own), failure: failure.map(own) };
 }
 
-/** Adds the computed values to the results. `ran` gets the operations that ran. */
+/** Adds the computed values to the results, and collects the executed operations in `ran`. */
 function completed(
   operations: readonly Operation[],
   results: readonly OperationResult[],
@@ -120,7 +120,7 @@ export class Updates {
     this.#leases = leases;
   }
 
-  /** Like Backend.txn(). The store cannot write a `note`, so a transaction with one is always computed here. */
+  /** Like Backend.txn(), with a client-side fallback for put extensions. A `note` forces the fallback, as servers do not support notes. */
   async txn(request: MessageInit<TxnRequest>, call: CallOptions, note?: Note): Promise<TxnResult> {
     if (!hasExtensions(request)) return await this.#backend.txn(request, call);
     const left = budget(this.#backend.clock, call);
@@ -154,7 +154,7 @@ export class Updates {
         if (signal?.aborted === true) throw cancelled(signal);
       }
     } catch (error) {
-      // The put may yet be carried out. Its lease ends by itself.
+      // The put may still be applied, so let its lease expire instead of revoking it.
       if (!(error instanceof StoreError) || error.outcome === 'unknown') leases.clear();
       throw error;
     } finally {

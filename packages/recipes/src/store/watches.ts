@@ -8,7 +8,7 @@ import type { Backend, Watch } from './backend.js';
 export interface WatchOptions extends SelectionOptions {
   /** First revision to report. Default: the next one after the watch has begun. */
   readonly startRevision?: number;
-  /** Whether events have the pair before the change. Default: false. */
+  /** Whether events include the previous key-value pair. Default: false. */
   readonly previous?: boolean;
   /** Whether to leave out puts. Default: false. */
   readonly noPut?: boolean;

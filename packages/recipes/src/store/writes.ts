@@ -1,9 +1,8 @@
 /**
- * Writes that depend on a lock (`fence`) and writes that are carried out once (`once`).
+ * Fenced writes (`fence`) and idempotent writes (`once`). Both add conditions to the write's transaction.
  *
- * Both are conditions of the transaction that writes. A fence compares the create revision of the lock's key, so a lock that has ended and is
- * held by somebody else no longer matches. `once` writes a mark, a key with the given id, in the same transaction, and requires that there was
- * none.
+ * A fence compares the create revision of the lock's key, which no longer matches once the lock is lost. `once` requires that no marker key
+ * exists for the given id, and writes the marker in the same transaction.
  */
 import { type CallOptions, callOf } from '../arguments/call-options.js';
 import { type Bytes, bytes, name, optionsOf, type Table, textOf, wholeNumber } from '../arguments/kinds.js';
@@ -15,7 +14,7 @@ import { Memory } from './memory.js';
 import { op, when } from './operations.js';
 import { Updates } from './updates.js';
 
-/** Something that is held as long as its key is not created anew, such as a lock. */
+/** A fencing token, such as a lock. Valid as long as `key` exists with the create revision `revision`. */
 export interface Fence {
   readonly key: Bytes;
   /** Revision at which the key was created. */
@@ -26,8 +25,8 @@ export interface Guards {
   /** Lock or leadership on which the write depends. The store refuses the write with `lock-lost` if it has ended. */
   readonly fence?: Fence;
   /**
-   * Id of this write, such as a request's. Repeating the write with the same id changes nothing for at least ten minutes. The id belongs to
-   * the keys that are written, so a request can write several keys with its id.
+   * Idempotency key, such as a request id. For at least ten minutes, repeating the write with the same id has no effect. The id is scoped
+   * to the keys written, so writes to different keys can share an id.
    */
   readonly once?: string;
 }
@@ -51,18 +50,18 @@ export interface Transaction {
   readonly success: readonly Operation[];
   readonly failure: readonly Operation[];
   /**
-   * A text that the store keeps with the id, if the condition is true. A repeated write needs it for its answer. An operation stands for the
-   * value that it computes.
+   * Text saved with the `once` marker if `when` is true, so that a retry can return the original result. If `text` is an operation, its
+   * computed value is saved.
    */
   readonly note?: { readonly text: string | Operation; readonly when?: Condition };
 }
 
-/** The first write with the same id, if this one was not carried out again. */
+/** The saved result of the original write, returned when `once` detects a duplicate. */
 export interface FirstWrite {
   readonly revision: number;
-  /** The note of the transaction, empty if its condition was false. */
+  /** The text saved from `Transaction.note`, or empty if the note's condition was false. */
   readonly note: string;
-  /** The note, if it is a computed value. */
+  /** The same note as bytes, used for computed values. */
   readonly value: Buffer;
 }
 
@@ -73,7 +72,7 @@ export interface GuardedResult extends TxnResult {
 const ONCE_PREFIX = 'quorate/once/';
 /** Shortest time in milliseconds for which the store remembers an id. */
 const REMEMBERED_MS = 600_000;
-/** First character of a mark's value: whether the conditions were true. */
+/** First character of a `once` marker's value: whether the transaction's conditions were true. */
 const [TRUE, FALSE] = ['1', '0'];
 
 export class Writes {
@@ -99,7 +98,7 @@ export class Writes {
     return innerOf(results, revision) ?? lockLost();
   }
 
-  /** Keeps a mark for the id and the keys that are written: a request may write several keys with the same id. */
+  /** Runs a transaction at most once. The marker key includes a hash of the written keys, so writes to different keys can share an id. */
   async #once(transaction: Transaction, once: string, options: CallOptions & Guards): Promise<GuardedResult> {
     const { compare, success, failure, note } = transaction;
     const mark = `${ONCE_PREFIX}${once}/${digestOf([...success, ...failure])}`;
@@ -108,7 +107,7 @@ export class Writes {
       const put = (text: string): Operation => op.put(mark, text, { lease });
       const noted = put(`${TRUE}${typeof note?.text === 'string' ? note.text : ''}`);
       const kept = note?.when === undefined ? noted : op.txn([note.when], [noted], [put(TRUE)]);
-      // A transaction that writes nothing need not be remembered.
+      // A read-only failure branch needs no marker.
       const otherwise = failure.some(isWrite) ? [put(FALSE), ...failure] : failure;
       const guarded = this.#updates.txn(
         {
@@ -121,7 +120,7 @@ export class Writes {
       );
       const { revision: now, results } = await guarded.catch(async (error: unknown) => {
         if (!(error instanceof StoreError) || error.kind !== 'invalid') throw error;
-        // The present value may allow no second computation. A repeated write needs none.
+        // On a retry, recomputing from the current value may fail although the original write succeeded. Check for its marker.
         const look = await this.#backend.txn({ success: [op.get(mark)] }, left());
         if (look.results.some((result) => result.kind === 'range' && result.count > 0)) return look;
         throw error;
@@ -131,7 +130,7 @@ export class Writes {
         const isMarked = inner.succeeded || otherwise !== failure;
         return isMarked ? { ...inner, results: inner.results.slice(1) } : inner;
       }
-      // Look for the id first: a repeated write may come after its lock was released.
+      // Check for a duplicate before reporting a lost lock: a retry may arrive after the lock was released.
       const [look] = results;
       const [seen] = look?.kind === 'range' ? look.keyValues : [];
       if (seen === undefined) return lockLost();
@@ -164,11 +163,11 @@ function isWrite({ requestRange }: Operation): boolean {
   return requestRange === undefined;
 }
 
-/** Returns a text that stands for the keys that the operations change: two hashes by FNV-1a with different beginnings. */
+/** Hashes the keys that the operations modify, by concatenating two FNV-1a hashes with different seeds. */
 function digestOf(operations: readonly Operation[]): string {
   let [one, other] = [0x811c9dc5, 0x2f0b4c47];
   for (const key of operations.flatMap(changedKeys)) {
-    // The length keeps the keys apart.
+    // Hash the length too, so that key boundaries are unambiguous.
     for (const number of [key.length, ...key]) {
       one = Math.imul(one ^ number, 0x01000193);
       other = Math.imul(other ^ number, 0x01000193);
