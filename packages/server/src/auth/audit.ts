@@ -1,5 +1,5 @@
 /**
- * The audit log: who changed or was refused what, from where, when, and with which outcome, as one JSON object a line.
+ * The audit log: one JSON line for each change or denied request, with its time, user, address and outcome.
  *
  *     {"time":"…","user":"anna","address":"10.0.0.7:51234","call":"Put","about":{"key":"jobs/7"},"outcome":"ok"}
  *
@@ -10,7 +10,7 @@ import { appendFileSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';
 
 export interface AuditEntry {
-  /** Undefined: a caller without a name. */
+  /** Undefined for an anonymous caller. */
   readonly user: string | undefined;
   /** host:port of the client. */
   readonly address: string;
@@ -27,7 +27,7 @@ export interface Audit {
 /** Only the server's own user may read the file. */
 const FILE_MODE = 0o600;
 
-/** Names of fields that say what a request is about. */
+/** Request fields that are safe to log. */
 const ABOUT: ReadonlySet<string> = new Set([
   'key',
   'rangeEnd',
@@ -54,13 +54,13 @@ const ABOUT: ReadonlySet<string> = new Set([
   'requestTxn',
   'createRequest',
 ]);
-/** Most characters of a text, and most items of a list, that a line repeats. */
+/** Logged strings are truncated to TEXT_MAX characters, and lists to ITEMS_MAX items. */
 const TEXT_MAX = 1024;
 const ITEMS_MAX = 100;
-/** Characters that may wait for a slow disk. Further lines are counted instead. */
+/** Maximum characters buffered for a slow disk. Further lines are dropped and counted. */
 const WAITING_MAX = 16 * 1024 * 1024;
 
-/** The harmless part of a request; undefined if there is none. */
+/** Returns the request's fields that are safe to log, or undefined if there are none. */
 export function aboutOf(request: unknown): object | undefined {
   return partOf(request) as object | undefined;
 }
@@ -75,7 +75,7 @@ function partOf(request: unknown): unknown {
   const { ignoreLease } = request as { readonly ignoreLease?: unknown };
   const fields = Object.entries(request)
     .filter(([name]) => ABOUT.has(name))
-    // A put that ignores its lease names any, and a put that sets the value is no special one.
+    // Omit uninformative fields of a put: `lease` if it is ignored, and `change` if it is the default, SET.
     .filter(([name, value]) => !(name === 'lease' && ignoreLease === true) && !(name === 'change' && value === 'SET'))
     .map(([name, value]): readonly [string, unknown] => [name, partOf(value)])
     .filter(([, value]) => value !== undefined);
@@ -94,10 +94,7 @@ function listOf(list: readonly unknown[]): readonly unknown[] | undefined {
   return items.length === 0 ? undefined : items;
 }
 
-/**
- * Writes to a file that it opens for each batch of lines. So the file can be moved away at any time, and a full disk ends nothing but the
- * lines of that moment.
- */
+/** Reopens the file for each batch of lines, so the file can be rotated at any time and logging resumes after the disk was full. */
 export class AuditLog implements Audit {
   /** Lines that could not be written since the start. */
   linesLost = 0;
@@ -105,12 +102,12 @@ export class AuditLog implements Audit {
   readonly #failed: (error: Error) => void;
   #waiting: string[] = [];
   #waitingLength = 0;
-  /** Undefined: nothing waits. */
+  /** The running write loop, or undefined when idle. */
   #writing: Promise<void> | undefined;
   /** Lines lost since the last one that was written. */
   #gap = 0;
 
-  /** `target`: a path, or `stderr`. Throws if the file cannot be opened. `failed` gets the first of several errors in a row. */
+  /** `target`: a path, or `stderr`. Throws if the file cannot be opened. `failed` is called once per run of consecutive write errors. */
   constructor(target: string, failed: (error: Error) => void) {
     this.#target = target;
     this.#failed = failed;
@@ -152,7 +149,7 @@ export class AuditLog implements Audit {
     this.#writing = undefined;
   }
 
-  /** After a gap, the last line in the file may be incomplete. */
+  /** Empties the buffer. After lost lines, prepends their count on a new line, because the file's last line may be incomplete. */
   #take(): string {
     const time = new Date().toISOString();
     const gap = this.#gap === 0 ? '' : `\n${JSON.stringify({ time, lostLines: this.#gap })}\n`;

@@ -45,7 +45,7 @@ async function jwtOptions(text: string): Promise<JwtOptions> {
     privateKey: await keyOf('priv-key'),
     ttlMs,
   };
-  // Throws here, where the error gets the name of the setting.
+  // Validate the keys now, so that an error is reported with the setting's name.
   void new Jwt(options);
   return options;
 }

@@ -1,7 +1,7 @@
 /**
  * Finds out who is calling: by a token, by name and password, or by the name in a client certificate.
  *
- * Names of users are texts to clients, and strings with one char per byte to the store.
+ * Clients send user names as UTF-8. The store keeps them as latin1 strings, one character per byte.
  */
 import { createHmac, randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -12,7 +12,7 @@ import { Jwt, type JwtOptions } from './jwt.js';
 import { SignedTokens } from './signed-tokens.js';
 
 export interface CallerOptions {
-  /** Life of a token after its issue and after each use, in milliseconds. */
+  /** Token lifetime in milliseconds. Each use restarts it. */
   readonly tokenTtlMs: number;
   /** Undefined: the cluster signs its tokens itself. */
   readonly jwt?: JwtOptions | undefined;
@@ -22,10 +22,10 @@ export interface CallerOptions {
 
 export const CALLER_DEFAULTS: CallerOptions = { tokenTtlMs: 60 * 60_000, passwordBytesMin: 8 };
 
-/** Rights at a member that is not open yet. */
+/** Placeholder auth state, used until the member is open. */
 export const NO_RIGHTS: StoreRights = { auth: NO_AUTH, refusalOf: () => undefined };
 
-/** What a client has shown of itself. */
+/** The credentials that a client presented. */
 export interface Credentials {
   /** The header `Authorization`: a token, with or without `Bearer `, or `Basic ` with name and password. */
   readonly authorization: string | undefined;
@@ -42,7 +42,7 @@ export type Login = { readonly outcome: 'ok'; readonly token: string | undefined
 
 const BEARER = /^bearer /i;
 const BASIC = /^basic +/i;
-/** Most names with their passwords that are remembered as right. */
+/** Maximum size of the cache of verified credentials. */
 const CHECKED_MAX = 10_000;
 const SALT_BYTES = 32;
 
@@ -60,7 +60,7 @@ export class Callers {
   readonly #tokens: SignedTokens;
   readonly #jwt: Jwt | undefined;
   readonly #failures = new FailedLogins();
-  /** Users by the digest of a header with a right password, with the revision of that password. */
+  /** Cache of verified Basic headers: maps a header's digest to its user and password revision. */
   readonly #checked = new Map<string, { readonly user: string; readonly passwordRevision: number }>();
   readonly #salt = randomBytes(SALT_BYTES);
 
@@ -82,11 +82,11 @@ export class Callers {
    */
   identify({ authorization, certificateName }: Credentials): Caller | 'invalid' | 'unchecked' | undefined {
     if (authorization === undefined || authorization === '') {
-      // A certificate without a name is no user.
+      // A certificate without a name does not identify a user.
       return certificateName ? { user: nameOf(certificateName), revision: undefined } : undefined;
     }
     const { auth } = this.#rights();
-    // gRPC clients send the token alone, and a search for a space is faster than both patterns.
+    // Fast path: gRPC clients send a bare token, and searching for a space is cheaper than the two regular expressions.
     const hasScheme = authorization.includes(' ');
     if (hasScheme && BASIC.test(authorization)) {
       const known = this.#checked.get(this.#digest(authorization));
@@ -102,7 +102,7 @@ export class Callers {
     return user === undefined ? 'invalid' : { user, revision: undefined };
   }
 
-  /** Checks name and password of a header that identify() called unchecked. May reject with a PasswordsBusyError. */
+  /** Verifies a Basic header for which identify() returned `unchecked`. May reject with a PasswordsBusyError. */
   async check(authorization: string, address: string, isWanted?: () => boolean): Promise<Verdict> {
     const pair = Buffer.from(authorization.replace(BASIC, ''), 'base64').toString();
     const colon = pair.indexOf(':');
@@ -157,7 +157,7 @@ export class Callers {
     return { hash: await hashPassword(password) };
   }
 
-  /** No password stays in memory. */
+  /** Hashes the header, so that the cache contains no plaintext passwords. */
   #digest(authorization: string): string {
     return createHmac('sha256', this.#salt).update(authorization).digest('base64');
   }

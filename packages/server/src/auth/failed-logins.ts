@@ -1,8 +1,8 @@
 /**
- * Failed logins of a user from an address make the next ones wait, each time twice as long. Many failures from an address slow down all
- * logins from there, but refuse none: others may share the address.
+ * Throttles failed logins. Each pair of user and address backs off exponentially. Many failures from one address also delay all of its
+ * logins, but do not reject them, because other users may share the address.
  *
- * A user is never locked out everywhere: that would let strangers lock out the administrator.
+ * A user is never locked out from all addresses: an attacker could otherwise lock out the administrator.
  */
 
 /** Failures of one user from one address before the first wait. */
@@ -29,7 +29,7 @@ export class FailedLogins {
     this.#nowMs = nowMs;
   }
 
-  /** Milliseconds until the user may try again from there; 0: now. */
+  /** Milliseconds until the user may retry from this host, or 0 if there is no wait. */
   waitMs(user: string, host: string): number {
     const failures = this.#failures.get(`${host} ${user}`);
     if (failures === undefined || failures.count < FREE) return 0;
@@ -37,7 +37,7 @@ export class FailedLogins {
     return Math.max(0, failures.lastMs + waitMs - this.#nowMs());
   }
 
-  /** Milliseconds to pause before a password from there is checked. */
+  /** Milliseconds to wait before verifying a password from this host. */
   pauseMs(host: string): number {
     const failures = this.#failures.get(host);
     const isRecent = failures !== undefined && this.#nowMs() - failures.lastMs <= FORGOTTEN_AFTER_MS;

@@ -1,6 +1,6 @@
 /**
- * JSON Web Tokens, as etcd's `--auth-token jwt,…` makes them: claims `username`, `revision` and `exp`. Each change of users and roles makes
- * all tokens from before old.
+ * JSON Web Tokens, as etcd's `--auth-token jwt,…` makes them: claims `username`, `revision` and `exp`. Any change to users or roles
+ * invalidates all earlier tokens.
  *
  * Only the configured method is accepted, whatever a token's header says.
  */
@@ -27,14 +27,14 @@ export interface JwtOptions {
 export interface JwtClaims {
   readonly username: string;
   readonly revision: number;
-  /** End of the token, in seconds since 1970. */
+  /** Expiry time, in seconds since 1970. */
   readonly exp: number;
 }
 
-/** Each ES method has one curve. Others accept no token that was made with another one. */
+/** The curve that each ES method requires. Other JWT implementations reject tokens signed with a different curve. */
 const CURVES: Readonly<Record<string, string>> = { ES256: 'prime256v1', ES384: 'secp384r1', ES512: 'secp521r1' };
 const METHOD = /^(?:(?:RS|PS|ES|HS)(?:256|384|512)|EdDSA)$/;
-/** Most tokens that are remembered as valid. */
+/** Maximum size of the cache of verified tokens. */
 const KNOWN_MAX = 10_000;
 
 interface Signer {

@@ -1,20 +1,20 @@
 /**
- * Limits requests a second, for each user and for each address. A caller may save up the requests of one second.
+ * Rate limits per user and per address. A caller may burst up to one second's worth of requests.
  *
- * For each caller only one time is kept: until when its requests so far would take at the allowed pace. A refused request does not count.
+ * The only state per caller is a timestamp: when its requests so far would finish at the allowed rate. Rejected requests do not count.
  */
 import type { Callers, Credentials } from './callers.js';
 
 export interface RequestLimitsOptions {
-  /** Requests a second; undefined: no limit. */
+  /** Requests per second, or undefined for no limit. */
   readonly perUser: number | undefined;
   readonly perAddress: number | undefined;
 }
 
 const SECOND_MS = 1000;
-/** Larger than the errors of sums of times, which must not cost a caller its last request. */
+/** Tolerance for floating-point errors, which could otherwise reject the last request of a burst. */
 const ROUNDING_MS = 0.001;
-/** Most callers that are remembered. */
+/** Maximum number of callers tracked. */
 const CALLERS_MAX = 10_000;
 
 class Pace {
@@ -67,7 +67,7 @@ export class RequestLimits {
     const nowMs = this.#nowMs();
     const host = address.slice(0, address.lastIndexOf(':'));
     const caller = this.#users && this.#callers.isNeeded ? this.#callers.identify(credentials) : undefined;
-    // The name in a header counts only once its password was right: else strangers could use up the requests of others.
+    // Count a request against a user only after the password is verified. Otherwise anyone could exhaust that user's limit.
     const user = typeof caller === 'object' ? caller.user : undefined;
     const ofAddressMs = this.#addresses?.waitMs(host, nowMs) ?? 0;
     const ofUserMs = user === undefined ? 0 : (this.#users?.waitMs(user, nowMs) ?? 0);

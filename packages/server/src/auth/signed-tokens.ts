@@ -2,15 +2,15 @@
  * Tokens that this cluster signs with a key in its replicated state. So every member accepts them, also after a restart, and a login writes
  * nothing to the log.
  *
- *     TOKEN = CLAIMS.SIGNATURE, both in base64url; to clients the text means nothing
+ *     TOKEN = CLAIMS.SIGNATURE, both in base64url; opaque to clients
  *
- * A token ends with the user, with a new password of the user, and when authentication is disabled. Otherwise it lives for `ttlMs` after its
- * issue and after each use at a member that has seen it before its end.
+ * Deleting the user, changing the password or disabling authentication invalidates a token. Otherwise it expires `ttlMs` after it was
+ * issued. Each use restarts that time, but only on the member that served the request.
  */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { AuthState } from '@quorate/replica/internal';
 
-/** Most tokens whose signature is remembered as right. */
+/** Maximum size of the cache of verified tokens. */
 const KNOWN_MAX = 10_000;
 const NONCE_BYTES = 9;
 
@@ -24,7 +24,7 @@ interface Known {
 export class SignedTokens {
   readonly #ttlMs: number;
   readonly #nowMs: () => number;
-  /** Tokens with a right signature of `#key`. Checking the signature takes longer than most reads. */
+  /** Cache of tokens verified against `#key`. Verifying a signature takes longer than most reads. */
   readonly #known = new Map<string, Known>();
   #key: Uint8Array | undefined;
 
@@ -48,7 +48,7 @@ export class SignedTokens {
   /** The user of a valid token. */
   userOf(auth: AuthState, token: string): string | undefined {
     if (auth.tokenKey !== this.#key) {
-      // After a snapshot, the state has a copy of the same key.
+      // Compare the bytes: loading a snapshot replaces the key with an equal copy.
       if (this.#key === undefined || Buffer.compare(auth.tokenKey, this.#key) !== 0) this.#known.clear();
       this.#key = auth.tokenKey;
     }

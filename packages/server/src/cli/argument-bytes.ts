@@ -9,7 +9,7 @@ import { readFileSync } from 'node:fs';
 import { CliFailure, EXIT } from './io.js';
 
 const REPLACEMENT = '\ufffd';
-/** Replaces bytes that the system did not pass on. */
+/** Placeholder for bytes of an argument that could not be recovered. */
 const UNKNOWN = '\udfff';
 const ESCAPED_BYTE = /([\udc80-\udcff])/u;
 const ESCAPES_FROM = 0xdc00;
@@ -27,7 +27,7 @@ export function programArguments(): readonly string[] {
   });
 }
 
-/** The last `count` arguments. Empty if the system does not show them. */
+/** The raw bytes of the last `count` arguments. Empty if /proc is unavailable. */
 function rawArguments(count: number): readonly Buffer[] {
   try {
     const line = readFileSync('/proc/self/cmdline', 'latin1').replace(/\0$/, '');
@@ -62,7 +62,7 @@ function sequenceLength(bytes: Buffer, at: number): number {
   return 0;
 }
 
-/** Throws a CliFailure if the system did not pass on the bytes. */
+/** Returns an argument's original bytes. Throws a CliFailure if they could not be recovered. */
 export function bytesOfArgument(text: string): Buffer {
   if (text.includes(UNKNOWN)) {
     const message = `${JSON.stringify(text.replaceAll(UNKNOWN, REPLACEMENT))} contains bytes that are not UTF-8, and this system does not pass such arguments to programs`;
@@ -76,7 +76,7 @@ export function bytesOfArgument(text: string): Buffer {
   );
 }
 
-/** False: the argument contains bytes that are not UTF-8. */
+/** Whether the argument is valid UTF-8. */
 export function isText(argument: string): boolean {
   return !ESCAPED_BYTE.test(argument) && !argument.includes(UNKNOWN);
 }

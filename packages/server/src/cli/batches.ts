@@ -1,7 +1,7 @@
 /** Writes many keys: in transactions, several at a time. */
 import { type ClientStore, op } from '@quorate/client';
 
-/** Keys of one transaction. Servers take 128 operations. */
+/** Maximum keys per transaction. Servers accept 128 operations by default. */
 const KEYS_MAX = 100;
 const BYTES_MAX = 512 * 1024;
 const AT_ONCE_MAX = 8;
@@ -9,7 +9,7 @@ const AT_ONCE_MAX = 8;
 export class Batches {
   readonly #store: ClientStore;
   readonly #sent = new Set<Promise<void>>();
-  /** Keys that wait or are being written. One that comes again waits for them, so the last value stays. */
+  /** Keys that are queued or in flight. A duplicate key waits until all of them are written, so that its last value wins. */
   readonly #keys = new Set<string>();
   #waiting: (readonly [key: Buffer, value: Buffer])[] = [];
   #bytes = 0;

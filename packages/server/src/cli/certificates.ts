@@ -1,7 +1,7 @@
 /**
  * `quorate certificates`: makes certificates for the members of a cluster and its clients.
  *
- * There are two CAs. The certificates of the second one give full access to the port between members, so no client may have one.
+ * The client port and the peer port have separate CAs. A peer certificate grants full access, so clients must never get one.
  */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
@@ -25,7 +25,7 @@ export interface CertificatesOptions {
 }
 
 const CA_DAYS = 3650;
-/** User of the certificate that commands use. */
+/** User name in the CLI's default client certificate. */
 const ROOT = 'root';
 const OWN_HOSTS: readonly string[] = ['localhost', '127.0.0.1', '::1'];
 const NAME = /^[^./\\\s][^/\\\s]{0,127}$/u;
@@ -68,7 +68,7 @@ export async function certificates(io: CliIo, options: CertificatesOptions): Pro
   io.out(json ? `${JSON.stringify({ dir, members, clients, hosts, days })}\n` : adviceFor(options));
 }
 
-/** The CA of the folder. A new one would make all earlier certificates useless, so it is made only if neither file is there. */
+/** Loads the folder's CA. Creates a CA only if both files are missing, because a new CA invalidates all existing certificates. */
 async function authority(dir: string, commonName: string, certFile: string, keyFile: string): Promise<KeyPair> {
   const [cert, key] = await Promise.all([certFile, keyFile].map((file) => textIn(path.join(dir, file))));
   if (cert !== undefined && key !== undefined) {
@@ -84,7 +84,7 @@ async function authority(dir: string, commonName: string, certFile: string, keyF
   return made;
 }
 
-/** Undefined: there is no such file. */
+/** Returns the file's text, or undefined if the file does not exist. */
 async function textIn(file: string): Promise<string | undefined> {
   try {
     return await readFile(file, 'utf8');
@@ -94,7 +94,7 @@ async function textIn(file: string): Promise<string | undefined> {
   }
 }
 
-/** Running members read the files at any time, so each is replaced at once. */
+/** Replaces each file atomically, because running members may reload it at any time. */
 async function store(dir: string, { cert, key }: KeyPair, certFile: string, keyFile: string): Promise<void> {
   for (const [name, content] of [[keyFile, key] as const, [certFile, cert] as const]) {
     const file = path.join(dir, name);

@@ -1,4 +1,4 @@
-/** Commands that ask a cluster, with the options that all of them have. */
+/** Options shared by all commands that connect to a cluster. */
 import type { Credentials } from '@quorate/client';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { parseDurationMs } from '../config/duration.js';
@@ -47,7 +47,7 @@ export function contextOf(io: CliIo, options: ClientOptions): Context {
   return { io, endpoints: new Endpoints(addresses, options.timeout, tls, authorization), json: options.json === true };
 }
 
-/** Returns where the cluster is, how its members are recognized, and who calls them. */
+/** Returns the endpoints, TLS options and credentials for connecting to the cluster. */
 export function reachOf(
   io: CliIo,
   options: ClientOptions,

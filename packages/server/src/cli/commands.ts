@@ -6,7 +6,7 @@ import { settings } from '../config/settings.js';
 import { type Call, type Endpoints, failureOf } from './endpoints.js';
 import { CliFailure, type CliIo, EXIT, table } from './io.js';
 
-/** Parts that all commands for a cluster need. */
+/** Context shared by all cluster commands. */
 export interface Context {
   readonly io: CliIo;
   readonly endpoints: Endpoints;

@@ -1,4 +1,4 @@
-/** `quorate completion`: scripts that complete commands and options in bash, zsh and fish. They are made of the commands themselves. */
+/** `quorate completion`: generates completion scripts for bash, zsh and fish from the command definitions. */
 import type { Command } from 'commander';
 
 export const SHELLS = ['bash', 'zsh', 'fish'] as const;
@@ -27,7 +27,7 @@ function quoted(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`;
 }
 
-/** A function that finds the words for the commands before the cursor. Both bash and zsh run it. */
+/** Generates the shell functions that list completions for the subcommand before the cursor. Shared by bash and zsh. */
 function wordsFunction(entries: readonly Entry[]): string {
   const cases = entries.map(
     ({ path, words }) => `    ${quoted(path)}) echo ${quoted(words.map(({ word }) => word).join(' '))} ;;`,

@@ -1,4 +1,4 @@
-/** The user of commands that call a cluster with authentication. */
+/** The --user option, for clusters with authentication enabled. */
 import type { Credentials } from '@quorate/client';
 import { type Command, Option } from 'commander';
 import { CliFailure, type CliIo, EXIT } from './io.js';
@@ -16,7 +16,7 @@ export function addUserOption(command: Command): Command {
   );
 }
 
-/** Undefined: no user is given. The password may be in QUORATE_PASSWORD instead. */
+/** Reads --user or QUORATE_USER; undefined if neither is set. The password may come from QUORATE_PASSWORD. */
 export function credentialsOf(flags: UserFlag, { env }: Pick<CliIo, 'env'>): Credentials | undefined {
   const given = flags.user ?? env['QUORATE_USER'] ?? '';
   if (given === '') return undefined;
@@ -32,7 +32,7 @@ export function splitUser(text: string): { readonly user: string; readonly passw
   return { user: text.slice(0, colon), password: text.slice(colon + 1) };
 }
 
-/** For requests over HTTP. */
+/** Returns the HTTP `Authorization` header for the credentials. */
 export function authorizationOf(credentials: Credentials | undefined): string | undefined {
   if (credentials === undefined) return undefined;
   return `Basic ${Buffer.from(`${credentials.user}:${credentials.password}`).toString('base64')}`;

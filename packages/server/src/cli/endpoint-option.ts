@@ -9,7 +9,7 @@ export function endpointOption(description = 'member to ask; may be repeated'): 
     .default([], DEFAULT_ENDPOINT);
 }
 
-/** Accepts the option before each command that has it. */
+/** Lets --endpoint precede any subcommand that supports the option. */
 export function takeEndpointsInFront(program: Command): void {
   program
     .enablePositionalOptions()
@@ -23,7 +23,7 @@ export function takeEndpointsInFront(program: Command): void {
     });
 }
 
-/** Undefined: the command has no such option. */
+/** The command's --endpoint values, or undefined if it has no such option. */
 function endpointsOf(command: Command): readonly string[] | undefined {
   return command.opts<{ readonly endpoint?: readonly string[] }>().endpoint;
 }

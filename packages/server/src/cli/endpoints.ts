@@ -31,7 +31,7 @@ export interface Call {
   readonly body?: unknown;
   /** Whether the request changes nothing. Default: true for GET. */
   readonly isRead?: boolean;
-  /** Default: only status 503 allows the next endpoint. */
+  /** Decides whether to retry on the next endpoint. Default: only after status 503. */
   readonly judge?: (answer: ClientResponse) => Verdict;
 }
 

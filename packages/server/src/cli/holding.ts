@@ -1,4 +1,4 @@
-/** `quorate lock` and `elect`: run a command while this process holds a lock or leads. They wait in the same line as etcdctl. */
+/** `quorate lock` and `elect`: run a command while this process holds a lock or leads. They use the same queue as etcdctl. */
 import { spawn } from 'node:child_process';
 import { constants } from 'node:os';
 import type { Lock } from '@quorate/client';
@@ -114,6 +114,6 @@ async function whileHeld(
   stopping.removeEventListener('abort', end);
   if (signal.aborted && !stopping.aborted)
     throw new CliFailure(EXIT.failed, 'the lock was lost, so the command was ended');
-  // Shells report the end by a signal as 128 and its number.
+  // Follow the shell convention for a process killed by a signal: 128 + the signal number.
   return code ?? 128 + (name === null ? 0 : constants.signals[name]);
 }

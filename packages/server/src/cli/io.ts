@@ -37,7 +37,7 @@ export class CliFailure extends Error {
   }
 }
 
-/** Aligns columns, two spaces apart. Cells are printable, so that none can break the table. */
+/** Aligns columns, two spaces apart. Escapes control characters, which would break the layout. */
 export function table(cells: readonly (readonly string[])[]): string {
   const rows = cells.map((row) => row.map(printable));
   const widths: number[] = [];

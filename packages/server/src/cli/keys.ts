@@ -19,7 +19,7 @@ interface GatewayFailure {
   readonly message: string;
 }
 
-/** gRPC's codes for requests that were refused: wrong, not allowed, or without space. */
+/** gRPC codes of definite rejections, such as an invalid request, a denied permission or a full store. */
 const REFUSALS: ReadonlySet<number> = new Set([3, 5, 6, 7, 8, 9, 11, 12, 15, 16]);
 /** Code for answers that do not come from the gateway. */
 const UNIMPLEMENTED = 12;
@@ -56,7 +56,7 @@ interface PutAnswer {
   readonly responses?: readonly { readonly response_range?: { readonly count?: string } }[];
 }
 
-/** Counts the matching keys before the put. */
+/** Writes the key and returns whether it is new, by counting it first in the same transaction. */
 async function overwrite(context: Context, key: Buffer, change: unknown): Promise<boolean> {
   const count = { request_range: { key: base64(key), count_only: true } };
   const { responses = [] } = await write<PutAnswer>(context, 'txn', { success: [count, change] });
@@ -167,7 +167,7 @@ function readVerdict({ code, message }: GatewayFailure): Verdict {
   return REFUSALS.has(code) ? 'final' : 'elsewhere';
 }
 
-/** After a failure that is not a refusal, the change may still be made. */
+/** Unless the server definitely rejected a failed write, the write may still be applied. */
 function writeVerdict({ code, message }: GatewayFailure): Verdict {
   if (ELSEWHERE.has(message)) return 'elsewhere';
   return REFUSALS.has(code) ? 'final' : 'unknown';

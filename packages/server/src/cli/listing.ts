@@ -70,7 +70,7 @@ export async function exportKeys(io: CliIo, prefix: string, options: ClientOptio
 /** Number of characters that are written at once. */
 const WRITE_CHARS = 64 * 1024;
 
-/** Prints a line for each key, as fast as the output takes them. Returns their number. */
+/** Prints one line per key, with backpressure from standard output. Returns the number of keys. */
 async function printLines(
   io: CliIo,
   found: AsyncIterable<KeyValue>,

@@ -78,7 +78,7 @@ async function migrateUsers(io: CliIo, source: Client, target: Client, file: str
       throw new CliFailure(EXIT.failed, message, { cause });
     }
   };
-  // Fails before any user is added.
+  // Check that the file is writable before adding any user.
   keep('');
   const copied = await copyUsers(source, target, (user, password) => keep(`${user}:${password}\n`));
   const { added, roles, isEnabled } = copied;
@@ -87,7 +87,7 @@ async function migrateUsers(io: CliIo, source: Client, target: Client, file: str
   if (isEnabled) io.err('the source asks for users: run `quorate auth enable` at the target after the cut-over\n');
 }
 
-/** etcd has no such request. A target without it still has all keys, so that is a warning and not a failure. */
+/** Returns a callback that raises the target's revision. An etcd target cannot do this but still has all keys, so a failure only warns. */
 function raiser(io: CliIo, target: Endpoints): (above: number) => Promise<void> {
   return async (above) => {
     const call = {

@@ -12,13 +12,15 @@ export async function loadMemberModules(): Promise<ServeModules> {
     import('@quorate/replica'),
     import('../runtime/heap-growth.js'),
   ]);
-  // These change V8's options for the whole process. Node.js then compiles its own modules anew, so the imports come first.
+  // Change V8's process-wide flags after the imports: once flags have changed, Node.js must recompile each built-in module that it loads.
   optimizeEarly();
   letSmallHeapGrow();
   return { openMember: openWith(open), openStandalone: (options) => Promise.resolve(openStandalone(options)) };
 }
 
-/** In a fresh folder, open() without `join` founds a cluster. A member that may not found one gets a `join` that refuses. */
+/**
+ * Wraps open(), which creates a cluster if the folder is empty and `join` is absent. To forbid that, passes a `join` that always rejects.
+ */
 export function openWith(open: (options: OpenOptions) => Promise<Member>): OpenMember {
   return ({ found, join: given, log, peer, place: _place, ...options }) => {
     const join = given ?? (found || options.cluster !== undefined ? undefined : refuse);

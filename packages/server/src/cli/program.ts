@@ -283,7 +283,7 @@ async function valueFromInput(io: CliIo, command: Command): Promise<Buffer> {
   return valueFrom(io, input);
 }
 
-/** Refuses bytes that are not UTF-8: they would name another file or member. */
+/** Rejects arguments that are not UTF-8: after decoding, they would name a different file or member. */
 function requireText(command: Command): void {
   const given = [...command.args, ...Object.values(command.opts())].flat();
   const foreign = given.find((value) => typeof value === 'string' && !isText(value));

@@ -1,4 +1,4 @@
-/** The process around a command line, for both programs. */
+/** Process setup and exit handling, shared by `quorate` and `quorate-etcd`. */
 import { closeSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { promisify } from 'node:util';
@@ -37,7 +37,7 @@ export async function runProgram(
   });
 }
 
-/** At its end Node.js restores the modes of terminals, and aborts if a terminal has been closed. */
+/** Closes the descriptors of disconnected terminals at exit. Otherwise Node.js aborts when it tries to restore their modes. */
 function leaveClosedTerminals(): void {
   const terminals = STANDARD_STREAMS.filter((descriptor) => isatty(descriptor));
   process.on('exit', () => {

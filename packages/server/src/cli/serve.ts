@@ -23,7 +23,7 @@ export interface ServeOptions {
   readonly envFile: string | undefined;
   readonly printConfig: boolean;
   readonly json: boolean;
-  /** A flag only: as a setting in a file it would apply at every start. */
+  /** Available only as a flag, because a setting in a file would apply at every start. */
   readonly forceNewCluster: boolean;
 }
 
@@ -101,7 +101,7 @@ export async function runServer(
     if (error !== undefined) throw new CliFailure(EXIT.failed, error.message, { cause: error });
   } catch (error) {
     if (error instanceof CliFailure) throw error;
-    // A stop during the start is no failure.
+    // Being stopped during startup is not a failure.
     if (stop.signal.aborted) return;
     const reason = error instanceof Error ? error.message : String(error);
     log.fatal(errorFields(error), 'could not start');
@@ -142,7 +142,7 @@ async function runMember(
   return { error: await server.stopped, wasReady };
 }
 
-/** The configured number, or fewer if the limit on open files is low. */
+/** The configured connection limit, reduced if the limit on open files is low. */
 function connectionsFor({ connectionsMax: wanted }: Config, log: Log): number {
   const handlesMax = handleLimit();
   const connectionsMax = connectionsWithin(wanted, handlesMax);

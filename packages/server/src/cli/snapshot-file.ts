@@ -12,7 +12,7 @@ import { CliFailure, EXIT } from './io.js';
 import type { SavedPosition } from './restore-plan.js';
 
 const DIGEST_BYTES = 32;
-/** etcd's database begins with a page header and this mark (bbolt's `meta` page). */
+/** Offset and value of the magic number in an etcd database (bbolt's `meta` page, after the page header). */
 const BOLT_MARK_AT = 16;
 const BOLT_MARK = 0xed0cdaed;
 const HEAD_BYTES = BOLT_MARK_AT + 4;
@@ -133,7 +133,7 @@ async function writeToDevice(pieces: AsyncIterable<Buffer>, file: string): Promi
   }
 }
 
-/** Passes a backup on in pieces while verifying it. Rejects if it was incomplete. `name`: the destination. */
+/** Streams a backup to `write` while verifying it. Rejects if the backup is incomplete. `name` identifies the destination in errors. */
 export async function passOn(
   pieces: AsyncIterable<Buffer>,
   name: string,

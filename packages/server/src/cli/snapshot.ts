@@ -31,7 +31,7 @@ export async function snapshotSave(io: CliIo, file: string, options: SaveOptions
   const { endpoints, tls, credentials, timeoutMs, overwrite, json } = options;
   const client = new Client({ ...clientOptions(endpoints, tls), ...(credentials && { auth: credentials }) });
   try {
-    // Fails within the time of a short request if no member answers.
+    // Probe first, so that an unreachable cluster fails fast instead of after the backup's long timeout.
     await client.maintenance.status();
     const pieces = client.maintenance.snapshot({ deadlineMs: timeoutMs });
     const isOutput = isStandardOutput(file);
@@ -39,7 +39,7 @@ export async function snapshotSave(io: CliIo, file: string, options: SaveOptions
       ? await passOn(pieces, 'standard output', (piece) => outputOf(io)(piece))
       : await saveStream(pieces, file, { overwrite });
     const text = json ? `${JSON.stringify({ path: file, ...summary })}\n` : `saved ${file}\n${summaryTable(summary)}`;
-    // Standard output has the backup itself.
+    // Print the summary to standard error if standard output carries the backup.
     if (isOutput) io.err(text);
     else io.out(text);
   } catch (error) {
@@ -54,7 +54,7 @@ function outputOf({ outBytes }: CliIo): (bytes: Uint8Array) => Promise<void> {
   return outBytes;
 }
 
-/** `-`, or a name of the system for it, such as /dev/stdout. */
+/** Whether `file` is `-` or a path to standard output, such as /dev/stdout. */
 function isStandardOutput(file: string): boolean {
   if (file === '-') return true;
   if (!/^\/(?:dev|proc)\//.test(path.resolve(file))) return false;

@@ -104,7 +104,7 @@ async function ask(context: Context, address: string): Promise<MemberStatus | st
   }
 }
 
-/** Entries that are committed, as far as any member knows, and that this member has not applied. */
+/** Number of entries between this member's applied index and the highest commit index of any member. */
 function lag(rows: readonly MemberRow[], status: MemberStatus): number {
   const committed = Math.max(...rows.map((one) => one.status?.commitIndex ?? 0));
   return Math.max(0, committed - status.appliedIndex);

@@ -1,4 +1,4 @@
-/** Options and help of the commands that are made of the recipes: see listing.ts, holding.ts and transaction.ts. */
+/** Options and help of the commands built on the client library's recipes: see listing.ts, holding.ts and transaction.ts. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { type ClientOptions, clientCommand, examples, parseDuration } from './client-command.js';
 import type { ElectOptions, HoldOptions } from './holding.js';

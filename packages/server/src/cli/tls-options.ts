@@ -18,7 +18,7 @@ export interface TlsFlags {
   readonly insecureSkipTlsVerify?: boolean;
 }
 
-/** Undefined: without TLS. */
+/** TLS options, or undefined for plaintext. */
 export type CommandTls = TlsOptions | undefined;
 
 export function addTlsOptions(command: Command): Command {
@@ -29,7 +29,7 @@ export function addTlsOptions(command: Command): Command {
     .addOption(new Option('--insecure-skip-tls-verify', "accept any certificate of the cluster's members"));
 }
 
-/** `endpoints`: as given, since `https://` asks for TLS. With files, endpoints without a scheme are called with TLS too. */
+/** Pass `endpoints` with their schemes: `https://` enables TLS. If certificate files are set, endpoints without a scheme also use TLS. */
 export function commandTls(flags: TlsFlags, { env }: Pick<CliIo, 'env'>, endpoints: readonly string[]): CommandTls {
   const variable = (name: string): string | undefined => meaningOf(env[name] ?? '') || undefined;
   const dir = variable('QUORATE_TLS_DIR');
@@ -61,14 +61,14 @@ function read(file: string): Buffer {
   }
 }
 
-/** For calls over HTTP. The code for TLS is loaded only with certificates. */
+/** Returns the TLS settings for HTTP calls. Loads the TLS code only when it is needed. */
 export async function callSecurity(tls: CommandTls): Promise<CallSecurity | undefined> {
   if (tls === undefined) return undefined;
   const { secureCalls } = await import('../tls/call-security.js');
   return secureCalls(() => tls);
 }
 
-/** Options of a client for the same endpoints, which are host:port. */
+/** Builds client options from host:port endpoints, adding `https://` if TLS is enabled. */
 export function clientOptions(
   endpoints: readonly string[],
   tls: CommandTls,

@@ -1,4 +1,4 @@
-/** `quorate txn`: conditions and operations as words of a command line. */
+/** `quorate txn`: builds a transaction from command-line arguments. */
 import { type Condition, type Operation, type OperationResult, op, when } from '@quorate/recipes';
 import { printable } from '../common/printable.js';
 import type { ClientOptions } from './client-command.js';

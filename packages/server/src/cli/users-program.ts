@@ -68,7 +68,7 @@ function withKeys(command: Command): Command {
     .option('--from-key', 'this key and all after it');
 }
 
-/** Apart from the other options, because `--key` is the client's private key. */
+/** Keeps the key range separate from the other options, where `key` means the client's TLS private key. */
 function keysOf(key: string, end: string | undefined, { prefix = false, fromKey = false }: KeyFlags): Keys {
   return { key, end, prefix, fromKey };
 }

@@ -98,7 +98,7 @@ async function passwordOf(io: CliIo, given: string): Promise<string> {
   }
   const pieces: Uint8Array[] = [];
   for await (const piece of input) pieces.push(piece);
-  // The line break of `echo` or of a file is no part of the password.
+  // Strip the trailing newline that `echo` or a file adds.
   return Buffer.concat(pieces)
     .toString()
     .replace(/\r?\n$/, '');

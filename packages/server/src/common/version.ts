@@ -1,7 +1,7 @@
 /** Versions of Quorate, and of the etcd whose API it serves. */
 import { existsSync, readFileSync } from 'node:fs';
 
-/** Reads the nearest package.json above this file. Its distance differs between the modules and the bundled programs. */
+/** Reads the version from the nearest package.json above this file. The depth differs between bundled and unbundled builds. */
 function packageVersion(): string {
   let folder = new URL('..', import.meta.url);
   while (!existsSync(new URL('package.json', folder))) {

@@ -14,7 +14,7 @@ const NANOSECONDS_PER_UNIT: ReadonlyMap<string, number> = new Map([
   ['h', 3.6e12],
 ]);
 
-/** One number with its unit. The option `y` allows no gap between parts. */
+/** Matches one number with its unit. The sticky flag forbids gaps between matches. */
 const PART = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h)/y;
 
 /** Milliseconds, possibly with a fraction. Undefined: the text is not a duration. */

@@ -7,13 +7,13 @@ import { isDecoded } from './text-file.js';
 
 export interface EnvValue {
   readonly line: number;
-  /** Possible meanings of the value; the one of Node.js is first. */
+  /** Possible interpretations of the value, starting with the one that Node.js uses. */
   readonly readings: readonly string[];
 }
 
 export interface EnvFile {
   readonly values: Readonly<Record<string, EnvValue>>;
-  /** Each with its line number, but without the line's text, which may be a password. */
+  /** Error messages. They give the line number but not the line's text, which may contain a password. */
   readonly errors: readonly string[];
 }
 

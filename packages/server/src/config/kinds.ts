@@ -5,7 +5,7 @@ import { formatDurationMs, parseDurationMs } from './duration.js';
 export interface Kind<T> {
   /** Allowed values, for help and errors. */
   readonly allowed: string;
-  /** Undefined: the text is not allowed. */
+  /** Returns undefined for invalid text. */
   parse(text: string): T | undefined;
   format(value: T): string;
 }
@@ -107,7 +107,7 @@ export const hostList: Kind<readonly string[]> = {
   format: (value) => value.join(','),
 };
 
-/** Any texts without a comma. */
+/** A comma-separated list of non-empty strings. */
 export function listOf(description: string): Kind<readonly string[]> {
   return {
     allowed: `${description}, separated by commas`,

@@ -94,7 +94,7 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
       secret: setting.secret,
     });
   }
-  // A missing setting may be in a line that could not be read.
+  // Report missing settings only if the env file had no errors: a malformed line may contain the setting.
   if (isFileWhole) for (const key of settingKeys) requirePresence(key, values, errors);
   const derived = derive(values, entries, errors, warnings);
   checkRelations(derived, errors, warnings);
@@ -170,7 +170,7 @@ function find(
     : { readings: value.readings, origin: file.path, line: value.line };
 }
 
-/** The meaning of the folder or name that leads to existing data. Another meaning would start a new member beside that data. */
+/** Picks the interpretation of an ambiguous folder or member name that matches existing data. Any other would start a new, empty member. */
 function usedReading(
   key: SettingKey,
   { readings }: Found,
@@ -183,7 +183,7 @@ function usedReading(
   return readings.find((reading) => reading === name);
 }
 
-/** Undefined: the value was refused, and an error was added. */
+/** Parses a setting. If the value is invalid or ambiguous, adds to `errors` and returns undefined. */
 function valueOf(setting: Setting<unknown>, found: Found, errors: string[], warnings: string[]): unknown {
   const { name, kind, secret } = setting;
   const { readings, origin, line } = found;
@@ -218,7 +218,7 @@ function requirePresence(key: SettingKey, values: Partial<Record<SettingKey, unk
   errors.push(`${name} is required: set it, or give --${flagName(name)}; allowed: ${kind.allowed}`);
 }
 
-/** Derives the advertised addresses from those to listen on. */
+/** Derives the advertised addresses from the listen addresses. */
 function derive(
   values: Partial<Record<SettingKey, unknown>>,
   entries: ConfigEntry[],

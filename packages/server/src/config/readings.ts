@@ -1,6 +1,6 @@
 /**
- * Possible meanings of a written value, the plainest first. Programs differ in how they read `NAME=node#1` or `DIR="C:\new"`. The type of
- * the setting decides which meaning is right; if several are, the user must decide.
+ * Lists the possible interpretations of a setting's text, simplest first. Programs parse `NAME=node#1` or `DIR="C:\new"` differently. The
+ * interpretation that is valid for the setting's type wins; if several are valid, the user gets an error.
  */
 
 /** A quoted text, followed by nothing but a comment. */
@@ -15,17 +15,17 @@ export function meaningOf(text: string): string {
   return QUOTED.exec(trimmed)?.[2] ?? trimmed.replace(COMMENT, '').trim();
 }
 
-/** Meanings of an environment variable. */
+/** Possible interpretations of an environment variable: verbatim, or without quotes and comment. */
 export function readingsOfVariable(text: string): readonly string[] {
   return distinct([text, meaningOf(text)]);
 }
 
-/** Meanings of a value without quotes in an env file. Some programs end the value at every `#`, others only at one after a space. */
+/** Possible interpretations of an unquoted value in an env file. Some parsers start a comment at any `#`, others only after a space. */
 export function readingsOfPlain(text: string): readonly string[] {
   return distinct([text.replace(/#.*/, '').trim(), text.replace(COMMENT, '').trim()]);
 }
 
-/** Meanings of a quoted text in an env file. Between double quotes, `\n` is usually a line break, but not in `C:\new`. */
+/** Possible interpretations of a quoted value in an env file. Between double quotes, `\n` is usually a line break, but not in `C:\new`. */
 export function readingsOfQuoted(quote: string, text: string): readonly string[] {
   return distinct([quote === '"' ? text.replaceAll('\\n', '\n') : text, text]);
 }

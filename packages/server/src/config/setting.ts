@@ -14,11 +14,11 @@ export interface Setting<T> {
   readonly doc: string;
   /** Whether the value is never printed. */
   readonly secret: boolean;
-  /** Option of the member that gets the value unchanged. */
+  /** The OpenOptions field that receives this setting's value unchanged. */
   readonly option?: keyof OpenOptions | undefined;
 }
 
-/** Options of the member whose values have this type. */
+/** Keys of OpenOptions that accept a value of type T. */
 type OptionOf<T> = {
   readonly [K in keyof OpenOptions]-?: T extends NonNullable<OpenOptions[K]> ? K : never;
 }[keyof OpenOptions];

@@ -14,11 +14,13 @@ const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 const MEBIBYTE = 1024 * 1024;
 
-/** Folders and names in quotes are refused: some programs read env files and keep the quotes. So are folders that look like a comment. */
+/** Rejects quoted folders and names, because some env file parsers keep the quotes. Also rejects folders that seem to include a comment. */
 const FOLDER = /^(?!(["'`]).*\1$)(?!\s|.*\s(?:#|$))\P{Cc}+$/u;
 const NAME = /^(?!(["'`]).*\1$)[^\s,\p{Cc}]{1,128}$/u;
 
-/** Highest limits for a key and a value that settings allow: both fit one request at the highest QUORATE_HTTP_BODY_MAX_BYTES. */
+/**
+ * Upper bounds of the key and value size settings. The largest key and value fit in one request at the highest QUORATE_HTTP_BODY_MAX_BYTES.
+ */
 export const KEY_BYTES_CEILING: number = 64 * 1024;
 export const VALUE_BYTES_CEILING: number = 8 * MEBIBYTE;
 /** JSON may write one byte of a key or value as `\u0000`. */
@@ -32,7 +34,7 @@ export interface Config extends TlsConfig, AuthConfig {
   readonly keyBytesMax: number;
   readonly valueBytesMax: number;
   readonly keysMax: number;
-  /** This and the next four are undefined only with SERVICE_DEBUG; this one also if `expect` is set. */
+  /** These five fields are undefined only with SERVICE_DEBUG. `raftLeader` may also be undefined if `expect` is set. */
   readonly raftLeader: boolean | undefined;
   readonly raftStoreDir: string | undefined;
   readonly raftAddress: string | undefined;
@@ -53,15 +55,15 @@ export interface Config extends TlsConfig, AuthConfig {
   readonly snapshotLogBytesMin: number;
   readonly segmentBytes: number;
   readonly awaitDisk: 'brief' | 'never';
-  /** Undefined: the highest version that all members know. */
+  /** Cap on the cluster version. Default: the highest version that all members support. */
   readonly clusterVersionMax: number | undefined;
-  /** Undefined: depends on the available memory. */
+  /** Storage quota. The default depends on the available memory. */
   readonly quotaBytes: number | undefined;
   readonly bodyBytesMax: number;
   readonly requestsMax: number;
   readonly connectionsMax: number;
   readonly origins: readonly string[];
-  /** Host names under which clients reach the server. Undefined: see early-answers.ts. */
+  /** Host names under which clients reach the server. For the default, see listen/own-hosts.ts. */
   readonly hosts: readonly string[] | undefined;
   readonly logLevel: LogLevel;
   readonly logFormat: LogFormat;

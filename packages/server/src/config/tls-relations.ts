@@ -1,4 +1,4 @@
-/** Checks the settings for TLS against each other, and warns of those that protect less than they seem to. */
+/** Checks that the TLS settings are consistent, and warns about combinations that are less secure than they look. */
 import type { TlsConfig } from './tls-settings.js';
 
 export function checkTlsRelations(config: Partial<TlsConfig>, errors: string[], warnings: string[]): void {

@@ -12,7 +12,7 @@ export type Arguments =
   | { readonly kind: 'wrong'; readonly errors: readonly string[] }
   | { readonly kind: 'values'; readonly values: FlagValues; readonly warnings: readonly string[] };
 
-/** Given values by flag. Each is valid for the flag's type. */
+/** Maps each flag that was set to its value, already validated against the flag's type. */
 export type FlagValues = ReadonlyMap<string, string>;
 
 /** Variables that are not flags of etcd. */

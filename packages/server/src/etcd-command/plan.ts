@@ -26,7 +26,7 @@ export type Plan =
       readonly config: Config;
       readonly etcdOptions: EtcdOptions;
       readonly warnings: readonly string[];
-      /** Set if this member's peer URLs differ between two flags and may still be the same. */
+      /** Set if two flags list different peer URLs for this member that may resolve to the same addresses. */
       readonly doubt: UrlDoubt | undefined;
     }
   | { readonly ok: false; readonly errors: readonly string[]; readonly warnings: readonly string[] };
@@ -112,7 +112,7 @@ export function planServer(values: FlagValues, hasData: (dir: string) => boolean
   return { ok: true, config, etcdOptions, warnings, doubt: reader.doubt };
 }
 
-/** An address with a URL for http and one for https is listened on once. */
+/** Deduplicates addresses, so that an address with both an http and an https URL gets one listener. */
 function addressesOf(urls: readonly Url[]): readonly string[] {
   return [...new Set(urls.map(({ address }) => address))];
 }
@@ -124,7 +124,7 @@ function readTokens(reader: Reader): string {
   return text;
 }
 
-/** Undefined: see QUORATE_HTTP_HOSTS. */
+/** Parses --host-whitelist. Returns undefined if it is unset, which selects the default of QUORATE_HTTP_HOSTS. */
 function readHosts(reader: Reader): readonly string[] | undefined {
   const list = reader.given('host-whitelist') ?? '';
   const hosts = list === '' ? undefined : hostList.parse(list);
@@ -133,12 +133,12 @@ function readHosts(reader: Reader): readonly string[] | undefined {
   return hosts;
 }
 
-/** Empty if the system assigns the port. */
+/** The advertised client address, or '' if the operating system assigns the port. */
 function advertisedClient({ advertisedClients: [first] }: GivenUrls): string {
   return first === undefined || parseAddress(first.address)?.port === 0 ? '' : first.address;
 }
 
-/** Warns of flags that are ignored and refuses others, unless the value is etcd's default. */
+/** Adds a warning for each ignored flag and an error for each refused flag, unless its value is etcd's default. */
 function judgeStandings(reader: Reader): void {
   for (const { name, kind, standing, remark, default: normal } of etcdFlags) {
     const value = reader.given(name);
@@ -272,7 +272,7 @@ type Retention = Pick<
   'historyMode' | 'historyRetentionMs' | 'historyRetentionRevisions' | 'historyBytesMax'
 >;
 
-/** Keep what the flags ask for, as etcd does, as long as the quota has room. */
+/** Lifts the size limit on history, so that only the retention flags and the quota bound it, as in etcd. */
 const WITHIN_QUOTA = { historyBytesMax: Number.MAX_SAFE_INTEGER } as const;
 
 function readRetention(reader: Reader): Retention {
@@ -296,7 +296,7 @@ function readRetention(reader: Reader): Retention {
     : { historyMode: mode, historyRetentionMs: Math.max(1, amount), ...WITHIN_QUOTA };
 }
 
-/** Default: none. With etcd's default, all origins, any web page that a user opens could write to the store. */
+/** Parses --cors. Allows no origins by default: etcd's default, `*`, lets any web page that a user opens write to the store. */
 function readOrigins(reader: Reader): readonly string[] {
   const list = reader.given('cors') ?? '';
   const origins = list === '' ? [] : originList.parse(list);

@@ -4,7 +4,7 @@ import { bindProblem, parseUrls, type Url } from '../config/urls.js';
 import type { FlagValues } from './arguments.js';
 import { flagsByName } from './flags.js';
 
-/** The URLs are valid only if both lists lead to the same addresses. */
+/** Two lists of peer URLs that must resolve to the same addresses, and the error to report otherwise. */
 export interface UrlDoubt {
   readonly listed: readonly string[];
   readonly advertised: readonly string[];

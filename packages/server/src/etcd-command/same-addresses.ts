@@ -28,7 +28,7 @@ export async function haveSameAddresses(
   return true;
 }
 
-/** False: the lists differ, whatever the names resolve to. */
+/** Whether both lists use the same ports. If not, they differ and no DNS lookup is needed. */
 export function haveSamePorts(left: readonly string[], right: readonly string[]): boolean {
   return portsOf(left) === portsOf(right);
 }
@@ -51,7 +51,7 @@ async function addressesOf(url: string, resolve: Resolve): Promise<readonly stri
   return addresses.map((address) => `${address} ${port}`);
 }
 
-/** Empty: the name is unknown. */
+/** Retries the DNS lookup for up to KNOWN_AFTER_MS, then returns an empty list. */
 async function resolvePatiently(host: string): Promise<readonly string[]> {
   const deadlineMs = performance.now() + KNOWN_AFTER_MS;
   for (;;) {

@@ -47,7 +47,7 @@ export function readTls(reader: Reader, { clients, metrics, peers }: SecureUrls)
       ...common,
       allowedHosts: listOf(reader, 'client-cert-allowed-hostname'),
       namesUsers: reader.boolean('client-cert-auth'),
-      // Each address has its own rule.
+      // Only a default: `offers` decides for each address whether plaintext is allowed.
       plain: 'refused',
     },
     members: forPeers && {
@@ -96,7 +96,7 @@ interface PortFiles {
   readonly isAutomatic: boolean;
 }
 
-/** Undefined: no URL of the port has https. */
+/** Reads the certificate flags of one port. Returns undefined if none of its URLs uses https. */
 function readFiles(
   reader: Reader,
   port: 'client' | 'peer',

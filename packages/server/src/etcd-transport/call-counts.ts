@@ -10,7 +10,7 @@ function forgetArrival(): void {
   arrivedMs = undefined;
 }
 
-/** Calls that arrived in one chunk of input share a time: under load, reading the clock is a notable part of a call's cost. */
+/** Caches the time for all calls in one chunk of input. Under load, reading the clock is a noticeable part of a call's cost. */
 function arrivalMs(): number {
   if (arrivedMs === undefined) {
     arrivedMs = performance.now();
@@ -32,7 +32,7 @@ export class CallCount {
   /** Durations of calls that ended as OK, and of all others. */
   readonly succeeded: CallTimes = new CallTimes();
   readonly failed: CallTimes = new CallTimes();
-  /** Messages of streams only. */
+  /** Message counts, kept only for streaming calls. */
   streamedIn = 0;
   streamedOut = 0;
 
@@ -73,7 +73,7 @@ export class CallCount {
 /** Header with the version of etcd's clients. */
 export const CLIENT_VERSION_HEADER = 'client-api-version';
 const VERSION = /^[\w.+-]{1,32}$/;
-/** Most versions that are counted separately. Clients can send any text, so further versions count as unknown. */
+/** Maximum number of versions that are counted separately. Clients can send any text, so further versions count as unknown. */
 const VERSIONS_MAX = 32;
 const UNKNOWN_VERSION = 'unknown';
 

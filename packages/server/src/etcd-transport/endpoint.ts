@@ -26,7 +26,7 @@ export interface EtcdEndpointOptions
     ServicesOptions {
   readonly settings: EtcdSettings;
   readonly connectionsMax: number;
-  /** Default: all callers of this member's users. */
+  /** Authenticates callers. Default: checks this member's users with CALLER_DEFAULTS. */
   readonly callers?: Callers | undefined;
 }
 
@@ -52,7 +52,7 @@ function healthCounts(counts: CallCounts): HealthObserver {
 }
 
 export class EtcdEndpoint {
-  /** For HTTP/1.1. */
+  /** Serves the API as JSON over HTTP/1.1. */
   readonly gateway: Gateway;
   readonly counts: CallCounts = new CallCounts();
   readonly #options: EtcdEndpointOptions;
@@ -97,7 +97,7 @@ export class EtcdEndpoint {
   attach(member: Member): void {
     const { settings, connectionsMax, onFault } = this.#options;
     const { cluster } = member;
-    // The member's own door, whose store has more functions than the public interface.
+    // Use the member's internal interface, whose store has more methods than the public one.
     const door = directDoor(member.door) as ServedDoor;
     const owner: EtcdOwner = {
       door,
@@ -126,7 +126,7 @@ export class EtcdEndpoint {
     else this.#server.accept(socket, head, new Peer(socket).certificateName);
   }
 
-  /** Ends streams that have no end of their own. Calls under way are finished. */
+  /** Ends long-lived streams such as watches. Calls in flight may finish. */
   beginStop(): void {
     if (this.#isStopping) return;
     this.#isStopping = true;

@@ -32,7 +32,7 @@ export class HttpCall implements CallContext {
   #isHalfClosed = false;
   #isOver = false;
 
-  /** Calls `expired` to answer with the failure, then cancels the call. */
+  /** When `Grpc-Timeout` elapses, calls `expired` to send the failure, then cancels the call. */
   constructor(incoming: IncomingMessage, outgoing: ServerResponse, expired: (failure: RpcFailure) => void) {
     this.#incoming = incoming;
     this.#outgoing = outgoing;
@@ -85,8 +85,8 @@ export class HttpCall implements CallContext {
   }
 
   /**
-   * The client has closed its side. It may still wait for the answer or be gone, so the call continues, unless its handler may wait without
-   * end and asked to be told.
+   * Handles a half-close, after which the client may be waiting or gone. Cancels the call only if its handler registered onCancel(), as
+   * handlers that can block indefinitely do.
    */
   #halfClosed(socket: Socket): void {
     this.#isHalfClosed = true;
@@ -95,7 +95,7 @@ export class HttpCall implements CallContext {
     socket.destroySoon();
   }
 
-  /** Call it when the client no longer waits. */
+  /** Cancels the call because the client is no longer waiting. */
   cancel(): void {
     clearTimeout(this.#timer);
     if (this.isDone) return;
@@ -103,7 +103,7 @@ export class HttpCall implements CallContext {
     this.#onCancel?.();
   }
 
-  /** Call it after the answer. Closes the connection if the request is incomplete. */
+  /** Marks the call as answered. Closes the connection if the request is incomplete. */
   over(): void {
     clearTimeout(this.#timer);
     this.#isOver = true;
@@ -111,7 +111,7 @@ export class HttpCall implements CallContext {
   }
 }
 
-/** Closes the connection after the answer has arrived. */
+/** After the response is sent, discards the rest of the request for up to LINGER_MS and closes the connection. */
 function hangUp(incoming: IncomingMessage, outgoing: ServerResponse): void {
   const { socket } = incoming;
   const close = (): void => {

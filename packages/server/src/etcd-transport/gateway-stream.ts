@@ -2,7 +2,7 @@
  * A stream of the JSON gateway. Messages to the client are lines of `{"result":…}`, and a failure is a last line of `{"error":…}`. Messages
  * from the client are JSON objects in the request's body, one after the other.
  *
- * The answer's head is sent with the first line, so that a stream which fails before has the failure's status.
+ * Response headers are delayed until the first line, so that an early failure can still set the HTTP status.
  *
  * Slow clients are treated as in gRPC: send() returns false while data waits for the client, and the sender waits for onDrain(). The body
  * is read only as fast as its messages are processed.
@@ -28,7 +28,7 @@ export interface GatewayStreamOptions {
   /** Length of the largest message in the body, as JSON. */
   readonly messageBytesMax: number;
   readonly unread: UnreadAnswers;
-  /** Whether the server stops. The connection is then closed after the answer. */
+  /** Whether the server is stopping, in which case the connection closes after the response. */
   readonly isLast: () => boolean;
   readonly onFault: (error: unknown) => void;
   readonly count: CallCount;
@@ -44,7 +44,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   readonly #sender: JsonSender;
   readonly #objects: JsonObjects;
   readonly #begunMs: number;
-  /** Messages that arrived together with one that made the receiver pause. */
+  /** Received messages, buffered while the stream is paused. */
   #inbox: string[] = [];
   /** Number of delivered messages in the inbox. */
   #delivered = 0;
@@ -75,7 +75,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     outgoing.once('close', () => {
       if (!this.#isEnded) options.count.end(GRPC_CODES.CANCELED, begunMs);
     });
-    // Watches have no time limit for reading, because a waiting watch costs only its position.
+    // Duplex streams have no timeout for slow readers, because a stalled watch stores only its position.
     this.#sender = new JsonSender(outgoing, options.unread, method.kind !== 'duplex');
     this.#sender.onDrain(() => this.#run(this.#drained));
   }
@@ -162,7 +162,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     this.call.over();
   }
 
-  /** Ends the stream for the handler, and sends the reason to the client. */
+  /** Cancels the handler and sends the failure to the client. */
   stop(failure: RpcFailure): void {
     if (this.#isEnded) return;
     this.call.cancel();
@@ -180,7 +180,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     if (result !== 'ok') this.#refuseBody(result);
   }
 
-  /** Handles invalid data. As the first message it is an error. Later it counts as the end of the body, like in etcd's gateway. */
+  /** Handles invalid data. An invalid first message is an error; a later one just ends the body, as in etcd's gateway. */
   #refuseBody(result: CutResult): void {
     const message = result === 'too-large' ? 'a message is too large' : 'a message is not a JSON object';
     this.#refuse({ code: GRPC_CODES.INVALID_ARGUMENT, message });

@@ -29,11 +29,11 @@ import { JsonObjects } from './json-objects.js';
 import { JsonSender, UnreadAnswers } from './json-sender.js';
 
 export interface GatewayOptions {
-  /** Length of the largest request as a message: gRPC's limit, in bytes. */
+  /** Maximum size of a request encoded as protobuf, in bytes (gRPC's limit). */
   readonly messageBytesMax: number;
-  /** Length of the largest request for the log: etcd's own limit, which is lower. */
+  /** Maximum size of a write request, in bytes (etcd's limit, lower than `messageBytesMax`). */
   readonly requestBytesMax: number;
-  /** Most unary calls at the same time. */
+  /** Maximum number of unary calls at the same time. */
   readonly callsMax: number;
   /** See UnreadLimits. Default: 256 MiB and 60 s. */
   readonly waitingBytesMax?: number | undefined;
@@ -48,7 +48,7 @@ export interface GatewayOptions {
 
 const PREFIX = '/v3/';
 const OLDER_PREFIX = '/v3beta/';
-/** Allowed bytes of a body for each byte of its message. */
+/** Maximum JSON body size, as a multiple of the maximum message size. */
 const JSON_EXPANSION = 2;
 
 const WAITING_BYTES_MAX = 256 * 1024 * 1024;
@@ -82,18 +82,18 @@ export class Gateway {
     return this.#options.messageBytesMax * JSON_EXPANSION;
   }
 
-  /** Before this call, requests are answered as unavailable. */
+  /** Registers the methods. Until then, requests fail with UNAVAILABLE. */
   serve(served: readonly Served[]): void {
     for (const one of served) this.#served.set(one.method.path, one);
   }
 
-  /** Ends streams. Unary calls under way are finished. */
+  /** Ends streams. Unary calls in flight may finish. */
   beginStop(): void {
     this.#isStopping = true;
     for (const stream of this.#streams) stream.stop(STOPPED);
   }
 
-  /** False: the path does not belong to the gateway. */
+  /** Handles the request, or returns false if its path does not belong to the gateway. */
   handle(incoming: IncomingMessage, outgoing: ServerResponse): boolean {
     const path = gatewayPath(incoming.url ?? '');
     if (path === undefined) return false;
@@ -203,7 +203,7 @@ export class Gateway {
       }
       const message = decoded(codec, body, reply);
       if (message === undefined) return;
-      // A message is never longer than its JSON, so a short body needs no check of the message.
+      // Protobuf is never longer than the JSON, so only a long body must be encoded to check its size.
       const isLong = body.length > this.#options.requestBytesMax;
       call.requestBytes = isLong ? codec.encode(message).length : body.length;
       if (call.requestBytes > this.#options.messageBytesMax) {
@@ -239,7 +239,7 @@ function gatewayPath(target: string): string | undefined {
   return path.startsWith(OLDER_PREFIX) ? PREFIX + path.slice(OLDER_PREFIX.length) : undefined;
 }
 
-/** gRPC's refusal of such a request. */
+/** gRPC's error for an oversized request. */
 function tooLarge(bytes: number, bytesMax: number): RpcFailure {
   const message = `grpc: received message larger than max (${bytes} vs. ${bytesMax})`;
   return { code: GRPC_CODES.RESOURCE_EXHAUSTED, message };
@@ -273,7 +273,7 @@ function firstValue(text: string, body: Buffer): unknown {
 interface HttpReplyOptions<Response> {
   readonly codec: Codec<Response>;
   readonly count: CallCount;
-  /** Whether the server stops. The connection is then closed after the answer. */
+  /** Whether the server is stopping, in which case the connection closes after the response. */
   readonly isLast: () => boolean;
   readonly unread: UnreadAnswers;
 }
@@ -308,7 +308,7 @@ class HttpReply<Response> implements Reply<Response> {
     this.#ends(GRPC_CODES.OK);
     const [only] = parts;
     if (only !== undefined && parts.length === 1) {
-      // One piece of text: the socket keeps it until the client has read it.
+      // Write a single part directly: the socket buffers it until the client reads it.
       answer(this.#outgoing, 200, only.bytes, isLast());
       this.#call.over();
       return;

@@ -52,7 +52,7 @@ export function grpcServer(served: readonly Served[], counts: CallCounts, option
 const UNARY_MALFORMED = 'grpc: error unmarshalling request';
 const STREAM_MALFORMED = 'grpc: failed to unmarshal the received message';
 
-/** The decoded message. Undefined: `refuse` was called with the reason. */
+/** Decodes a message. If it is malformed, calls `refuse` and returns undefined. */
 function decoded<Message>(
   codec: Codec<Message>,
   bytes: Uint8Array,
@@ -101,7 +101,7 @@ class GrpcContext implements CallContext {
     this.#call.onCancel(() => this.#cancelled());
   }
 
-  /** For the transport: called when a stream ends that its handler did not end. */
+  /** Registers the transport's own callback for a cancelled stream, in addition to the handler's onCancel(). */
   onEnd(listener: () => void): void {
     this.#onEnd = listener;
     this.#call.onCancel(() => this.#cancelled());
@@ -121,7 +121,7 @@ class GrpcContext implements CallContext {
   }
 }
 
-/** Status of a call that ended without its handler. */
+/** Status of a call that was cancelled or timed out, otherwise undefined. */
 function endOf({ cancelReason }: UnaryCall | StreamCall): GrpcStatus | undefined {
   if (cancelReason === undefined) return undefined;
   return cancelReason === 'deadline' ? GrpcStatus.deadlineExceeded : GrpcStatus.cancelled;

@@ -1,5 +1,5 @@
 /**
- * Sends a list over gRPC. It may be longer than all memory: it is made in slices, as its client reads it.
+ * Sends range results over gRPC. The response may not fit in memory, so it is encoded in slices as the client reads.
  *
  * A message's length comes before the message. So a first pass through the results adds up their lengths, and a second one writes them. A
  * short list is ready in its first slice, and needs no second pass.
@@ -19,7 +19,7 @@ import { type List, TOO_SLOW } from '../etcd/service.js';
 import { keyValueBytes, writeKeyValue } from './key-value-writer.js';
 
 const PART_BYTES = 64 * 1024;
-/** Longest response that is made in its first slice. All calls share the buffer, because gRPC copies from it. */
+/** Maximum size of a response that is encoded in a single pass. All calls share the buffer, because gRPC copies from it. */
 const SHORT_BYTES_MAX = 256 * 1024;
 const shared = Buffer.allocUnsafeSlow(SHORT_BYTES_MAX);
 /** Longest message in Protocol Buffers. */
@@ -32,9 +32,9 @@ export class GrpcList {
   readonly #call: UnaryCall;
   readonly #list: List;
   readonly #ended: (code: GrpcStatus) => void;
-  /** The encoded length of each range's results, as far as the first pass has come. */
+  /** Encoded size of each range's results, accumulated by the first pass. */
   readonly #resultBytes: number[];
-  /** What the second pass has still to send. */
+  /** Pieces that the second pass has not sent yet. */
   #pieces: Piece[] = [];
   #part: Buffer = shared;
   #partBytes = 0;
@@ -56,7 +56,7 @@ export class GrpcList {
     slicedWork.add(this.#measure, this.#call.peer);
   }
 
-  /** Does the first slice. Returns whether that was all. */
+  /** Tries to encode and send the whole response in one slice. Returns whether it succeeded. */
   #replyAtOnce(head: Uint8Array, walk: RangeWalk): boolean {
     shared.set(head);
     let at = head.length;
@@ -141,7 +141,7 @@ export class GrpcList {
     return true;
   };
 
-  /** Adds the result that the walk has found. Returns its length. */
+  /** Appends the walk's current key-value pair and returns its encoded size. */
   #add(walk: RangeWalk): number {
     const bytes = keyValueBytes(walk);
     if (bytes > PART_BYTES) {
@@ -164,7 +164,7 @@ export class GrpcList {
     if (this.#partBytes === 0) return;
     this.#call.replyPart(this.#part.subarray(0, this.#partBytes));
     this.#partBytes = 0;
-    // gRPC keeps a part that it could not send at once.
+    // Allocate a new buffer if gRPC still has the old one queued.
     if (this.#call.bytesQueued > 0) this.#part = Buffer.allocUnsafeSlow(PART_BYTES);
   }
 
@@ -195,7 +195,7 @@ export class GrpcList {
 const RESPONSES = 0x1a;
 const RESPONSE_RANGE = 0x0a;
 
-/** The response, with each walk in place of its results. */
+/** Lays out the response as encoded fields, with each walk as a placeholder for its results. */
 function piecesOf({ header, walks, succeeded }: List, resultBytes: readonly number[]): Piece[] {
   if (succeeded === undefined)
     return [RangeResponse.encode({ header }), ...walks.flatMap((walk) => [walk, tailOf(walk)])];

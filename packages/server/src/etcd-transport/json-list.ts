@@ -1,5 +1,5 @@
 /**
- * Sends a long list as JSON. It is made in slices, as its client reads it:
+ * Sends large range results as JSON, encoded in slices as the client reads:
  *
  *     {"header":{...},"kvs":[{...},{...}],"more":true,"count":"2"}
  *     {"header":{...},"succeeded":true,"responses":[{"response_range":{"header":{...},"kvs":[...],"count":"2"}}]}
@@ -26,7 +26,7 @@ export function sendJsonList(
   let hasResults = false;
   const sendResults = (kvs: KeyValues): void => {
     if (kvs.length === 0) return;
-    // The list stays open, for the results of the next slice.
+    // Omit the closing bracket, so that the next slice can append to the array.
     sender.send([text(hasResults ? ',' : ',"kvs":['), ...cut(fieldsOf({ kvs }), '"kvs":['.length, 1)]);
     hasResults = true;
   };

@@ -28,7 +28,7 @@ export class JsonObjects {
     this.#onObject = onObject;
   }
 
-  /** Whether no incomplete object is waiting. */
+  /** Whether the input so far ends between objects. */
   get isEmpty(): boolean {
     return this.#depth === 0;
   }

@@ -1,32 +1,30 @@
 /**
- * Sends JSON as fast as its client reads. The text waits in parts, whose large values are the store's own memory (JsonPart). An answer that
- * its client does not read is dropped after a time, because it would keep that memory and count as a call under way.
+ * Sends JSON with backpressure. Queued parts (JsonPart) reference large values in the store instead of copying them. An unread response is
+ * dropped after a timeout, because it pins that memory and counts as a call in flight.
  */
 import type { ServerResponse } from 'node:http';
 import type { JsonPart } from '@quorate/proto';
 
 /** Bytes that are converted to base64 at once. A multiple of three, so that the results can be joined. */
 const SLICE_BYTES = 49_152;
-/** Time without reading after which a client counts as not reading. */
+/** A client that reads nothing for this long counts as stalled. */
 const STANDSTILL_MS = 2000;
 
 export interface UnreadLimits {
-  /**
-   * Most bytes of text that wait for all clients. Above this, new answers must wait, and answers to clients that do not read are dropped.
-   */
+  /** Maximum bytes buffered for all clients together. Above it, new responses wait and responses to stalled clients are dropped. */
   readonly waitingBytesMax: number;
   /** Milliseconds that a client may leave an answer unread. */
   readonly unreadMs: number;
 }
 
-/** Answers that wait in all senders. */
+/** Tracks and limits the buffered responses of all senders. */
 export class UnreadAnswers {
   readonly limits: UnreadLimits;
-  /** Bytes of text, without the store's memory. */
+  /** Bytes of buffered text, excluding values referenced in the store. */
   #bytes = 0;
-  /** In the order in which their clients last read. */
+  /** Senders with buffered data, the longest stalled first. */
   readonly #senders = new Set<JsonSender>();
-  /** Callbacks that wait to create an answer. */
+  /** Callbacks waiting for buffer space. */
   readonly #asking: (() => void)[] = [];
   #isDue = false;
   #timer: NodeJS.Timeout | undefined;
@@ -110,7 +108,7 @@ export class JsonSender {
     return this.#at < this.#parts.length;
   }
 
-  /** Whether the client must read before it gets more. onDrain() reports when it has. */
+  /** Whether the caller should stop sending until onDrain() fires. */
   get isFull(): boolean {
     return this.isWaiting || this.#outgoing.writableNeedDrain;
   }
@@ -150,7 +148,7 @@ export class JsonSender {
     if (this.#isTimed && this.#timer === undefined) this.#lookLater(this.#unread.limits.unreadMs);
   }
 
-  /** Whether text waits, here or in the socket. */
+  /** Whether data is still buffered here or in the socket. */
   get #isUnread(): boolean {
     return this.isWaiting || (this.#outgoing.socket?.writableLength ?? 0) > 0;
   }
@@ -191,7 +189,7 @@ export class JsonSender {
   }
 }
 
-/** Bytes of text, without the store's memory. */
+/** Total size of the text parts in bytes, excluding values referenced in the store. */
 function textBytes(parts: readonly JsonPart[]): number {
   return parts.reduce((sum, { bytes, isBase64 }) => sum + (isBase64 ? 0 : bytes.length), 0);
 }

@@ -1,6 +1,6 @@
 /**
- * Encodes the results of a range as the field `kvs` of a RangeResponse, straight from the store's memory. Long lists take half their time in
- * the general codec, and most of their memory.
+ * Encodes the results of a range as the field `kvs` of a RangeResponse, straight from the store's memory. The generic codec would account
+ * for half the time and most of the memory of a large range.
  */
 import { type RangeWalk, varintBytes, writeVarint } from '@quorate/replica/internal';
 
@@ -11,10 +11,10 @@ const MOD_REVISION = 0x18;
 const VERSION = 0x20;
 const VALUE = 0x2a;
 const LEASE = 0x30;
-/** Longest key that is copied by a loop, which is faster than a call for short ones. */
+/** Keys up to this length are copied in a loop, which is faster than Buffer.write() for short strings. */
 const LOOP_CHARS_MAX = 64;
 
-/** Length of the result that the walk has found, as a field. */
+/** Encoded size of the walk's current key-value pair, including its tag and length. */
 export function keyValueBytes(walk: RangeWalk): number {
   const body = bodyBytes(walk);
   return 1 + varintBytes(body) + body;
@@ -23,13 +23,13 @@ export function keyValueBytes(walk: RangeWalk): number {
 function bodyBytes({ key, record, operation }: RangeWalk): number {
   const valueBytes = operation.keysOnly ? 0 : record.valueLength;
   let bytes = 1 + varintBytes(key.length) + key.length;
-  // Revisions and versions are never 0, which would be left out.
+  // These three fields are always present: protobuf omits only zeros, and revisions and versions are never 0.
   bytes += 3 + varintBytes(record.createRevision) + varintBytes(record.modRevision) + varintBytes(record.version);
   if (valueBytes > 0) bytes += 1 + varintBytes(valueBytes) + valueBytes;
   return record.hasLease ? bytes + 1 + int64Bytes(record.lease) : bytes;
 }
 
-/** Writes the result that the walk has found, and returns the offset after it. There must be room for keyValueBytes(). */
+/** Writes the walk's current key-value pair, and returns the offset after it. There must be room for keyValueBytes(). */
 export function writeKeyValue(into: Buffer, offset: number, walk: RangeWalk): number {
   const { key, record, operation } = walk;
   let at = offset;

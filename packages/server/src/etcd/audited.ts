@@ -37,7 +37,7 @@ export function audited(served: readonly Served[], callers: Callers, audit: Audi
     const { name } = one.method;
     const recorder = (call: CallContext, about: object | undefined): ((outcome: string) => void) => {
       const credentials = { authorization: authorizationOf(call), certificateName: call.certificateName };
-      // The call itself may end its caller's token, or be the first to check the caller's password.
+      // Identify the caller now, because the call may invalidate its token. If that fails, retry after the call has verified the password.
       const before = callers.identify(credentials);
       return (outcome) => {
         const caller = typeof before === 'object' ? before : callers.identify(credentials);
@@ -54,7 +54,7 @@ export function audited(served: readonly Served[], callers: Callers, audit: Audi
     }
     return {
       ...one,
-      // The ordinary handler sees every request as a message.
+      // Disable the fast path: auditing needs the decoded request.
       direct: undefined,
       handler: (request, call, reply) => {
         const about = aboutOf(request);
@@ -85,7 +85,7 @@ function changes({ success, failure }: TxnRequest): boolean {
   );
 }
 
-/** Reports the refusal of a stream, of a watch in it, and each backup. */
+/** Wraps a stream to audit denied streams, rejected watches and the start of each backup. */
 function watched(
   duplex: Duplex<unknown, unknown>,
   name: string,

@@ -17,7 +17,7 @@ const TYPES: Readonly<Record<PermissionType, Permission['type'] | undefined>> = 
   READWRITE: 'readwrite',
 };
 
-/** etcd's answer of a member that has only the public key for JSON Web Tokens. */
+/** etcd's login error for a member that cannot sign JSON Web Tokens because it has only the public key. */
 const NO_TOKENS: RpcFailure = { code: GRPC_CODES.UNKNOWN, message: 'auth: verifying-only mode' };
 
 type Header = ReturnType<EtcdOwner['headers']['now']>;
@@ -144,7 +144,7 @@ export class AuthService {
   #change(change: AuthChange, reply: Reply<{ header: Header }>): void {
     this.#owner.door.execute({ operation: { kind: 'auth', ...change }, limits: undefined }, (result) => {
       if (!result.ok && result.code === 'configuration-refused') {
-        // A member still runs a release without users.
+        // Some member still runs a release that does not support authentication.
         reply.fail({ code: GRPC_CODES.FAILED_PRECONDITION, message: `etcdserver: ${result.message}` });
       } else if (!result.ok) reply.fail(memberFailure(result));
       else if (result.value.kind === 'error') reply.fail(storeFailure(result.value.code));

@@ -1,6 +1,6 @@
 /**
- * Durations of calls, counted once for several metrics. etcd has the same durations in histograms with different bounds, so each of these
- * bounds begins a bucket here, and every histogram is exact.
+ * Records call durations once for several metrics. etcd's histograms have different bucket bounds, so this one uses their union, from which
+ * each of them can be derived exactly.
  */
 import type { HistogramSnapshot } from '@quorate/replica';
 
@@ -23,7 +23,7 @@ export const CALL_BOUNDS: Readonly<
 const EVERY_BOUND: readonly number[] = [...new Set(Object.values(CALL_BOUNDS).flat())].toSorted((a, b) => a - b);
 
 export class CallTimes {
-  /** Number of calls by the index of the first bound that they do not exceed. The last bucket is above all bounds. */
+  /** Number of calls per bucket of EVERY_BOUND, not cumulative. The extra last bucket is +Inf. */
   readonly #counts = new Float64Array(EVERY_BOUND.length + 1);
   #sum = 0;
 

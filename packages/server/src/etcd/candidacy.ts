@@ -35,7 +35,7 @@ const RELEASE_PAUSE_MS = 1_000;
 
 export interface CandidacyOptions {
   readonly name: Key;
-  /** NO_LEASE: the server creates one. */
+  /** The session's lease, or NO_LEASE to let the server grant one. */
   readonly lease: LeaseId;
   readonly value: Uint8Array;
   readonly call: CallContext;
@@ -66,7 +66,7 @@ export class Candidacy {
     this.#done = done;
   }
 
-  /** Calls `done` once: when the key is the oldest, or with the reason why it will not be. */
+  /** Joins the queue. Calls `done` once, when the key reaches the front or the attempt fails. */
   static begin(owner: EtcdOwner, options: CandidacyOptions, done: Done<Place>): void {
     const candidacy = new Candidacy(owner, options, done);
     candidacy.#candidates.session(options.lease, (session) => {
@@ -95,7 +95,7 @@ export class Candidacy {
     const place: Place = { key, lease, createRevision, revision, hasWaited: !isOldest };
     const { call, name } = this.#options;
     if (call.isCancelled) {
-      // If the key is the oldest and older than this call, an earlier call of the session has won with it: leave the key to that call.
+      // If the key already existed and is first in the queue, an earlier call of this session has won with it. Do not delete it then.
       if (isNew || !isOldest) this.#giveUp(place, etcdFailure('RequestCanceled'));
       else this.#end(etcdFailure('RequestCanceled'));
       return;
@@ -149,7 +149,7 @@ export class Candidacy {
     this.#done({ ok: false, failure });
   }
 
-  /** Answers with the failure after the key is deleted, or when it cannot be deleted now. */
+  /** Tries to delete the key, and reports the failure after the first attempt. Retries continue in the background. */
   #giveUp(place: Place, failure: RpcFailure): void {
     if (this.#isOver) return;
     this.#isOver = true;

@@ -5,7 +5,7 @@
  * created. The oldest key wins; each other candidate waits until the key before its own is deleted, by its owner or by the end of its
  * lease. So no candidate is skipped, and one deletion wakes one candidate.
  *
- * Errors of the store and the cluster have their texts but the code Unknown, as in etcd: its servers use a client of their own here, which
+ * Store and cluster errors keep their message but get the code Unknown, as in etcd. There these services use an internal client, which
  * loses the code [E44].
  */
 import { GRPC_CODES } from '@quorate/proto';
@@ -57,17 +57,17 @@ export function oldestOf(name: Key): RangeOperation {
   return rangeOf(candidatesOf(name), endOf(name), { sortTarget: 'create', sortOrder: 'ascending', limit: 1 });
 }
 
-/** The prefix ends with a slash, so the end of its range ends with the character after the slash. */
+/** End of the range with the prefix `name/`: '0' follows '/' in ASCII. */
 export function endOf(name: Key): Key {
   return `${name}0`;
 }
 
-/** Holds if the key was created in that revision; 0: if the key does not exist. */
+/** Condition that the key was created at `revision`. Revision 0 means that the key does not exist. */
 export function createdAt(key: Key, revision: number): Compare {
   return { key, rangeEnd: undefined, result: 'equal', target: 'create', operand: revision };
 }
 
-/** Holds if that revision wrote the key last. */
+/** Condition that the key was last modified at `revision`. */
 export function writtenAt(key: Key, revision: number): Compare {
   return { key, rangeEnd: undefined, result: 'equal', target: 'mod', operand: revision };
 }
@@ -109,7 +109,7 @@ export class Candidates {
     });
   }
 
-  /** Reads the first key of a range in the present state. Calls `done` before that state changes. */
+  /** Reads the first key of a range linearizably. Calls `done` before any further write is applied. */
   first(range: RangeOperation, done: Done<KeyValue | undefined>): void {
     const { door } = this.#owner;
     door.read('linearizable', (result) => {
@@ -160,7 +160,7 @@ export class Wait {
     this.#endStop();
   }
 
-  /** Finds the youngest of the older candidates and waits for its end. */
+  /** Finds the candidate directly ahead in the queue and waits for its key to be deleted. */
   #look(): void {
     if (this.#isOver) return;
     const { name, revision } = this.#options;
@@ -178,7 +178,7 @@ export class Wait {
     });
   }
 
-  /** Called before the state changes in which the key was seen, so that its deletion is not missed. */
+  /** Watches for the key's deletion. Must run synchronously after the read that found the key, or the deletion could be missed. */
   #watch(key: Key): void {
     const { door } = this.#owner;
     if (!door.canWatch) {
@@ -193,7 +193,7 @@ export class Wait {
           this.#look();
           return true;
         },
-        // The deletion itself may be compacted: read the present state.
+        // The delete event may have been compacted away, so read the queue again.
         compacted: () => {
           this.#look();
         },

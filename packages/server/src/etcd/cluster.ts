@@ -16,7 +16,7 @@ import { errorFailure } from './errors.js';
 import type { EtcdOwner } from './owner.js';
 import { type Reply, type Served, unary } from './service.js';
 
-/** Changes of members have no revision. The answers have none either, as in etcd. */
+/** Membership changes have no revision, so their response headers carry 0, as in etcd. */
 const NO_REVISION = 0;
 
 export function memberMessage(member: MemberInfo): Member {

@@ -41,7 +41,9 @@ export class ElectionService {
     ];
   }
 
-  /** Refuses a candidate whose session ended while it waited. etcd elects it and refuses its first proclamation, with the same error. */
+  /**
+   * Rejects a candidate whose session expired while it waited. etcd elects such a candidate, and returns this error on its first Proclaim.
+   */
   #campaign(request: CampaignRequest, call: CallContext, reply: Reply<CampaignResponse>): void {
     const name = Uint8Array.from(request.name);
     const value = Uint8Array.from(request.value);
@@ -66,7 +68,7 @@ export class ElectionService {
       return;
     }
     const key = keyOf(leader.key);
-    // The request's bytes are valid only during this call, and creating a session takes longer.
+    // Copy the value: the request's bytes are valid only until this function returns, and creating a session is asynchronous.
     const copy = Uint8Array.from(value);
     this.#candidates.session(leader.lease, (session) => {
       if (!session.ok) {

@@ -31,7 +31,7 @@ const STORE_ERRORS: Readonly<Record<Exclude<StoreErrorCode, UpdateRefusal>, Etcd
   'key-too-long': 'RequestTooLarge',
   'value-too-long': 'RequestTooLarge',
   'too-many-keys': 'NoSpace',
-  // Only a member of another version can have proposed a command that this one does not know.
+  // An unknown command, which only a member running a different version can have proposed.
   'no-command': 'NotCapable',
   'user-empty': 'UserEmpty',
   'role-empty': 'RoleEmpty',
@@ -48,13 +48,13 @@ const STORE_ERRORS: Readonly<Record<Exclude<StoreErrorCode, UpdateRefusal>, Etcd
   'permission-denied': 'PermissionDenied',
 };
 
-/** The error for a refusal by the store. etcd has no computed values, and so no errors for them. */
+/** Maps a store error to etcd's. Increment and merge are Quorate extensions, so their errors have no etcd equivalent. */
 export function storeFailure(code: StoreErrorCode): RpcFailure {
   if (code === 'not-a-number' || code === 'not-json') return invalidArgument(UPDATE_REFUSALS[code]);
   return FAILURES[STORE_ERRORS[code]];
 }
 
-/** An error that only requests with an extension of Quorate can get. */
+/** An InvalidArgument error for requests that use a Quorate extension. */
 export function invalidArgument(reason: string): RpcFailure {
   return { code: GRPC_CODES.INVALID_ARGUMENT, message: `etcdserver: ${reason}` };
 }
@@ -99,7 +99,7 @@ export function memberFailure({ code, message }: { readonly code: ErrorCode; rea
     : FAILURES[ETCD_NAMES[code]];
 }
 
-/** Like memberFailure(), for a write. A cluster whose version is too low for it says so: the client then does the work itself. */
+/** Like memberFailure(), for a write. Also reports a cluster version too old for an extension, so that the client can emulate it. */
 export function writeFailure(failure: { readonly code: ErrorCode; readonly message: string }): RpcFailure {
   return failure.code === 'configuration-refused' ? invalidArgument(failure.message) : memberFailure(failure);
 }

@@ -15,7 +15,7 @@ export function guarded(owner: EtcdOwner, served: readonly Served[]): readonly S
       const { handler, direct } = one;
       return {
         ...one,
-        // False leaves a call that must be refused to `handler`, which sends the refusal.
+        // For a call that must be rejected, the fast path returns false and `handler` sends the error.
         direct: direct && ((request, call) => refusalOf(owner, false, call) === undefined && direct(request, call)),
         handler: (request, call, reply) => {
           const isForLearners = path === STATUS || (path === RANGE && (request as RangeRequest).serializable);

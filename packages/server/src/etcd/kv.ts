@@ -47,7 +47,7 @@ import {
   txnOperation,
 } from './translate.js';
 
-/** Answers of the store to changes. */
+/** The store's responses to writes. */
 type Changed = Extract<Response, { readonly kind: 'put' | 'delete' | 'txn' }>;
 
 export class KvService {
@@ -150,7 +150,7 @@ export class KvService {
     this.#execute({ operation, limits: undefined }, 'txn', call, reply, txnMessage);
   }
 
-  /** Writes nothing to the log. Asks no other member if all its ranges may be stale [E14]. */
+  /** Runs a read-only transaction without a log entry. Contacts no other member if all ranges are serializable [E14]. */
   #readTransaction(request: TxnRequest, operation: TxnOperation, reply: Reply<TxnResponse>): void {
     const ranges = [...request.success, ...request.failure];
     const isSerializable = ranges.every(({ requestRange }) => requestRange?.serializable === true);
@@ -177,7 +177,7 @@ export class KvService {
     return this.#owner.door.store();
   }
 
-  /** Ignores `physical`, which waits until etcd's database file is compacted: memory is freed in slices later. */
+  /** Ignores `physical`, which in etcd waits for the database file to be compacted. Quorate frees the memory incrementally afterwards. */
   #compact(request: CompactionRequest, reply: Reply<CompactionResponse>): void {
     const operation = { kind: 'compact', revision: safeInteger(request.revision) } as const;
     this.#owner.door.execute({ operation, limits: undefined }, (result) => {
@@ -204,7 +204,7 @@ export class KvService {
     });
   }
 
-  /** Waits until the client has room for the answer. Clients that do not read their answers get the next ones later. */
+  /** Like #read(), with backpressure: also waits until the client has consumed enough of its earlier responses. */
   #readInTurn(isSerializable: boolean, reply: Pick<Reply<never>, 'fail' | 'whenRoom'>, then: () => void): void {
     this.#read(isSerializable, reply, () => reply.whenRoom(then));
   }

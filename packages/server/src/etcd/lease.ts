@@ -84,7 +84,7 @@ export class LeaseService {
       const { ID } = request;
       const header = headers.now();
       const lease = door.store().lease(ID);
-      // A renewed lease lasts longer than its time to live (renewals.ts).
+      // Cap the remaining time at the TTL, because renewals add slack to the deadline (renewals.ts).
       const leftMs = Math.min((lease?.deadlineMs ?? 0) - door.timeMs(), 1000 * (lease?.ttlSeconds ?? 0));
       // An expired lease counts as deleted, even before its deletion [E30].
       if (lease === undefined || leftMs <= 0) {
@@ -109,11 +109,11 @@ export class LeaseService {
   }
 }
 
-/** Most renewals of one stream at the same time. */
+/** Maximum renewals in flight per stream. */
 const RENEWALS_MAX = 1024;
 
 /**
- * One client's stream of renewals, answered in order. It reads no more renewals while too many are under way, or while the client does not
+ * One client's stream of renewals, answered in order. It reads no more renewals while too many are in flight, or while the client does not
  * read the answers, so its memory is bounded.
  */
 class KeepAlive {
@@ -121,7 +121,7 @@ class KeepAlive {
   readonly #renewals: Renewals;
   readonly #stream: Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
   #endStop: () => void = () => {};
-  /** Answers by the number of their request. Missing ones are under way. */
+  /** Responses waiting to be sent in order, by request number. */
   readonly #answers = new Map<number, LeaseKeepAliveResponse>();
   #received = 0;
   #answered = 0;

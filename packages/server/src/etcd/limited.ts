@@ -1,4 +1,4 @@
-/** Refuses calls of users and addresses that send too many a second. */
+/** Applies the per-user and per-address rate limits to etcd calls. */
 import { GRPC_CODES } from '@quorate/proto';
 import type { RequestLimits } from '../auth/request-limits.js';
 import { etcdFailure } from './errors.js';
@@ -14,7 +14,7 @@ export function limited(served: readonly Served[], limits: RequestLimits): reado
     return retryAfterMs === undefined ? undefined : { ...TOO_MANY, retryAfterMs };
   };
   return served.map((one): Served => {
-    // Clients of etcd give up a watch or a lease when its stream is refused.
+    // Exempt duplex streams: etcd clients abandon a watch or lease when its stream is rejected.
     if (one.method.kind === 'duplex') return one;
     if (one.kind === 'stream') {
       return {
@@ -28,7 +28,7 @@ export function limited(served: readonly Served[], limits: RequestLimits): reado
     }
     return {
       ...one,
-      // Every call passes the ordinary handler, and is counted there once.
+      // Disable the fast path, so that `handler` counts every call exactly once.
       direct: undefined,
       handler: (request, call, reply) => {
         const refusal = refusalOf(call);

@@ -1,4 +1,4 @@
-/** Refused logins as gRPC's failures. */
+/** Maps login failures to gRPC errors. */
 import { GRPC_CODES } from '@quorate/proto';
 import { PasswordsBusyError } from '@quorate/replica/internal';
 import type { Refused } from '../auth/callers.js';

@@ -4,7 +4,7 @@ import type { ServedStore } from '@quorate/replica';
 import { type Operation, type RangeWalk, SLICE_STEPS, type TxnOperation } from '@quorate/replica/internal';
 import type { List } from './service.js';
 
-/** The results of a transaction that only reads. Undefined: they are few, or the store refuses the transaction. */
+/** Returns iterators over the results of a read-only transaction. Undefined if there are few results or the store rejects it. */
 export function longTransaction(
   store: ServedStore,
   operation: TxnOperation,
@@ -29,7 +29,7 @@ function hasManyKeys(operation: Operation): boolean {
   return operation.kind === 'range' && operation.rangeEnd !== undefined;
 }
 
-/** The same range, only counted at the present revision, which takes no time. */
+/** Turns a range into a count at the current revision, which is cheap. */
 function countedNow(operation: Operation): Operation {
   return operation.kind === 'range' ? { ...operation, revision: 0, countOnly: true } : operation;
 }

@@ -44,7 +44,7 @@ export class MaintenanceService {
     return [
       unary(methods.Status, (_request, _call, reply) => reply.ok(this.#status())),
       unary(methods.Alarm, (request, _call, reply) => this.#alarm(request, reply)),
-      // Does nothing: memory is freed without it. etcd's reply has no header [E37].
+      // A no-op: the store needs no defragmentation to free memory. etcd's reply has no header [E37].
       unary(methods.Defragment, (_request, _call, reply) => reply.ok({ header: undefined })),
       unary(methods.Hash, (_request, _call, reply) => this.#hash(reply)),
       unary(methods.HashKV, (request, _call, reply) => this.#hashKv(request, reply)),
@@ -125,7 +125,7 @@ export class MaintenanceService {
 
   #hashKv(request: HashKVRequest, reply: Reply<HashKVResponse>): void {
     this.#hashAt(request.revision, reply, ({ hash, compactRevision, revision: hashRevision }) =>
-      // etcd's compacted revision begins at -1.
+      // etcd reports -1 before the first compaction.
       reply.ok({ header: this.#owner.headers.now(), hash, compactRevision: compactRevision || -1, hashRevision }),
     );
   }
@@ -155,7 +155,7 @@ export class MaintenanceService {
     }
   }
 
-  /** The stored data has one version, so a downgrade can be validated but is never under way. */
+  /** There is only one storage format, so a downgrade can be validated but never started. */
   #downgrade(request: DowngradeRequest, reply: Reply<DowngradeResponse>): void {
     if (request.action === 'CANCEL') {
       reply.fail(etcdFailure('NoInflightDowngrade'));

@@ -1,6 +1,6 @@
 /**
- * One call of Election's Observe: sends the present leader, the values that it proclaims, and each next leader. Leaders that end while the
- * client does not read are skipped.
+ * One call of Election's Observe: sends the present leader, the values that it proclaims, and each next leader. A slow client misses
+ * leaders that come and go while its stream is full.
  */
 import type { LeaderRequest, LeaderResponse } from '@quorate/proto';
 import type { WatchEvent, Watcher, WatchOptions } from '@quorate/replica';
@@ -18,7 +18,7 @@ export class Observation {
   #endStop: () => void = () => {};
   #name = '';
   #watcher: Watcher | undefined;
-  /** Whether the client must read before it gets more. `#looksLater`: whether to look for a new leader then. */
+  /** Whether the stream's send buffer is full. `#looksLater`: whether to look up the leader once it drains. */
   #isFull = false;
   #looksLater = false;
   #isOver = false;

@@ -1,4 +1,4 @@
-/** The server as the services of etcd's API see it. */
+/** The server's interface for the etcd services. */
 import type { Cluster, ServedDoor } from '@quorate/replica';
 import type { Demand } from '@quorate/replica/internal';
 import type { CallTimes } from './call-times.js';
@@ -7,7 +7,7 @@ import type { RpcFailure } from './service.js';
 import type { EtcdSettings } from './settings.js';
 import type { SortedLists } from './sorted-lists.js';
 
-/** Times to send messages without events to watchers. */
+/** Durations of sending watch messages that carry no events. */
 export interface WatchTimes {
   /** Responses to requests. */
   readonly control: CallTimes;
@@ -17,11 +17,11 @@ export interface WatchTimes {
 export interface EtcdOwner {
   readonly door: ServedDoor;
   readonly cluster: Cluster;
-  /** Limit that all callers share. Default: one of its own for each KvService. */
+  /** Memory limit for sorting, shared by all callers. Default: a separate limit per KvService. */
   readonly sortedLists?: SortedLists | undefined;
-  /** Why the caller may not do it. Undefined, or without this function: the caller may. */
+  /** Checks a permission. Returns the error if it is denied, else undefined. Default: everything is allowed. */
   readonly refusalOf?: ((demand: Demand) => RpcFailure | undefined) | undefined;
-  /** Whether the caller still has the right to a watch, whatever the age of its token. */
+  /** Rechecks the permission for an open watch, even if the caller's token has become outdated. */
   readonly stillMay?: ((demand: Demand) => boolean) | undefined;
   readonly headers: Headers;
   readonly settings: EtcdSettings;

@@ -4,7 +4,7 @@
  *     request   0a key-length key, and 38 01 if serializable
  *     answer    header | 12 length ( 0a key | 10 create | 18 mod | 20 version | 2a value ) | 20 count
  *
- * The ordinary path handles all other requests, and answers with a lease or a long value. Tests compare both paths.
+ * The ordinary path handles all other requests, and any response that contains a lease or a long value. Tests compare both paths.
  */
 import {
   type KeyValue,

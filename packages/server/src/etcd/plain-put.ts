@@ -20,7 +20,7 @@ import type { DirectCall } from './service.js';
 
 const KEY_TAG = 0x0a;
 const VALUE_TAG = 0x12;
-/** Bytes that the command has more than the request: a head of four bytes replaces two tags. */
+/** The command is this much longer than the request: a four-byte head replaces two one-byte tags. */
 const MORE_BYTES = 2;
 
 /**
@@ -48,7 +48,7 @@ export function plainPutCommand(request: Uint8Array): Uint8Array | undefined {
   return command;
 }
 
-/** One put under way. */
+/** A put in flight. */
 export class PlainPut implements PutWaiter {
   readonly #call: DirectCall;
   readonly #headers: Headers;

@@ -7,7 +7,7 @@ import { nextSlice, type RangeWalk, slicedWork } from '@quorate/replica/internal
 import { type CallContext, type Duplex, TOO_SLOW } from './service.js';
 import { keyValueMessage } from './translate.js';
 
-/** `walk` has begun in this turn. */
+/** Streams the results of `walk`, which must have been created in the current turn. */
 export function streamRange(
   walk: RangeWalk,
   parts: Duplex<RangeRequest, RangeStreamResponse>,

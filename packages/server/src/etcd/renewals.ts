@@ -1,14 +1,15 @@
 /**
- * Renews leases. A renewal that closely follows another one of the same lease needs no entry in the log: a logged renewal adds a slack to
- * the lease's deadline (control.ts of the store). So a renewal within the slack finds the whole time to live left.
+ * Renews leases, without a log entry where possible. A logged renewal extends the deadline by the TTL plus some slack (the store's
+ * control.ts). Another renewal within the slack needs no entry, because a full TTL still remains.
  *
- * Someone may have revoked the lease meanwhile. The leader knows: it applies a revocation before any member answers it. Another member, and
- * a leader that has yet to apply something, asks with a linearizable read. A leader that was replaced a moment ago may not know.
+ * The lease may have been revoked in the meantime. The leader can check this locally, because it applies a revocation before any member
+ * acknowledges it. Followers, and a leader with unapplied entries, do a linearizable read first. A just-deposed leader may miss the
+ * revocation.
  *
- * Someone may also have granted the lease anew, or taken the caller's right to it. Then the renewal is logged.
+ * If the lease was granted again or the caller lost its permission, the renewal goes through the log.
  *
- * The slack counts from the moment in which this member asked for the logged renewal, on its own clock. The leader stamps that renewal
- * later, so the clocks of other members make no difference.
+ * The slack is measured on this member's clock, from when it requested the logged renewal. The leader timestamps that renewal later, so
+ * clock skew between members does not matter.
  */
 import {
   type LeaseId,
@@ -21,7 +22,7 @@ import type { EtcdOwner } from './owner.js';
 
 type Done = (result: Result<Response>) => void;
 
-/** A moment on both clocks: the monotonic one may stand still while the machine sleeps, and the other one may be set. */
+/** A reading of both clocks. The monotonic clock may stop while the machine sleeps, and the wall clock may jump. */
 export interface Moment {
   readonly monotonicMs: number;
   readonly wallMs: number;
@@ -31,7 +32,7 @@ function now(): Moment {
   return { monotonicMs: performance.now(), wallMs: Date.now() };
 }
 
-/** Cluster version from which on a renewal adds a slack. */
+/** First cluster version in which renewals add slack to the deadline. */
 const SLACK_VERSION = 3;
 
 function isWithin(slackMs: number, from: Moment, to: Moment): boolean {
@@ -49,7 +50,7 @@ interface Logged {
 
 export class Renewals {
   readonly #owner: RenewalsOwner;
-  /** The last logged renewal of each lease. Former ones are dropped together, when all are too old. */
+  /** The last logged renewal of each lease, in two generations. The older generation is dropped once all of its entries have expired. */
   #latest = new Map<LeaseId, Logged>();
   #former = new Map<LeaseId, Logged>();
   #latestSince: Moment;
@@ -90,7 +91,9 @@ export class Renewals {
     done({ ok: true, value: { kind: 'lease', revision: door.header.revision, lease, ttlSeconds } });
   }
 
-  /** Whether the lease is still the one that was renewed, and the caller may still renew it. A lease granted anew has no slack. */
+  /**
+   * Whether more than a full TTL remains and the caller may still renew the lease. A re-granted lease has no slack, so it fails this check.
+   */
   #hasSlackLeft(lease: LeaseId, ttlSeconds: number): boolean {
     const { door, refusalOf } = this.#owner;
     const info = door.store().lease(lease);
@@ -101,7 +104,7 @@ export class Renewals {
   #log(lease: LeaseId, askedAt: Moment, done: Done): void {
     // The leader adds the time when it proposes the command.
     const operation = { kind: 'lease-renew', lease, timeMs: 0 } as const;
-    // Ask before the renewal is applied. A yes holds afterwards too, as the cluster's version never decreases.
+    // Check the cluster version before proposing. It never decreases, so it is still high enough when the renewal is applied.
     const hasSlack = this.#hasSlack();
     this.#owner.door.execute({ operation, limits: undefined }, (result) => {
       if (hasSlack && result.ok && result.value.kind === 'lease')

@@ -1,5 +1,5 @@
 /**
- * The right that each method needs while authentication is enabled. A method without a row does not start.
+ * The right that each method needs while authentication is enabled. The server fails to start if a method is missing here.
  *
  * docs/users.md has the same table for users.
  */
@@ -9,11 +9,11 @@ import { nameOf } from '../auth/callers.js';
 
 export type Right =
   | 'anyone'
-  /** The caller's door judges each operation that the method consists of: user-door.ts. */
+  /** UserDoor (user-door.ts) authorizes each store operation that the method performs. */
   | 'operations'
-  /** Judged before the method runs. */
+  /** Authorized before the method runs. */
   | { readonly before: (request: never) => Demand }
-  /** Judged on the state that the answer was read from. */
+  /** Authorized at response time, against the state that the response was read from. */
   | { readonly answer: (request: never) => Demand };
 
 const USER: Right = { before: () => ({ kind: 'user' }) };
@@ -49,7 +49,7 @@ const RIGHTS: Readonly<Record<string, Right>> = {
   '/etcdserverpb.Maintenance/Snapshot': ROOT,
   '/etcdserverpb.Maintenance/MoveLeader': ROOT,
   '/etcdserverpb.Maintenance/Downgrade': ROOT,
-  // Nobody needs a name for it, but a token must be valid, as in etcd.
+  // Anonymous callers are allowed, but an invalid token is rejected, as in etcd.
   '/etcdserverpb.Auth/AuthStatus': 'operations',
   '/etcdserverpb.Auth/Authenticate': 'anyone',
   '/etcdserverpb.Auth/AuthEnable': ROOT,
@@ -80,7 +80,7 @@ const RIGHTS: Readonly<Record<string, Right>> = {
   '/v3electionpb.Election/Resign': 'operations',
 };
 
-/** Throws for a method without a row. */
+/** Throws if the method is missing from RIGHTS. */
 export function rightOf(path: string): Right {
   const right = RIGHTS[path];
   if (right === undefined) throw new Error(`${path} has no row in the table of rights, so it is not served`);

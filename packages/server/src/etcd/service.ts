@@ -19,7 +19,7 @@ export function retryAfter({ retryAfterMs }: RpcFailure): readonly [name: string
   return retryAfterMs === undefined ? undefined : ['retry-after', String(Math.ceil(retryAfterMs / 1000))];
 }
 
-/** Ends a list whose client has read too slowly for the memory that its results take. */
+/** Error for a client that reads range results so slowly that they pin too much memory. */
 export const TOO_SLOW: RpcFailure = {
   code: GRPC_CODES.UNAVAILABLE,
   message: 'etcdserver: the list was read too slowly',
@@ -29,7 +29,7 @@ export const TOO_SLOW: RpcFailure = {
 export interface CallContext {
   /** The first value of a header. `name` is in lower case. */
   metadata(name: string): string | undefined;
-  /** Name in the client's certificate, where certificates name users. */
+  /** Common name of the client certificate, if certificate authentication is enabled. */
   readonly certificateName?: string | undefined;
   /** host:port of the client. */
   readonly address?: string | undefined;
@@ -44,9 +44,9 @@ export interface CallContext {
 /** The content of a RangeResponse, or of the TxnResponse to a transaction of ranges. */
 export interface List {
   readonly header: ResponseHeader;
-  /** The results of each range: one, except in a transaction. The walks have begun in this turn. */
+  /** One iterator per range, created in the current turn. Only a transaction has more than one. */
   readonly walks: readonly RangeWalk[];
-  /** Undefined: this is no transaction. */
+  /** Whether the transaction's conditions were true. Undefined for a plain range. */
   readonly succeeded?: boolean | undefined;
   /** Called at least once, when the results are no longer needed. */
   readonly ended: () => void;
@@ -56,11 +56,11 @@ export interface List {
 export interface Reply<Response> {
   ok(message: Response): void;
   fail(failure: RpcFailure): void;
-  /** Answers with a list, which is made in slices while the client reads it. */
+  /** Responds with range results, encoded in slices as the client reads. */
   list(list: List): void;
   /**
-   * Calls `then` when the client has read enough of its earlier answers, usually at once. Large answers are created only then. Never calls
-   * it if the call ends before.
+   * Backpressure for large responses: calls `then` once the client has read enough of its earlier responses, usually immediately. If the
+   * call ends first, `then` is never called.
    */
   whenRoom(then: () => void): void;
 }
@@ -74,8 +74,8 @@ export interface DirectCall
 }
 
 /**
- * Serves a request from its bytes, which are valid only during the call. False: the handler has done nothing, and the ordinary handler must
- * serve the request.
+ * Fast path that serves an encoded request, whose bytes are valid only during the call. Returns false, without side effects, to fall back
+ * to the ordinary handler.
  */
 export type DirectHandler = (request: Uint8Array, call: DirectCall) => boolean;
 
@@ -84,14 +84,14 @@ export interface Duplex<Request, Response> {
   /** The message, and all bytes in it, are valid only during the call. */
   onMessage(listener: (request: Request) => void): void;
   onHalfClose(listener: () => void): void;
-  /** False: the message is queued, but the sender should wait for onDrain() before the next one. */
+  /** Queues the message. Returns false if the sender should wait for onDrain() before sending more. */
   send(message: Response): boolean;
   /**
    * Like send(), with an encoded message in parts, so that many streams can share one encoding. The bytes must never change. `head` is
    * copied and goes before the parts.
    */
   sendEncoded(parts: readonly Uint8Array[], head?: Uint8Array): boolean;
-  /** Whether enough is queued for this client, on this stream or its connection. Wait for onDrain() before creating a large message. */
+  /** Whether the send buffer of this stream or its connection is full. Wait for onDrain() before creating a large message. */
   readonly isFull: boolean;
   onDrain(listener: () => void): void;
   /** Delivers no messages until resume(). Flow control stops a client that keeps sending. */

@@ -1,8 +1,8 @@
 /**
- * Serves each call as the caller that its token, or its client certificate, names.
+ * Runs each call as the user identified by its token or client certificate.
  *
- * The services exist once for each caller who is active, over a door that judges (user-door.ts). So a service has nothing to do with
- * rights, and what it keeps, it keeps for one user only.
+ * Each active caller gets its own service instances, on top of a UserDoor that checks permissions (user-door.ts). So the services need no
+ * authorization logic, and their state is never shared between users.
  */
 import type { Codec } from '@quorate/proto';
 import { type Caller, UserDoor } from '@quorate/replica';
@@ -15,7 +15,7 @@ import { type Right, rightOf } from './rights.js';
 import type { CallContext, DirectCall, Duplex, Reply, RpcFailure, Served } from './service.js';
 import { SortedLists } from './sorted-lists.js';
 
-/** Most callers whose services are kept. */
+/** Maximum number of callers whose services are cached. */
 const CALLERS_MAX = 1_000;
 const WATCH = '/etcdserverpb.Watch/Watch';
 
@@ -35,10 +35,10 @@ export class ServicesByCaller {
   readonly #nobody: Services;
   readonly #sortedLists = new SortedLists();
   readonly #services = new Map<string, Services>();
-  /** The last caller: calls that arrive together usually have the same one. */
+  /** Cache of the last lookup: consecutive calls usually come from the same caller. */
   #last: { readonly caller: Caller; readonly services: Services } | undefined;
 
-  /** `make` returns all services over a member. */
+  /** `make` creates a full set of services for the given owner. */
   constructor(owner: EtcdOwner, callers: Callers, make: (owner: EtcdOwner) => readonly Served[]) {
     this.#owner = owner;
     this.#callers = callers;
@@ -69,7 +69,7 @@ export class ServicesByCaller {
     return { door, served: new Map(served.map((one) => [one.method.path, one])) };
   }
 
-  /** The services for the caller, or why the call is refused whatever it asks. */
+  /** Returns the caller's services, or the authentication error. */
   #servicesFor(call: Pick<CallContext, 'metadata' | 'certificateName'>): Services | RpcFailure {
     const caller = this.#callers.identify({
       authorization: authorizationOf(call),
@@ -137,7 +137,7 @@ export class ServicesByCaller {
           });
           return;
         }
-        // Another member may have changed users or roles a moment ago: ask for the present state before refusing.
+        // The local users and roles may be stale. Check again after a linearizable read before rejecting the call.
         this.#owner.door.read('linearizable', (result) => {
           const again = result.ok ? this.#authorized(right, kept, call) : memberFailure(result);
           if ('served' in again) serve(again, kept, call, reply);
@@ -169,7 +169,7 @@ export class ServicesByCaller {
         if ('served' in services) {
           (services.served.get(path) as Stream).handler(duplex, call);
         } else if (path === WATCH) {
-          // Clients of etcd log in again when they find this reason in an answer, not at the end of the stream.
+          // Report the error in a watch response: etcd clients then log in again, which they do not do for a stream error.
           const refusing = this.#make({ ...this.#owner, refusalOf: () => services });
           (refusing.find((one) => one.method.path === path) as Stream).handler(duplex, call);
         } else duplex.end(services);
@@ -177,7 +177,7 @@ export class ServicesByCaller {
     };
   }
 
-  /** The caller's services if the right permits the request. */
+  /** Authorizes the request. Returns the caller's services, or the error. */
   #authorized(right: Right, request: unknown, call: CallContext): Services | RpcFailure {
     const services = this.#servicesFor(call);
     if (!('served' in services) || typeof right === 'string' || 'answer' in right) return services;
@@ -186,14 +186,14 @@ export class ServicesByCaller {
   }
 }
 
-/** Name and password of a header whose password is not checked yet. A stream cannot wait for that, so it needs a token. */
+/** Failure for a call whose password is not verified yet. Streams cannot wait for the check and must use a token. */
 const UNCHECKED: RpcFailure = { ...etcdFailure('InvalidAuthToken') };
 
 export function authorizationOf(call: Pick<CallContext, 'metadata'>): string | undefined {
   return call.metadata('token') ?? call.metadata('authorization');
 }
 
-/** Judges the answer on the state that it was read from: services answer in the turn in which they read. */
+/** Wraps `reply` to check permissions at response time. Services read and respond in the same turn, so the check sees the same state. */
 function judged(
   reply: Reply<unknown>,
   { door }: Services,
@@ -214,7 +214,7 @@ function judged(
   };
 }
 
-/** The bytes of a request are valid only during its call. */
+/** Deep-copies a request, whose bytes are valid only until the handler returns. */
 function copyOf(codec: Codec<unknown>, request: unknown): unknown {
   return codec.decode(codec.encode(request));
 }

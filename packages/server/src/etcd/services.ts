@@ -1,4 +1,4 @@
-/** All services of etcd's API, over one member. */
+/** Assembles all etcd services for one member. */
 import type { Audit } from '../auth/audit.js';
 import type { Callers } from '../auth/callers.js';
 import type { RequestLimits } from '../auth/request-limits.js';
@@ -18,9 +18,9 @@ import { ServicesByCaller } from './services-by-caller.js';
 import { WatchService } from './watch.js';
 
 export interface ServicesOptions {
-  /** Undefined: without an audit log. */
+  /** Undefined if the audit log is disabled. */
   readonly audit?: Audit | undefined;
-  /** Undefined: callers may send as many requests as they like. */
+  /** Undefined if there are no rate limits. */
   readonly requestLimits?: RequestLimits | undefined;
 }
 

@@ -21,11 +21,11 @@ import {
   revisionsOf,
 } from './watch-events.js';
 
-/** Most revisions in one answer to a watch that catches up. */
+/** Maximum number of revisions in one answer to a watch that catches up. */
 const GATHERED_REVISIONS_MAX = 1000;
 /**
- * Most bytes of keys and values in such an answer, unless a single revision has more. etcd has no such limit, but many gRPC clients refuse
- * messages above 4 MiB by default.
+ * Maximum bytes of keys and values in one catch-up response, unless a single revision has more. etcd has no such limit, but many gRPC
+ * clients refuse messages above 4 MiB by default.
  */
 const GATHERED_BYTES_MAX = 3.5 * 1024 * 1024;
 
@@ -40,7 +40,7 @@ export interface WatchOwner {
   readonly fail: (failure: RpcFailure) => void;
   /** Called when the stream is full. The owner calls resume() on the watch when there is room. */
   awaitRoom(watch: SessionWatch): void;
-  /** Called when the watch ends because the right to it has gone. */
+  /** Called when the watch ends because its permission was revoked. */
   denied(id: number): void;
   /** Called when the watch ends because its next revision is compacted. */
   compacted(id: number, compactRevision: number): void;
@@ -68,7 +68,7 @@ export class SessionWatch implements WatchSink {
   readonly #wantsPrevious: boolean;
   readonly #mayFragment: boolean;
   readonly #range: KeyRange;
-  /** Users and roles by which the watch was last judged. */
+  /** The auth state at the last permission check. */
   #judgedBy: AuthState;
 
   constructor(
@@ -118,7 +118,7 @@ export class SessionWatch implements WatchSink {
     return true;
   }
 
-  /** Other watches of the same stream or connection may have used the room. */
+  /** Whether the send buffer is full, possibly from other watches on the connection. If so, queues this watch to be resumed. */
   isFull(): boolean {
     if (!this.#stream.isFull) return false;
     this.#owner.awaitRoom(this);
@@ -134,7 +134,7 @@ export class SessionWatch implements WatchSink {
     this.#owner.compacted(this.id, compactRevision);
   }
 
-  /** Asks again only after users or roles have changed. */
+  /** Whether the watch has lost its permission. Rechecks only after users or roles have changed. */
   get #isDenied(): boolean {
     const { auth } = this.#etcd.door.rights();
     if (auth === this.#judgedBy) return false;
@@ -150,7 +150,7 @@ export class SessionWatch implements WatchSink {
       before !== undefined &&
       (before.bytes + bytes > GATHERED_BYTES_MAX || before.revisions + revisions > GATHERED_REVISIONS_MAX)
     ) {
-      // etcd's header has the present revision here. But some clients continue a watch after the header's revision, and would miss events.
+      // Send the batch's last revision, not the current one as etcd does. Some clients resume from the header and would miss events.
       this.#sendGathered(before.through);
     }
     this.#gathered ??= { batches: [], revisions: 0, bytes: 0, through: 0 };
@@ -189,8 +189,8 @@ export class SessionWatch implements WatchSink {
   }
 
   /**
-   * Encodes the beginning of a message, valid until the next call. Two encoded parts of a message, one after the other, are an encoding of
-   * the whole (Protocol Buffers, "last one wins"). `hasMore`: the message is a fragment, but not the last one.
+   * Encodes the fields that precede the events; protobuf merges concatenated encodings into one message. The bytes are valid until the next
+   * call. `hasMore`: whether more fragments follow.
    */
   #head(revision: number, hasMore: boolean): Uint8Array {
     const { id } = this;

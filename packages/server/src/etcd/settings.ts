@@ -1,7 +1,7 @@
 /** The etcd settings that its services use. */
 
 export interface EtcdSettings {
-  /** Most operations in a transaction [E10], at most TXN_OPERATIONS_CEILING. */
+  /** Maximum number of operations in a transaction [E10], at most TXN_OPERATIONS_CEILING. */
   readonly txnOperationsMax: number;
   /** Largest request that may go into the log, in bytes [E15]. */
   readonly requestBytesMax: number;

@@ -1,14 +1,14 @@
 /**
- * Limits the memory of long sorted lists. Sorting takes about 30 bytes for each result, until the client has read the list. So a list waits
- * while others need too much. Other lists take no such memory and never wait.
+ * Limits the memory of long sorted lists. Sorting takes about 30 bytes for each result, until the client has read the list. A sorted list
+ * is queued while the total would exceed KEYS_MAX. Lists in key order need no sorting and never wait.
  */
 
 import type { ServedStore } from '@quorate/replica';
 import type { Operation } from '@quorate/replica/internal';
 
-/** Most results of a sorted list that never waits. */
+/** Sorted lists with at most this many results bypass the queue. */
 const SHORT_KEYS_MAX = 10_000;
-/** Most results of all long sorted lists in progress. One list alone may have more. */
+/** Maximum total results of the long sorted lists in progress. A larger list runs alone. */
 const KEYS_MAX = 4_000_000;
 
 interface Waiting {

@@ -108,11 +108,11 @@ export function putOperation(request: PutRequest): PutOperation {
   };
 }
 
-/** A put with an extension of Quorate. */
+/** Translates a put that uses a Quorate extension (`change` or `ttl_ms`). */
 function updatingPut(request: PutRequest): PutOperation {
   const { key, value, prevKv: returnPrevious, change, ttlMs, ignoreValue, lease, ignoreLease } = request;
   if (ignoreValue) throw new Refused(invalidArgument('ignore_value excludes change and ttl_ms'));
-  // Together with ignore_lease, a lease only makes etcd refuse the put.
+  // Allow a lease together with ignore_lease: clients send both so that a real etcd rejects the extended put.
   if (lease !== 0n && !ignoreLease) throw new Refused(invalidArgument('lease excludes change and ttl_ms'));
   if (ttlMs < 0) throw new Refused(invalidArgument(`ttl_ms is ${ttlMs}; allowed: milliseconds from 0`));
   const update = updateOf({ change, ttlMs: safeInteger(ttlMs) });
@@ -176,12 +176,12 @@ function compareOf(compare: CompareMessage): Compare {
   }
 }
 
-/** Like etcd, an unknown comparison result holds for every existing key. A missing key has no value. */
+/** As in etcd, a comparison with an unknown operator is true, unless it compares the value of a missing key. */
 function unknownResult(range: Pick<Compare, 'key' | 'rangeEnd'>, isOfValue: boolean): Compare {
   return { ...range, target: 'version', result: 'greater', operand: isOfValue ? 0 : -1 };
 }
 
-/** Like etcd, an unknown target equals everything. Versions are never negative. */
+/** As in etcd, an unknown target always compares equal. Expressed as `version > -1` (always true) or `version < -1` (always false). */
 function unknownTarget(key: Key, result: CompareResult): Compare {
   return { key, rangeEnd: undefined, target: 'version', result: result === 'equal' ? 'greater' : 'less', operand: -1 };
 }

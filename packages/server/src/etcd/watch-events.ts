@@ -10,7 +10,7 @@ export interface EncodedEvents {
   readonly bytes: number;
 }
 
-/** Encodings by the array of events, which the hub shares among watchers. */
+/** Cache of encodings, keyed by the event array that the hub shares among watchers. */
 const ENCODED = new WeakMap<readonly WatchEvent[], { plain?: EncodedEvents; previous?: EncodedEvents }>();
 
 export function encodedEvents(events: readonly WatchEvent[], withPrevious: boolean): EncodedEvents {
@@ -22,7 +22,7 @@ export function encodedEvents(events: readonly WatchEvent[], withPrevious: boole
   return (encoded[withPrevious ? 'previous' : 'plain'] ??= joined(encode(events, withPrevious)));
 }
 
-/** Returns parts. Large values refer to the store's own memory. */
+/** Encodes the events as a list of buffers. Large values reference the store's memory instead of being copied. */
 function encode(events: readonly WatchEvent[], withPrevious: boolean): readonly Uint8Array[] {
   const message = { events: events.map((event) => eventMessage(event, withPrevious)) };
   const isLarge = events.some(
@@ -93,7 +93,7 @@ function eventMessage(event: WatchEvent, withPrevious: boolean): Event {
   };
 }
 
-/** A key that the same revision deleted before is new, and its value before the deletion is not sent [E21]. */
+/** Whether the event creates its key. A key deleted and recreated in one revision counts as new, so no previous value is sent [E21]. */
 function isCreation({ type, keyValue }: WatchEvent): boolean {
   return type === 'put' && keyValue.createRevision === keyValue.modRevision;
 }

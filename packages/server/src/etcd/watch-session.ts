@@ -24,9 +24,9 @@ const EMPTY_RANGE = 'mvcc: watcher range is empty';
 const DUPLICATE_ID = 'mvcc: duplicate watch ID provided on the WatchStream';
 const NEGATIVE_START = 'etcdserver: mvcc: required revision has been compacted';
 const TOO_MANY = 'etcdserver: too many requests';
-/** Most ended ids that stay reserved. The oldest one becomes free first. */
+/** Maximum number of ids reserved for compacted watches. The oldest id is released first. */
 const ENDED_IDS_MAX = 10_000;
-/** Most watches that continue at a time when there is room. Each may fill it, and waking the others would be useless. */
+/** Maximum watches resumed per turn. Any of them may fill the stream again, so waking all would waste work. */
 const RESUMED_MAX = 64;
 
 export class WatchSession implements WatchOwner {
@@ -37,7 +37,7 @@ export class WatchSession implements WatchOwner {
   /** Ids of watches that compaction ended. Like in etcd, they stay reserved until the client cancels them. */
   readonly #ended = new Set<number>();
   #nextId = 0;
-  /** Watches that wait for room, in the order in which they continue. */
+  /** Watches blocked by a full stream, in the order in which they resume. */
   readonly #waiting = new Set<SessionWatch>();
   #resuming: NodeJS.Immediate | undefined;
   #progressTimer: NodeJS.Timeout | undefined;
@@ -80,7 +80,7 @@ export class WatchSession implements WatchOwner {
       return;
     }
     const id = watchId === 0 ? this.#freeId() : watchId;
-    // Keep no byte strings of the request: they would keep the whole received piece in memory.
+    // Do not retain the request's byte fields: they would pin the whole receive buffer.
     const { prevKv, fragment, progressNotify } = request;
     // Send this before any event, even if the stream is full.
     this.#send({ watchId: id, created: true });
@@ -126,9 +126,7 @@ export class WatchSession implements WatchOwner {
     this.#send({ watchId: id, canceled: true });
   }
 
-  /**
-   * The next revision of the watch is compacted [E19]. The answer has revision 0 in its header, and the reason is the compacted revision.
-   */
+  /** Cancels a watch whose next revision is compacted [E19]. The response sets `compactRevision` and has revision 0 in its header. */
   compacted(id: number, compactRevision: number): void {
     this.#watches.delete(id);
     this.#ended.add(id);
@@ -156,7 +154,7 @@ export class WatchSession implements WatchOwner {
     this.#resuming = undefined;
     let resumed = 0;
     for (const watch of this.#waiting) {
-      // A full stream reports when it has room again.
+      // If the stream is full, onDrain() calls this method again.
       if (this.#isClosed || this.stream.isFull) return;
       if (resumed === RESUMED_MAX) {
         this.#resuming = setImmediate(() => this.#resumeSome());
@@ -182,7 +180,7 @@ export class WatchSession implements WatchOwner {
   #scheduleProgress(): void {
     if (this.#progressTimer !== undefined) return;
     const { progressIntervalMs } = this.etcd.settings;
-    // Up to a tenth later, so that streams that began together do not report together.
+    // Add up to 10% jitter, so that streams opened together do not report at the same time.
     const delayMs = progressIntervalMs * (1 + Math.random() / 10);
     this.#progressTimer = setTimeout(() => {
       this.#progressTimer = undefined;
@@ -211,13 +209,13 @@ export class WatchSession implements WatchOwner {
   }
 }
 
-/** The refusal as etcd's client for Go writes an error: it looks for this text. */
+/** Formats the failure like a grpc-go error, because etcd's Go client matches on that text. */
 export function reasonOf({ code, message }: RpcFailure): string {
   const name = CODE_NAMES.get(code) ?? 'Unknown';
   return `rpc error: code = ${name} desc = ${message}`;
 }
 
-/** Codes of refusals for want of a right, as Go names them. */
+/** Go's names for the gRPC codes of auth errors. */
 const CODE_NAMES: ReadonlyMap<number, string> = new Map([
   [GRPC_CODES.INVALID_ARGUMENT, 'InvalidArgument'],
   [GRPC_CODES.PERMISSION_DENIED, 'PermissionDenied'],

@@ -41,7 +41,7 @@ export class WatchService {
     if (needsLeader) ends.push(this.#whenLeaderless(() => fail(etcdFailure('NoLeader'))));
   }
 
-  /** Calls `lost` after too long a time without a leader. Returns a function that stops waiting. */
+  /** Calls `lost` after LEADERLESS_ELECTIONS election timeouts without a leader. Returns a function that cancels the wait. */
   #whenLeaderless(lost: () => void): () => void {
     const { door, settings } = this.#owner;
     let timer: NodeJS.Timeout | undefined;

@@ -10,12 +10,12 @@ export const JOIN_TOKEN_HEADER = 'quorate-join-token';
 
 export interface AdmissionOptions {
   readonly token?: string | undefined;
-  /** Whether members need certificates for their own port. A newcomer must then show one here too. */
+  /** Whether the peer port requires certificates. If so, a joining member must present its certificate or the token. */
   readonly haveCertificates?: boolean;
 }
 
 export class Admission {
-  /** Returns whether joining needs a proof for another reason, such as authentication. */
+  /** Returns whether joining requires credentials for another reason, such as enabled authentication. */
   demands: () => boolean = () => false;
   readonly #token: Buffer | undefined;
   readonly #haveCertificates: boolean;
@@ -32,7 +32,7 @@ export class Admission {
     return this.#token !== undefined && typeof given === 'string' && timingSafeEqual(digest(given), this.#token);
   }
 
-  /** Undefined: the newcomer may join. */
+  /** Returns a 403 response, or undefined if the caller may join. */
   refusal(request: HttpRequest): HttpResponse | undefined {
     const isNeeded = this.#token !== undefined || this.#haveCertificates || this.demands();
     return isNeeded && !this.isProven(request) ? answers.jsonError(403, REFUSED, REASON) : undefined;
@@ -43,7 +43,7 @@ const REFUSED = 'join-refused';
 const REASON =
   'joining this cluster needs the certificate of a member, or the same QUORATE_JOIN_TOKEN as the members have';
 
-/** Digests have one length, which timingSafeEqual() needs. */
+/** Hashes a token, because timingSafeEqual() needs inputs of equal length. */
 function digest(text: string): Buffer {
   return createHash('sha256').update(text).digest();
 }

@@ -26,7 +26,7 @@ export interface HttpApiOptions {
   readonly metrics?: { readonly contentType: string; render(): Promise<string> };
   /** Default: everybody may join. */
   readonly admission?: Admission;
-  /** Who may call while authentication is enabled. Default: everybody. */
+  /** Identifies callers while authentication is enabled. Default: no checks. */
   readonly callers?: Callers;
   readonly audit?: Audit | undefined;
   readonly requestLimits?: RequestLimits | undefined;
@@ -39,7 +39,7 @@ const SLASH = 0x2f;
 
 type Answer = Promise<HttpResponse> | HttpResponse;
 
-/** POST requests with a body. PUT has a body for a single key. */
+/** Paths whose POST requests have a body. The only other request with a body is `PUT /key/{key}`. */
 const POSTS_WITH_BODY: ReadonlySet<string> = new Set([
   KEY_PATH,
   '/register-follower',
@@ -60,7 +60,7 @@ export type Phase = 'starting' | 'no-cluster';
 export interface Newcomer {
   readonly name: string;
   readonly peerAddress: string;
-  /** Random value in the data folder. A member that asks itself recognizes its own answer by it. */
+  /** Random id stored in the data folder. Lets a member detect that a join address is its own. */
   readonly instance?: string;
 }
 
@@ -91,7 +91,7 @@ export class HttpApi implements RequestHandler {
     return members.flatMap(({ clientAddress, clientUrls }) => [clientAddress, ...clientUrls]);
   }
 
-  /** `founders`: founders of the member's cluster, for those that were interrupted while founding. */
+  /** `founders`: the cluster's founding members, published so that an interrupted founder can finish bootstrapping. */
   attach(member: Member, founders?: readonly unknown[]): void {
     this.#member = member;
     const { callers, limits } = this.#options;
@@ -129,7 +129,7 @@ export class HttpApi implements RequestHandler {
     return audit === undefined ? this.#serve(request) : audited(audit, callers, request, this.#serve(request));
   }
 
-  /** Probes and members pass: an overloaded server needs them most. */
+  /** Applies the rate limits. Health probes and other members are exempt, because they matter most under overload. */
   #limit(request: HttpRequest, limits: RequestLimits): HttpResponse | undefined {
     const { path, peer, headers } = request;
     const isLimited = path.startsWith(KEY_PATH) || path.startsWith('/cluster/');
@@ -174,7 +174,7 @@ export class HttpApi implements RequestHandler {
       case '/metrics': {
         const { metrics } = this.#options;
         if (metrics === undefined) return answers.PAGE_NOT_FOUND;
-        // etcd answers every method here.
+        // Accept any HTTP method, as etcd does.
         return metrics.render().then((body) => ({ status: 200, contentType: metrics.contentType, body }));
       }
       default:

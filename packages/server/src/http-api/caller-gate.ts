@@ -1,6 +1,6 @@
 /**
- * Serves requests of the HTTP API as their caller while authentication is enabled: by `Authorization: Bearer TOKEN` or `Basic`, or by the name
- * in a client certificate. docs/users.md lists the rights.
+ * Authorizes HTTP API requests while authentication is enabled. Callers are identified by `Authorization: Bearer TOKEN` or `Basic`, or by
+ * the name in a client certificate. docs/users.md lists the rights.
  */
 import { type Caller, kvThrough, type Limits, type ServedDoor, UserDoor } from '@quorate/replica';
 import { PasswordsBusyError } from '@quorate/replica/internal';
@@ -11,10 +11,10 @@ import type { Admission } from './admission.js';
 import { KeyCalls } from './key-calls.js';
 
 type Answer = Promise<HttpResponse> | HttpResponse;
-/** `open`: for everybody. `keys`: the key's own permissions decide. */
+/** Access level of a route. `open` needs no login; `keys` depends on the caller's permissions for the key. */
 type Need = 'open' | 'keys' | 'user' | 'root';
 
-/** Most callers whose functions are kept. */
+/** Maximum number of callers whose handlers are cached. */
 const CALLERS_MAX = 1_000;
 const CHALLENGE = { 'www-authenticate': 'Basic realm="quorate", charset="UTF-8"' } as const;
 
@@ -46,10 +46,10 @@ export class CallerGate {
     return this.#options.callers.isNeeded;
   }
 
-  /** Calls `serve` with the caller's functions for keys, or refuses the request. */
+  /** Authorizes the request and calls `serve` with the caller's key handlers, or returns an error response. */
   admit(request: HttpRequest, path: string, serve: (keys: KeyCalls | undefined) => Answer): Answer {
     const need = needOf(request.method, path);
-    // A member that shows the join token or its certificate may do what joining takes.
+    // The join token or a member certificate grants access to the routes needed for joining.
     const isForMembers = need === 'user' || (request.method === 'POST' && path === '/cluster/members');
     if (need === 'open' || (isForMembers && this.#options.admission.isProven(request))) return serve(undefined);
     const authorization = authorizationOf(request.headers);

@@ -15,7 +15,7 @@ export interface ClientRequest {
   readonly body?: unknown;
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
-  /** Undefined: without TLS. */
+  /** TLS settings, or undefined for plaintext. */
   readonly security?: CallSecurity | undefined;
 }
 
@@ -27,7 +27,7 @@ export interface ClientResponse {
 export type FailureKind =
   /** Connection refused. The member has not received the request. */
   | 'refused'
-  /** No connection, because of a name, a route or a timeout. The member has not received the request. */
+  /** Connecting failed because of DNS, routing, TLS or a timeout. The member has not received the request. */
   | 'unreachable'
   /** The connection was made, but no answer came. The member may have received the request. */
   | 'lost';
@@ -41,7 +41,7 @@ export class RequestFailure extends Error {
   }
 }
 
-/** Longer answers come from no Quorate member. */
+/** Maximum response size. No Quorate member sends more. */
 const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 
 /** Rejects with a RequestFailure. */
@@ -70,7 +70,7 @@ function sendOnce(request: ClientRequest): Promise<ClientResponse> {
     const headers: Record<string, string | number> = {
       ...request.headers,
       accept: 'application/json',
-      // An interface such as `%eth0` has a meaning on this machine only (RFC 6874).
+      // Strip an IPv6 zone such as `%eth0`, which is meaningful only on this machine (RFC 6874).
       host: formatAddress({ ...at, host: at.host.replace(/%.*$/, '') }),
     };
     if (body !== undefined) {
@@ -120,7 +120,7 @@ function sendOnce(request: ClientRequest): Promise<ClientResponse> {
 
 const NEEDS_TLS = 'this server needs TLS: set QUORATE_TLS_DIR, or give --cacert or an endpoint with https://';
 
-/** OpenSSL's own texts do not say what to do. */
+/** Replacements for OpenSSL's unhelpful error messages. */
 const TLS_REASONS: ReadonlyMap<string, string> = new Map([
   ['ERR_SSL_WRONG_VERSION_NUMBER', 'it does not speak TLS'],
   ['ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED', 'it needs a certificate'],
@@ -129,7 +129,9 @@ const TLS_REASONS: ReadonlyMap<string, string> = new Map([
   ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', 'its certificate is of an unknown CA'],
 ]);
 
-/** TLS 1.3 finishes the handshake before the server has judged the client's certificate. */
+/**
+ * A rejected client certificate can look like a reset, because in TLS 1.3 the client finishes the handshake before the server verifies it.
+ */
 const CUT_OFF = 'it closed the connection: it may need a certificate, or another one';
 
 function failureOf(address: string, error: Error, connected: boolean, isSecure: boolean): RequestFailure {

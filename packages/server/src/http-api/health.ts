@@ -40,7 +40,7 @@ const dataCorruption: Check = (member) => {
 
 type AlarmName = 'NOSPACE' | 'CORRUPT';
 
-/** Names and order are etcd's. */
+/** The active alarms, with etcd's names and in etcd's order. */
 function alarmsOf(member: Member): readonly AlarmName[] {
   return member.door
     .store()
@@ -84,7 +84,7 @@ export interface HealthCounts {
 export class Health {
   #successes = 0;
   #failures = 0;
-  /** Reason why clients should avoid this member although it works, such as an older cluster that lists it. */
+  /** If set, the reason why a working member reports itself unhealthy, for example because an older cluster still lists it. */
   misplaced: string | undefined;
 
   /** All checks by type and name, including those that never ran. */
@@ -93,7 +93,7 @@ export class Health {
     ...[...READYZ_CHECKS.keys()].map((name) => noCounts('readyz', name)),
   ];
 
-  /** Numbers of answers of `/health`. */
+  /** Counts of healthy and unhealthy `/health` responses. */
   get counts(): HealthCounts {
     return { successes: this.#successes, failures: this.#failures };
   }
@@ -119,7 +119,7 @@ export class Health {
   /** Answers `/livez` or one of its checks. Undefined: no such check. */
   async livez(life: Life, check: string | undefined, query: string): Promise<HttpResponse | undefined> {
     const checks = select(LIVEZ_CHECKS, check);
-    // Alive: the member still reads its log, and a restart would not help.
+    // A member that is still replaying its log counts as alive: a restart would not help.
     if (checks === undefined) return undefined;
     return life.member === undefined ? text(200, 'ok\n') : this.#run('livez', checks, life.member, query);
   }

@@ -24,7 +24,7 @@ const PUT_FIELDS = ['value'] as const;
 const LINEARIZABLE: ReadOptions = { consistency: 'linearizable' };
 const SERIALIZABLE: ReadOptions = { consistency: 'serializable' };
 
-/** Most changes in the history of a key, the newest ones. */
+/** A key's history returns at most this many of the newest changes. */
 const CHANGES_MAX = 1000;
 
 export class KeyCalls {
@@ -35,10 +35,10 @@ export class KeyCalls {
   readonly #keyTooLong: HttpResponse;
   readonly #valueTooLong: HttpResponse;
   readonly #tooManyKeys: HttpResponse;
-  /** Gets errors that are bugs of this program. */
+  /** Called with unexpected errors (bugs). */
   readonly #onFault: (error: unknown) => void;
 
-  /** `kv` and `door` have the rights of the same caller. */
+  /** `kv` and `door` must act on behalf of the same caller. */
   constructor(kv: Kv, door: ServedDoor, limits: Limits, onFault: (error: unknown) => void) {
     this.#kv = kv;
     this.#door = door;
@@ -161,13 +161,13 @@ function readable(door: ServedDoor, consistency: Consistency): Promise<void> {
   );
 }
 
-/** A flag without a value is true. Undefined: it is neither true nor false. */
+/** Parses a boolean query parameter; a bare name means true. Returns undefined for an invalid value. */
 function flagIn(query: string, name: string): boolean | undefined {
   const value = queryParameter(query, name) ?? 'false';
   return value === 'true' || value === '' ? true : value === 'false' ? false : undefined;
 }
 
-/** Undefined: `consistency` has another value than the two allowed. */
+/** Parses the `consistency` query parameter. Returns undefined for an invalid value. */
 export function readOptions(query: string): ReadOptions | undefined {
   if (query === '') return LINEARIZABLE;
   const consistency = queryParameter(query, 'consistency') ?? 'linearizable';

@@ -26,7 +26,7 @@ function decodeBytes(segment: string): Buffer | undefined {
   const bytes: number[] = [];
   for (let index = 0; index < segment.length; index += 1) {
     const code = segment.charCodeAt(index);
-    if (code > 0xff) return undefined; // No byte on the wire.
+    if (code > 0xff) return undefined; // Not a byte, so it cannot have come from the wire.
     if (code !== PERCENT) {
       bytes.push(code);
       continue;
@@ -45,10 +45,10 @@ export function queryParameter(query: string, name: string): string | undefined 
   return new URLSearchParams(query).get(name) ?? undefined;
 }
 
-/** Whether the value has more than `max` bytes in UTF-8. The number of characters often decides already. */
+/** Whether the value exceeds `max` bytes in UTF-8. Avoids counting bytes when the string's length is conclusive. */
 export function isLongerThan(value: string | Uint8Array, max: number): boolean {
   if (typeof value !== 'string') return value.length > max;
   if (value.length > max) return true;
-  // A character of a JavaScript string has at most three bytes.
+  // A UTF-16 code unit takes at most three bytes in UTF-8.
   return value.length * 3 > max && Buffer.byteLength(value) > max;
 }

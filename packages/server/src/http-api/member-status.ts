@@ -3,11 +3,11 @@ import type { MemberStatus } from '@quorate/replica';
 import { type ClientRequest, send } from './client.js';
 
 export interface OtherStatus extends MemberStatus {
-  /** Unchecked. Present only while the cluster has no leader: see run/founders-file.ts. */
+  /** The founding members, not validated yet. Present only while the cluster has no leader: see run/founders-file.ts. */
   readonly founders?: unknown;
 }
 
-/** Undefined: no answer, or the answer is not that of a member. */
+/** Fetches a member's status. Returns undefined if the request fails or the response is not a status. */
 export async function statusAt(
   question: Pick<ClientRequest, 'address' | 'timeoutMs' | 'signal' | 'security'>,
 ): Promise<OtherStatus | undefined> {

@@ -1,6 +1,7 @@
 /**
  * Serves connections in the protocol that their first bytes show. HTTP/1.1 has two readers: a fast one for plain requests
- * (plain-connection.ts), and node:http, which takes a connection over with its first other request. See docs/decisions/0004.
+ * (plain-connection.ts), and node:http, which takes over a connection at the first request that the fast reader cannot handle. See
+ * docs/decisions/0004.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -41,7 +42,7 @@ export class Connections {
       headersTimeout: HEADERS_TIMEOUT_MS,
       // Streams of etcd's JSON gateway have no time limit. Each other request has a deadline in exchange.ts, which sends an answer.
       requestTimeout: 0,
-      // node:http announces whole seconds, without the margin.
+      // node:http rounds the Keep-Alive header down to seconds, which hides KEEP_ALIVE_MARGIN_MS from clients.
       keepAliveTimeout: owner.idleMs,
       noDelay: true,
     });

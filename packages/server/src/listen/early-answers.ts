@@ -1,9 +1,9 @@
 /**
- * Answers that need neither path nor body: to web pages that may not call, to OPTIONS, and to paths that Go's servers would redirect.
+ * Responses sent before routing: rejections of cross-origin requests, replies to OPTIONS, and the path redirects of Go's servers.
  *
- * A browser lets any page send requests to any server that its machine reaches, some without asking. The owner of a page can also point
- * the page's host name at this server. So a request with the header `Origin`, which browsers add, is carried out only if the page came
- * from this server by one of its own names, or if its origin is listed.
+ * Any web page can send requests to any server that the browser reaches, some without a CORS preflight. The page's owner can also point its
+ * host name at this server (DNS rebinding). So a request with an `Origin` header is served only if that origin is listed, or is this server
+ * under one of its own names.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { hostOf, isBrowser, type OwnHosts } from './own-hosts.js';
@@ -17,13 +17,13 @@ export class EarlyAnswers {
   readonly #origins: ReadonlySet<string>;
   readonly #hosts: OwnHosts;
 
-  /** `origins`: whose pages may call, such as `https://app.example.org`; `*`: all. */
+  /** `origins`: allowed CORS origins, such as `https://app.example.org`, or `*` for all. */
   constructor(origins: readonly string[], hosts: OwnHosts) {
     this.#origins = new Set(origins.map((origin) => origin.toLowerCase().replace(/\/$/, '')));
     this.#hosts = hosts;
   }
 
-  /** Undefined: the request goes on to the API. Sets the headers that let a listed page read the answer. */
+  /** Returns an early response, or undefined to pass the request to the API. Sets the CORS headers for an allowed origin. */
   find({ method, url = '/', headers, socket }: IncomingMessage, outgoing: ServerResponse): HttpResponse | undefined {
     const { origin, host = '' } = headers;
     if (origin !== undefined && this.#isListed(origin)) allowPage(outgoing, origin);
@@ -65,7 +65,7 @@ export function originForm(target: string): string {
   return slash === -1 ? '/' : target.slice(slash);
 }
 
-/** Removes empty and dot segments, as Go's servers do. Paths of keys stay: such segments belong to the key. */
+/** Removes empty and dot segments, as Go's servers do. Skips paths under /key, where such segments are part of the key. */
 function cleanedTarget(target: string): string {
   if (!/\/[/.]/.test(target) || target.startsWith('/key')) return target;
   const mark = target.indexOf('?');

@@ -71,7 +71,7 @@ export class NodeExchange implements Exchange {
     else this.#handOver(undefined);
   }
 
-  /** node:http discards a body within the limit. */
+  /** Closes the connection only if the body exceeds the limit. node:http discards a smaller body. */
   refuse(response: HttpResponse): void {
     this.#send(response, this.#declaredBytes() > this.#owner.bodyBytesMax);
   }
@@ -127,7 +127,7 @@ export class NodeExchange implements Exchange {
     this.#answered = true;
     this.#body = undefined;
     const outgoing = this.#outgoing;
-    // Without `100 Continue`, the next bytes may be the body or another request.
+    // Also close if `100 Continue` was never sent: the next bytes could be either the body or a new request.
     const cutOff = isCutOff || this.#awaitsContinue;
     const headers: Record<string, string | number> = {
       'content-type': response.contentType,

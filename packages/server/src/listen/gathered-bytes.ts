@@ -1,6 +1,6 @@
 /**
- * Joins the pieces of a body in one buffer that doubles as it grows. A list of pieces would take about a hundred bytes of memory for each
- * byte that a client sends alone. A body of one piece is not copied.
+ * Joins the pieces of a body in one buffer that doubles as it grows. A list of pieces would cost about 100 bytes per byte if a client sent
+ * one byte at a time. A body of one piece is not copied.
  */
 export class GatheredBytes {
   #only: Uint8Array | undefined;

@@ -1,8 +1,9 @@
 /**
  * The host names of this server.
  *
- * The owner of a web page can point the page's host name at any server that the visitor's machine reaches (DNS rebinding). The browser then takes
- * the server for a part of the page, and only the header `Host` shows the difference. With TLS the certificate already has the wrong name.
+ * The owner of a web page can point the page's host name at any server that the visitor's machine reaches (DNS rebinding). The browser then
+ * treats the server as same-origin, and only the header `Host` shows the difference. TLS connections need no check, because the certificate
+ * would not match the page's host name.
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import { isIP } from 'node:net';
@@ -18,13 +19,13 @@ export class OwnHosts {
     this.#advertised = advertised;
   }
 
-  /** Whether a plain request may use this `Host`. Without a list, only browsers are held to the names of this server. */
+  /** Whether a plaintext request may use this `Host`. If no hosts are configured, only requests from browsers are checked. */
   isServed(host: string, isFromBrowser: () => boolean): boolean {
     if (this.has(hostOf(host.toLowerCase()))) return true;
     return this.#listed === undefined && !isFromBrowser();
   }
 
-  /** Names that a page's owner cannot point at this server: IP addresses, names without a dot, and those that members advertise. */
+  /** Whether the host is safe from DNS rebinding: an IP address, a dotless or .localhost name, or a configured or advertised name. */
   has(host: string): boolean {
     if (isIP(host) !== 0 || !host.includes('.') || host.endsWith('.localhost')) return true;
     if (this.#listed?.has('*') === true || this.#listed?.has(host) === true) return true;
@@ -39,8 +40,8 @@ export function hostOf(authority: string): string {
 }
 
 /**
- * Whether a browser sent the request. A page can change some headers of its requests, but it cannot remove these, nor choose the encoding.
- * Node.js's fetch() sends them too, but with a mode and without a site.
+ * Detects browsers by headers that a page cannot remove, and by their fixed `Accept-Encoding`. Node.js's fetch() looks similar, but sends
+ * `Sec-Fetch-Mode` without `Sec-Fetch-Site`.
  */
 export function isBrowser(headers: IncomingHttpHeaders): boolean {
   if (headers['sec-fetch-site'] !== undefined) return true;

@@ -1,4 +1,4 @@
-/** The other end of a connection, as far as the connection itself shows. */
+/** The remote end of a connection: its address and TLS identity. */
 import type { Socket } from 'node:net';
 import type { Certified } from '@quorate/replica/tls';
 
@@ -12,7 +12,7 @@ export class Peer {
    * (QUORATE_TLS_CLIENT_CERT_AUTH, --client-cert-auth).
    */
   readonly certificateName: string | undefined;
-  /** Whether the certificate is that of a member: the port between members would accept it. */
+  /** Whether the client presented a member certificate, one that the peer port would accept. */
   readonly isMember: boolean;
 
   constructor(socket: Socket) {
@@ -28,7 +28,7 @@ export class Peer {
   }
 }
 
-/** Keeps what the handshake has shown, for every later Peer of the socket. */
+/** Records the identity from the TLS handshake, for every Peer later created for the socket. */
 export function keepCertificate(socket: Socket, who: Certified): void {
   certified.set(socket, who);
 }

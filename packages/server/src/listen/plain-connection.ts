@@ -1,6 +1,6 @@
 /**
- * Answers plain requests (plain-request.ts) with the same bytes as node:http, for less processor time: see docs/decisions/0004. Another
- * request moves its connection to node:http for good, together with all bytes that are not answered yet.
+ * Answers plain requests (plain-request.ts) with the same bytes as node:http, for less processor time: see docs/decisions/0004. Any other
+ * kind of request hands the connection and its unprocessed bytes to node:http permanently.
  */
 import { STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
@@ -12,11 +12,11 @@ import * as answers from './responses.js';
 import type { HttpResponse } from './types.js';
 
 export interface PlainConnectionOwner extends ExchangeOwner {
-  /** Idle time that answers announce, in milliseconds. */
+  /** Idle timeout advertised in the Keep-Alive header, in milliseconds. */
   readonly keepAliveMs: number;
   /** Milliseconds until a connection without a request is closed. */
   readonly idleMs: number;
-  /** Whether clients may use the host name of these fields. */
+  /** Whether the request's `Host` header is allowed. */
   isServedHost(fields: PlainFields): boolean;
   /** Starts the exchange, or refuses it when there are too many. */
   exchange(exchange: Exchange): void;
@@ -62,7 +62,7 @@ export class PlainConnection {
 
   readonly #onData = (bytes: Buffer): void => {
     if (this.#underWay !== undefined) {
-      // The socket stays paused until the answer: not even its end is noticed before.
+      // Pause the socket until the response is sent. Even EOF goes unnoticed until then.
       this.#isPipelined = true;
       this.#putBack(bytes);
       return;
@@ -78,7 +78,7 @@ export class PlainConnection {
     this.#owner.exchange(this.#underWay);
   };
 
-  /** Judges the host name once, since most clients repeat their fields. With TLS the certificate has the name. */
+  /** Checks the `Host` header, unless the headers are unchanged since the previous request. With TLS, the certificate verifies the name. */
   #isForHere({ fields }: PlainRequest): boolean {
     return fields === this.#fields || 'encrypted' in this.#socket || this.#owner.isServedHost(fields);
   }

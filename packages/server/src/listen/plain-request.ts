@@ -10,7 +10,7 @@
 import type { Peer } from './peer.js';
 import type { HttpRequest } from './types.js';
 
-/** Length of the longest plain head. node:http has a limit of its own. */
+/** Maximum size of request line and headers on the fast path. node:http has its own limit. */
 const HEAD_BYTES_MAX = 4096;
 
 const HEAD_END = Buffer.from('\r\n\r\n', 'latin1');
@@ -29,13 +29,13 @@ export interface PlainFields {
 }
 
 export interface PlainRequest extends HttpRequest {
-  /** Saves the next request of the client from being parsed if its fields are the same. */
+  /** The parsed headers, reused if the client's next request has identical headers. */
   readonly fields: PlainFields;
 }
 
 const NO_HEADERS = {};
 
-/** Undefined: not plain. `former`: the fields of the previous request on this connection. */
+/** Returns undefined if the request needs node:http. `former`: the headers of the previous request on this connection. */
 export function parsePlainRequest(
   bytes: Buffer,
   former: PlainFields | undefined,
@@ -58,7 +58,7 @@ export function parsePlainRequest(
   return { method, path, headers: NO_HEADERS, body, peer, fields };
 }
 
-/** Undefined: not plain. */
+/** Parses the headers. Returns undefined if they need node:http. */
 function parseFields(text: string): PlainFields | undefined {
   let hosts = 0;
   let name = '';

@@ -64,7 +64,7 @@ export const OUTCOME_UNKNOWN: HttpResponse = textError(
 );
 export const INTERNAL_ERROR: HttpResponse = textError(500, 'internal error');
 
-/** The answer at every path: load balancers use this method as a probe. */
+/** The response to OPTIONS on any path. Load balancers use this method as a probe. */
 export const OPTIONS: HttpResponse = text(200, '');
 
 export function keyTooLong(bytesMax: number): HttpResponse {
@@ -162,7 +162,7 @@ const TEXT_BY_CODE: Partial<Record<ErrorCode, HttpResponse>> = {
   stopped: STOPPING,
 };
 
-/** Undefined: the error is a bug of this program, which the caller must log. */
+/** Maps an error to a text response. Returns undefined for an unexpected error, which the caller must log. */
 export function textOfError(error: unknown): HttpResponse | undefined {
   if (!(error instanceof QuorateError)) return undefined;
   // A write that may have been applied must not look like a refused one.

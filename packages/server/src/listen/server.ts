@@ -18,13 +18,13 @@ import * as answers from './responses.js';
 import type { HttpRequest, HttpResponse, RequestHandler } from './types.js';
 
 export interface HttpTlsOptions {
-  /** Makes the acceptor of an address. */
+  /** Creates the TLS acceptor for one listen address. */
   accept(options: Pick<TlsAcceptorOptions, 'handshakeTimeoutMs' | 'chooseProtocol' | 'onSecure'>): TlsAcceptor;
   /** Whether the common name of a client's certificate names a user. */
   readonly namesUsers: boolean;
 }
 
-/** What an address serves. Without `tls` it serves everything over plain connections. */
+/** The paths and protocols served on a listen address. Default: all paths, in plaintext. */
 export interface Interface {
   /** Returns whether a path is served. Default: all are. */
   readonly serves?: ((path: string) => boolean) | undefined;
@@ -40,12 +40,14 @@ export interface HttpServerOptions {
   readonly requestTimeoutMs: number;
   /** Time limit of requests that write, in milliseconds. The shorter limit counts. */
   readonly writeTimeoutMs: number;
-  /** Most requests for keys at the same time. */
+  /** Maximum number of requests for keys at the same time. */
   readonly requestsMax: number;
   readonly connectionsMax: number;
-  /** Milliseconds until an idle connection is closed. Default 75 s, because proxies usually close theirs after 60 s and must be first. */
+  /**
+   * Milliseconds until an idle connection is closed. Default 75 s, because proxies usually close theirs after 60 s and should close first.
+   */
   readonly keepAliveMs?: number;
-  /** Serves connections of HTTP/2; `head` is what was read so far. Default: they get the answer to a malformed request. */
+  /** Serves HTTP/2 connections; `head` is the data read so far. By default they are rejected as malformed requests. */
   readonly http2?: (socket: Socket, head: Buffer) => void;
   /** Gets each request before the handler. Returns true for a request that it answers, including `Expect: 100-continue`. */
   readonly gateway?: (incoming: IncomingMessage, outgoing: ServerResponse) => boolean;
@@ -65,15 +67,15 @@ const KEEP_ALIVE_MS = 75_000;
 const KEEP_ALIVE_MARGIN_MS = 900;
 /** Idle time after which TCP probes the client's machine. */
 const TCP_KEEP_ALIVE_MS = 30_000;
-/** Connections to interfaces for health and metrics only, in addition to `connectionsMax`. */
+/** Extra connections beyond `connectionsMax`, reserved for the health and metrics listeners. */
 const OPERATORS_CONNECTIONS_MAX = 100;
-/** Longest handshake of TLS, as in etcd. */
+/** TLS handshake timeout, as in etcd. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 
-/** The part of an Interface that a connection gets. */
+/** The rules for a connection, derived from its listener's Interface. */
 interface Entrance {
   readonly serves: ((path: string) => boolean) | undefined;
-  /** The answer at other paths. */
+  /** The response for paths that `serves` rejects. */
   readonly refusal: HttpResponse;
   readonly tls: TlsAcceptor | undefined;
   readonly isForOperators: boolean;
@@ -95,9 +97,9 @@ export class HttpServer implements ConnectionsOwner {
   #requestsUnderWay = 0;
   /** Listeners besides the one of node:http. */
   readonly #furtherListeners: NetServer[] = [];
-  /** Entrances of connections that do not simply serve everything. */
+  /** Rules of the connections that are restricted to certain paths. */
   readonly #entrances: WeakMap<Socket, Entrance> = new WeakMap();
-  /** Entrance of the listener of node:http. */
+  /** Rules for connections to the first listener, which node:http owns. */
   #firstEntrance: Entrance | undefined;
   readonly #acceptors: TlsAcceptor[] = [];
 
@@ -117,10 +119,7 @@ export class HttpServer implements ConnectionsOwner {
     this.#connections.server.on('connection', (socket) => this.#greet(socket, this.#firstEntrance));
   }
 
-  /**
-   * Resolves with the address in use, which has a free port if `address` has port 0. Each call adds an interface. A function stands for
-   * `{ serves }`.
-   */
+  /** Adds a listener and resolves with the bound address; port 0 picks a free port. Passing a function is shorthand for `{ serves }`. */
   async listen(address: string, offer: Interface | ((path: string) => boolean) = {}): Promise<Address> {
     const { host, port } = parseAddress(address) ?? { host: address, port: 0 };
     const { server } = this.#connections;
@@ -139,7 +138,7 @@ export class HttpServer implements ConnectionsOwner {
     return new NetServer({ noDelay: true, allowHalfOpen: true }, (socket) => this.#greet(socket, entrance));
   }
 
-  /** Undefined: everything is served, over plain connections. */
+  /** Builds a listener's rules. Returns undefined for an unrestricted plaintext listener. */
   #entranceOf({ serves, servesPlainly = serves, tls: isSecure = false }: Interface): Entrance | undefined {
     const { tls } = this.#options;
     const isForOperators = serves !== undefined;
@@ -185,8 +184,9 @@ export class HttpServer implements ConnectionsOwner {
   }
 
   /**
-   * Stops listening, and resolves when every request is answered and every connection is closed. For `lingerMs` connections stay open
-   * and answers carry `connection: close`, so that clients close first. A request that meets a closing connection looks like a lost answer.
+   * Stops listening, and resolves when every request is answered and every connection is closed. For `lingerMs` connections stay open and
+   * answers carry `connection: close`, so that clients close first. Otherwise a request could race with the close, and its client would not
+   * know the outcome.
    */
   async drain(lingerMs = 0): Promise<void> {
     this.closing = true;
@@ -245,7 +245,7 @@ export class HttpServer implements ConnectionsOwner {
 
   exchange(exchange: Exchange): void {
     this.#requestsUnderWay += 1;
-    // Probes and metrics pass the limit: an overloaded server needs them most.
+    // Probes and metrics are exempt from the limit, because they matter most under overload.
     if (this.#requestsUnderWay > this.#options.requestsMax && exchange.path.startsWith('/key')) {
       exchange.refuse(answers.busy(this.#options.requestsMax));
       return;
@@ -255,7 +255,7 @@ export class HttpServer implements ConnectionsOwner {
   }
 }
 
-/** HTTP/2 is for gRPC, whose clients offer nothing else. Browsers and curl offer both. */
+/** Prefers HTTP/1.1 in ALPN, because HTTP/2 serves only gRPC here. gRPC clients offer only h2; browsers and curl offer both. */
 function protocolOf(offered: readonly string[]): string | undefined {
   return ['http/1.1', 'h2'].find((protocol) => offered.includes(protocol));
 }

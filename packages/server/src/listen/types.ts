@@ -9,7 +9,7 @@ export interface HttpRequest {
   /** Lower-case names. */
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
   readonly body: Uint8Array | undefined;
-  /** Who sent the request. Undefined in tests and benchmarks that call a handler themselves. */
+  /** The sender of the request. Undefined in tests and benchmarks that call a handler directly. */
   readonly peer?: Peer | undefined;
 }
 

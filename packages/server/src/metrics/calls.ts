@@ -167,7 +167,7 @@ export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
   ],
 ];
 
-/** Both outcomes are always there: rates need a zero before the first failure. */
+/** Always exports both outcomes, because rate() needs a zero sample before the first failure. */
 function bySuccess(count: CallCount, bounds: readonly number[], labels: Labels): readonly Sample[] {
   return [
     { value: count.succeeded.within(bounds), labels: { ...labels, success: 'true' } },

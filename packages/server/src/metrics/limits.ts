@@ -1,4 +1,4 @@
-/** Metrics of the limits on requests a second. */
+/** Metrics of the rate limits. */
 import type { RequestLimits } from '../auth/request-limits.js';
 import type { MetricRow } from './scraped.js';
 

@@ -19,7 +19,7 @@ import { PEER_ROWS, WORK_ROWS } from './work.js';
 /** Longest time that a scrape runs before other work gets a turn. */
 const SLICE_MS = 2;
 
-/** Time for the first values of the event loop's lag, which is measured every 10 ms. */
+/** Time to wait for the first samples of event loop lag, which is measured every 10 ms. */
 const FIRST_LAG_MS = 30;
 
 interface Scrapes {
@@ -60,7 +60,7 @@ const SCRAPE_ROWS: readonly MetricRow<Scrapes>[] = [
   ],
 ];
 
-/** Undefined parts are not in use, and have no metrics. */
+/** Optional metric sources. A disabled feature is undefined and exports no metrics. */
 export interface UserSources {
   readonly audit: AuditLog | undefined;
   readonly requestLimits: RequestLimits | undefined;
@@ -113,14 +113,14 @@ export class Metrics {
   }
 
   /**
-   * Begins with the first scrape. Loading prom-client would take a fifth of each start, and measuring the event loop's lag wakes the process
-   * a hundred times a second.
+   * Starts collecting process metrics, lazily at the first scrape. Loading prom-client would take a fifth of the startup time, and
+   * measuring event loop lag wakes the process 100 times a second.
    */
   async #collectOfProcess(): Promise<Registry> {
     const library = await import('prom-client');
     const register = new library.Registry();
     library.collectDefaultMetrics({ register });
-    // Without a measured value, the lowest lag would be the highest number.
+    // Wait for a first sample: an empty histogram reports a huge minimum lag.
     await new Promise((resolve) => setTimeout(resolve, FIRST_LAG_MS));
     return register;
   }

@@ -90,7 +90,7 @@ const OTHER_ROUTE = ROUTES.length - 1;
 const KEY_ROUTE = 0;
 const ONE_KEY_ROUTE = 1;
 
-/** Takes the path as sent. All unknown paths are one route, so that clients cannot add metrics. */
+/** Maps a raw path to its route. All unknown paths share one route, so that clients cannot inflate label cardinality. */
 function routeIndex(path: string): number {
   if (path.startsWith('/key/')) return ONE_KEY_ROUTE;
   if (path === '/key') return KEY_ROUTE;

@@ -1,6 +1,6 @@
 /**
- * Metrics of the process under the names of Go's runtime, for dashboards made for etcd: each shows the nearest value that V8 has. Metrics
- * without one are 0, as are those of etcd's parts that Quorate lacks: the proxy, the store of version 2, the phases of a database commit.
+ * Process metrics under the names of Go's runtime, for etcd dashboards. Each reports V8's closest equivalent, or 0 if there is none.
+ * Metrics of etcd features that Quorate lacks are also 0: the proxy, the v2 store and the phases of a database commit.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
@@ -128,7 +128,7 @@ export const RUNTIME_ROWS: readonly MetricRow<ProcessReader>[] = [
   ...MISSING_DURATIONS.map((name) => [name, 'histogram', HELP_OF_MISSING, () => NO_TIMES] as const),
 ];
 
-/** Milliseconds for which the values that were read last are used again. */
+/** Milliseconds for which memory statistics are cached. */
 const READING_MS = 100;
 
 /** Reads the values of a scrape once for all rows. */

@@ -184,7 +184,7 @@ function inMilliseconds({ bounds, cumulative, sum }: HistogramSnapshot): Histogr
   return { bounds: bounds.map((bound) => Math.round(bound * 1e6) / 1000), cumulative, sum: sum * 1000 };
 }
 
-/** This metric of etcd has one bound less. */
+/** Drops the first bucket, to match the bounds of etcd's histogram. */
 function withoutFirst({ bounds, cumulative, sum }: HistogramSnapshot): HistogramSnapshot {
   return { bounds: bounds.slice(1), cumulative: cumulative.slice(1), sum };
 }

@@ -7,11 +7,11 @@
 import type { Operation } from '@quorate/client';
 import type { Target } from './target.js';
 
-/** etcd allows 128 by default. One operation is for the mark. */
+/** etcd allows 128 operations by default. One is needed for the progress marker (target.ts). */
 const OPERATIONS_MAX = 120;
 /** etcd allows 1.5 MiB by default. A larger change gets its own transaction. */
 const BYTES_MAX = 1024 * 1024;
-/** More than the mark and its condition need of the 1.5 MiB. */
+/** Bytes reserved in each request for the progress marker and its condition. */
 const MARK_BYTES_MAX = 1024;
 const REQUEST_BYTES_MAX = 1.5 * 1024 * 1024;
 
@@ -34,7 +34,7 @@ export class Batch {
   #lastRevision = 0;
   /** Whether the batch has keys that must not share their revision. */
   #isOrdered = false;
-  /** After the batch, the target has everything up to this revision. */
+  /** Source revision up to which the target is complete once this batch is applied. */
   #revision: number;
 
   constructor(target: Target) {

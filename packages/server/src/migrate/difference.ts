@@ -25,7 +25,7 @@ export class Difference {
   readonly #leased: SourceKey[] = [];
   readonly #others: SourceKey[] = [];
 
-  /** `target`: its keys by name. At some moment, the target had all changes of the source up to `copiedRevision`. */
+  /** `target`: the target's keys by name. `copiedRevision`: the source revision up to which all changes were copied earlier. */
   constructor(target: Map<string, TargetKey>, copiedRevision: number) {
     this.#target = target;
     this.#copiedRevision = copiedRevision;

@@ -1,16 +1,15 @@
 /**
- * Copies the source's leases to the target under the same ids. Each lease gets its full time there, and is renewed only when the source
- * reports a renewal. So it never ends earlier than in the source. It may end later: by one pause between two checks, or, without a renewal
- * since the copy, by the time that had passed then.
+ * Mirrors the source's leases to the target under the same ids. Each copy starts with a full TTL and is renewed whenever the source's lease
+ * would outlive it, so it never expires first. It may expire later: by one polling interval or, if never renewed, by the part of the TTL
+ * that had elapsed when it was copied.
  *
- * When a lease ends in the source, its keys are deleted there, and the copy follows those deletions. In the target the lease is just not
- * renewed.
+ * When a lease expires in the source, the migration replays the deletion of its keys. The target's lease is left to expire.
  */
 import { type Client, ClientError } from '@quorate/client';
 import { persistently } from './target.js';
 
 const LOOK_MIN_MS = 500;
-/** Number of checks of a lease at the source during its time to live. */
+/** Number of times per TTL that a lease is polled at the source. */
 const LOOKS_PER_TTL = 6;
 const AT_ONCE_MAX = 16;
 
@@ -38,22 +37,22 @@ export class LeaseMirror {
     return this.#leases.size;
   }
 
-  /** Whether keys must be compared again. Resets the answer to false. */
+  /** Returns and clears the flag that the target lost a lease, in which case the keys must be compared again. */
   takeLoss(): boolean {
     const hasLost = this.#hasLost;
     this.#hasLost = false;
     return hasLost;
   }
 
-  /** Lease for a copied key: the same, or none if it ended in the source, which then deletes the key. */
+  /** Returns the lease to attach to a copied key: `id`, or 0 if the lease has expired and the source is about to delete the key. */
   async leaseFor(id: bigint): Promise<bigint> {
     if (id === 0n || this.#leases.has(id)) return id;
     return (await this.#copy(id)) ? id : 0n;
   }
 
   /**
-   * The source's keys with leases, by name in latin1. Asks for each lease, because etcd 3.7 and later omits leases in lists of keys without
-   * values.
+   * Maps each leased key of the source (in latin1) to its lease. Queries every lease, because etcd 3.7 and later omits leases from
+   * keys-only ranges.
    */
   async attachments(): Promise<ReadonlyMap<string, bigint>> {
     const ids = await persistently(() => this.#source.leases.list());
@@ -72,7 +71,7 @@ export class LeaseMirror {
     this.#leases.clear();
   }
 
-  /** Copies leases without keys, checks those that are due, and renews the ones that were renewed in the source. */
+  /** Copies new leases, including those without keys. Polls the leases that are due and mirrors their renewals. */
   async look(): Promise<void> {
     const ids = await persistently(() => this.#source.leases.list());
     const nowMs = performance.now();
@@ -82,7 +81,7 @@ export class LeaseMirror {
     ]);
   }
 
-  /** False: the source has no such lease. */
+  /** Copies a lease to the target. Returns false if the source no longer has it. */
   async #copy(id: bigint): Promise<boolean> {
     const { remainingSeconds, grantedSeconds } = await persistently(() => this.#source.leases.timeToLive(id));
     if (remainingSeconds < 0) return false;

@@ -7,9 +7,9 @@
  * 2. Follow: watch all changes from there on, revision by revision.
  * 3. Cut over, when clients no longer write to the source: apply the changes up to its last revision, then compare both clusters.
  *
- * A migration may fail at any moment and be started again. The mark says that the target had all changes up to revision P. On the next
- * copy, a key that last changed at or before P is copied only if the target lacks it, and keys that only the target has are deleted. The
- * same happens when the source compacts revisions before they are read, or when the target has lost a lease.
+ * A migration may fail at any moment and be started again. The progress marker (target.ts) records that the target had all changes up to
+ * revision P. On the next copy, a key that last changed at or before P is copied only if the target lacks it, and keys that only the target
+ * has are deleted. The same happens when the source compacts revisions before they are read, or when the target has lost a lease.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Client, ClientError, type KeyValue, op, type WatchBatch, type WatchEvent } from '@quorate/client';
@@ -36,15 +36,15 @@ export interface MigrationOptions {
   readonly source: Client;
   readonly target: Client;
   /**
-   * Whether the target may have keys before. Those that the source lacks are deleted: at most this number, or with `true` at most as many
-   * as the source has keys. An empty source is always refused.
+   * Whether to accept a non-empty target and delete the keys that the source lacks. A number limits the deletions; `true` limits them to
+   * the source's key count. An empty source is always rejected.
    */
   readonly replaceTarget: boolean | number;
   /** Called before any key of the target is deleted. */
   readonly onReplace?: (replacement: Replacement) => void;
   /** Whether to cut over as soon as the target has everything, without waiting for `cutOver`. */
   readonly untilSynced: boolean;
-  /** Aborted to cut over. */
+  /** Abort this signal to start the cut-over. */
   readonly cutOver: AbortSignal;
   /** Keys copied per second; 0: no limit. */
   readonly keysPerSecond: number;
@@ -66,9 +66,9 @@ export interface MigrationResult extends Contents {
 
 const VALUES_AT_ONCE = 100;
 const LOOK_MS = 500;
-/** Clients may have seen a few later revisions of the source. */
+/** Added when raising the target's revision, because clients may have seen slightly newer revisions of the source. */
 const REVISION_MARGIN = 1_000;
-/** Most restarts in a row without progress, after compactions or lost leases. */
+/** Maximum number of restarts in a row without progress, after compactions or lost leases. */
 const RESTARTS_MAX = 20;
 
 export class Migration {
@@ -146,7 +146,7 @@ export class Migration {
     }
     for (const part of parts(others)) {
       await this.#copyPart(batch, part, revision);
-      // The next part may have more keys of the last revision.
+      // The last revision is not complete yet: the next part may contain more of its keys.
       batch.complete((part.at(-1)?.modRevision ?? 1) - 1);
       await batch.flush();
       await this.#paced(pace, part.length);
@@ -227,7 +227,7 @@ export class Migration {
     const batches = watch.batches();
     const batch = new Batch(this.#target);
     let next = batches.next();
-    // Returning early leaves a read open, which ends with the watch.
+    // Avoid an unhandled rejection: after an early return, this read stays pending until the watch is aborted.
     next.catch(() => undefined);
     try {
       for (;;) {

@@ -33,7 +33,7 @@ export async function checkReplacement(
   return replacement;
 }
 
-/** Both lists are in order of their keys. */
+/** Counts the keys that only the target has, by merging two sorted scans. */
 async function compare(source: Client, target: Client): Promise<Replacement> {
   const there = source.kv.scan({ keysOnly: true });
   let [sourceKeys, targetKeys, deleted] = [0, 0, 0];

@@ -1,5 +1,5 @@
 /**
- * The cluster that keys are copied to. Each transaction also writes a mark with the progress, on condition that the last mark is unchanged.
+ * The cluster that keys are copied to. Each transaction also writes a progress marker, on condition that the previous marker is unchanged.
  * So an attempt whose answer was lost is never applied twice or late, two migrations cannot mix, and the next run knows where to continue.
  */
 import { randomUUID } from 'node:crypto';
@@ -8,7 +8,7 @@ import { type Client, ClientError, type KeyValue, type Operation, op, when } fro
 import { type MessageInit, type PutRequest, SERVICES } from '@quorate/proto';
 import { MigrationFailure } from './failure.js';
 
-/** Key of the mark, which exists only during the migration. The source must not have a key of this name. */
+/** Key of the progress marker, which exists only during the migration. The source must not have a key of this name. */
 export const MARK_KEY = 'quorate/migration-in-progress';
 
 const ATTEMPTS_MAX = 60;
@@ -68,9 +68,9 @@ export class Target {
     return this.#revision;
   }
 
-  /** Applies at most 120 operations on different keys in one revision. `revision`: the progress that they complete. */
+  /** Applies up to 120 operations on distinct keys in one transaction, and advances the progress marker to the source's `revision`. */
   async apply(operations: readonly Operation[], revision: number): Promise<void> {
-    // A unique value, which shows whether an attempt arrived or another program changed the mark.
+    // Make the marker unique, so that a retry can distinguish its own earlier attempt from another writer.
     this.#step += 1;
     const text = JSON.stringify({ sourceClusterId: this.sourceClusterId, revision, run: this.#run, step: this.#step });
     await persistently(async () => {
@@ -95,8 +95,8 @@ export class Target {
   }
 
   /**
-   * Puts a value that is too large for a transaction with a mark. The marks before and after it reveal another migration. If the attempt
-   * arrives late, the final comparison finds the difference.
+   * Puts a value too large to share a transaction with the progress marker. Writing the marker before and after detects a concurrent
+   * migration. If a delayed attempt overwrites newer data, the final verification fails.
    */
   async applyAlone(put: MessageInit<PutRequest>): Promise<void> {
     await this.apply([], this.#revision);
@@ -104,13 +104,13 @@ export class Target {
     await this.apply([], this.#revision);
   }
 
-  /** Removes the mark. */
+  /** Deletes the progress marker. */
   async finish(): Promise<void> {
     await persistently(() => this.client.kv.delete(MARK_KEY));
   }
 }
 
-/** Repeats work that may be repeated for more than half a minute, because clusters elect leaders and machines restart. */
+/** Retries idempotent work after transient errors for about 30 s or more, to outlast elections and restarts. */
 export async function persistently<T>(work: () => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt += 1) {
     try {

@@ -1,5 +1,5 @@
 /**
- * Copies users and roles from one cluster to another. No cluster tells the hashes of its passwords, so each new user gets a new password.
+ * Copies users and roles from one cluster to another. The API does not expose password hashes, so each new user gets a new password.
  *
  * A second run adds what is missing and changes no password.
  */
@@ -13,7 +13,7 @@ export interface CopiedUsers {
   readonly roles: number;
   /** Names of the users that the target did not have. */
   readonly added: readonly string[];
-  /** Whether the source asks its clients for a user. */
+  /** Whether authentication is enabled in the source. */
   readonly isEnabled: boolean;
 }
 
@@ -43,7 +43,7 @@ export async function copyUsers(
   return { roles: roles.length, added, isEnabled };
 }
 
-/** etcd 3.4 has no such method. It answers the others only to root then, so the caller has given a user. */
+/** Whether authentication is enabled. Returns false for etcd 3.4, which has no AuthStatus method. */
 async function asksForUsers({ auth }: Client): Promise<boolean> {
   try {
     return (await auth.status()).enabled;

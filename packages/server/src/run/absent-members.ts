@@ -13,7 +13,7 @@ const LOOK_EVERY_MS = 1000;
 
 export interface AbsenceOptions {
   readonly afterMs: number;
-  /** Number of members that stay, silent or not. */
+  /** Minimum cluster size. No member is removed at or below it. */
   readonly keep: number;
   readonly nowMs?: () => number;
 }
@@ -29,7 +29,7 @@ export class AbsentMembers {
   readonly #log: Log;
   readonly #options: AbsenceOptions;
   readonly #nowMs: () => number;
-  /** By member id; empty unless this member leads. */
+  /** Last activity of each member, by id. Empty unless this member is the leader. */
   readonly #heard = new Map<number, Heard>();
   #lookedAtMs = -Infinity;
   #isRemoving = false;
@@ -45,7 +45,7 @@ export class AbsentMembers {
   look(): void {
     const nowMs = this.#nowMs();
     const status = this.#member.cluster.status();
-    // This process was paused and received nothing, so silence proves nothing.
+    // If this process was paused, it could not receive anything, so the others' silence does not count.
     const stoodStill = nowMs - this.#lookedAtMs > 3 * LOOK_EVERY_MS;
     this.#lookedAtMs = nowMs;
     if (status.role !== 'leader' || stoodStill) this.#heard.clear();
@@ -80,7 +80,7 @@ export class AbsentMembers {
   }
 }
 
-/** Checks until the member stops. */
+/** Periodically removes absent members until this member stops. */
 export function removeAbsentMembers(member: Member, log: Log, options: AbsenceOptions): void {
   const absent = new AbsentMembers(member, log, options);
   const timer = setInterval(() => absent.look(), LOOK_EVERY_MS).unref();

@@ -1,4 +1,4 @@
-/** Options of a server that etcd's flags started, besides its configuration. */
+/** Extra options for a server started with etcd's flags. */
 import type { OpenOptions } from '@quorate/replica';
 import type { EtcdSettings } from '../etcd/settings.js';
 import type { TlsPlan } from '../tls/plan.js';
@@ -11,8 +11,8 @@ export interface EtcdOptions {
   /** host:port of further interfaces for members, besides SERVICE_RAFT_ADDR. */
   readonly peerAddresses: readonly string[];
   readonly settings: Omit<EtcdSettings, 'electionMs'>;
-  /** Undefined: the TLS of the configuration. */
+  /** Overrides the TLS settings in Config. */
   readonly tls?: TlsPlan | undefined;
-  /** Goes to the member as it is. */
+  /** Options passed to the member unchanged. */
   readonly member: Partial<OpenOptions>;
 }

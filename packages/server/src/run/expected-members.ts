@@ -17,7 +17,7 @@
 import type { StaticCluster } from '@quorate/replica';
 import type { Answer } from './founding-quorum.js';
 
-/** A member without a cluster, as the other founders need to know it. */
+/** Identity of a founding member. */
 export interface Founder {
   readonly name: string;
   readonly peerAddress: string;
@@ -30,16 +30,16 @@ export interface FounderAnswer {
   readonly kind: Answer;
   /** The member at the address, if `kind` is `empty`. */
   readonly founder?: Founder | undefined;
-  /** Founders of the member's cluster, which has no leader now. */
+  /** The founders of the responding member's cluster. Reported only while that cluster has no leader. */
   readonly founders?: readonly Founder[] | undefined;
-  /** Whether the member belongs to a cluster, which has no leader now. */
+  /** Whether the responding member already belongs to a cluster, currently leaderless. */
   readonly isMember?: boolean;
 }
 
 export class ExpectedMembers {
   readonly #expected: number;
   readonly #self: Founder;
-  /** Last answer of each address. It stays valid while a founder is silent, because the founder may be starting. */
+  /** The founder last seen at each join address, by index. Kept while the address is silent, because the founder may be starting. */
   readonly #known = new Map<number, Founder>();
 
   constructor(expected: number, self: Founder) {
@@ -51,7 +51,7 @@ export class ExpectedMembers {
   learn(answers: readonly FounderAnswer[]): readonly Founder[] | undefined {
     const { instance } = this.#self;
     const written = answers.find(({ founders }) => founders?.some((founder) => founder.instance === instance));
-    // This member is on the list of founders but its folder is empty: it has not voted yet.
+    // Adopt an existing list that includes this member. This is safe: its folder is still empty, so it has never voted.
     if (written !== undefined) return written.founders;
     for (const [position, { kind, founder }] of answers.entries()) {
       if (kind === 'self') this.#known.set(position, this.#self);
@@ -61,7 +61,7 @@ export class ExpectedMembers {
     const others = answers.length - (isListed ? 1 : 0);
     const isWholeList = others < this.#expected;
     const positions = answers.map((_, position) => position).slice(0, isWholeList ? undefined : this.#expected);
-    // A member that is not a founder has a cluster, so the cluster exists and waits for founders with their data.
+    // If a non-founder already belongs to a cluster, do not create another: that cluster is waiting for its founders to return.
     if (answers.slice(positions.length).some(({ isMember }) => isMember === true)) return undefined;
     const listed = positions.map((position) => this.#known.get(position));
     const founders = isWholeList && !isListed ? [this.#self, ...listed] : listed;

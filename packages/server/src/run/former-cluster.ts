@@ -1,10 +1,10 @@
 /**
- * Detects that a member which is alone in its cluster belongs to an older one.
+ * Detects split brain: this member runs as a single-member cluster while an older cluster still lists it.
  *
  * That happens when a member lost its data folder and founded a cluster while it could reach no other member. When the others return, both
  * clusters would serve clients. The others list this member by name or address under another cluster id.
  *
- * Only a member that is alone asks: other members cannot stop one that has a working quorum.
+ * Only single-member clusters run this check, so outsiders cannot take a larger, working cluster out of service.
  */
 import type { Member, MemberStatus } from '@quorate/replica';
 import { statusAt } from '../http-api/member-status.js';
@@ -65,7 +65,7 @@ const ADVICE =
   'This member reports that it is not ready, so that load balancers avoid it. Save its data if you need it (quorate snapshot save), ' +
   'stop this member, empty its data folder and start it again: it joins the others';
 
-/** The reason why `own` is a second cluster. Undefined: the other cluster does not list this member. */
+/** Describes the conflict if `other` belongs to a different cluster that lists this member. Otherwise returns undefined. */
 export function claimOf(own: MemberStatus, other: MemberStatus): string | undefined {
   const self = own.members[0];
   if (self === undefined || other.clusterId === own.clusterId) return undefined;

@@ -1,5 +1,5 @@
 /**
- * Keeps the founders of this member's cluster in a file beside the log, for founders that were interrupted. The file is written before the
+ * Stores the list of founding members beside the log, so that an interrupted founder can fetch it later. The file is written before the
  * first log entry.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -13,7 +13,7 @@ export function writeFounders(dir: string, founders: readonly Founder[]): void {
   writeFileSync(path.join(dir, NAME), `${JSON.stringify(founders, undefined, 2)}\n`);
 }
 
-/** Undefined: other members founded this cluster, or the file is from a founding that failed. */
+/** Reads the stored founders. Returns undefined if this member is not a founder, or if the file is left over from a failed bootstrap. */
 export function foundersOf(dir: string, clusterId: number): readonly Founder[] | undefined {
   try {
     const founders = readFounders(JSON.parse(readFileSync(path.join(dir, NAME), 'utf8')));

@@ -31,7 +31,7 @@ export interface JoinOptions {
   readonly founding?: (founders: readonly Founder[]) => void;
   /** Milliseconds that a founder waits for unreachable members before it founds a cluster alone. */
   readonly waitForOthersMs?: number;
-  /** Milliseconds for all attempts together. Does not apply if members are expected. */
+  /** Overall timeout for joining, in milliseconds. Ignored if `expect` is above 1. */
   readonly timeoutMs: number;
   readonly log: Log;
   readonly signal?: AbortSignal;
@@ -40,18 +40,18 @@ export interface JoinOptions {
   readonly token?: string | undefined;
 }
 
-/** Short, because members that start together find each other at once. */
+/** The first retry delay is short, so that members started together find each other quickly. */
 const BACK_OFF_FIRST_MS = 50;
 const BACK_OFF_MAX_MS = 2000;
 const BACK_OFF_FACTOR = 1.5;
-/** Random share of a pause, so that members do not ask in step. */
+/** Fraction of each delay that is randomized, so that members do not retry in lockstep. */
 const JITTER = 0.5;
 /** Time limit of one request, so that a silent address leaves time for the others. */
 const ATTEMPT_TIMEOUT_MS = 5000;
-/** Shortest time limit of a request, even after the deadline: a shorter one would hide the reason of earlier failures. */
+/** Minimum request timeout, even past the deadline. Otherwise the last attempt would time out and hide the real error. */
 const ATTEMPT_TIMEOUT_MIN_MS = 500;
 
-/** Time for other members to start, which may still have the data of a cluster. */
+/** Time to wait for other members to start, since they may have the data of an existing cluster. */
 const WAIT_FOR_OTHERS_MS = 5000;
 
 const WAITING_FOR_OTHERS =
@@ -109,7 +109,7 @@ export async function joinCluster(request: JoinRequest, options: JoinOptions): P
 /** How to found the cluster, or why this member waits. `isDoubtful`: members that did not answer may belong to a cluster. */
 type Verdict = (NewCluster & { readonly isDoubtful?: boolean }) | string;
 
-/** One expected member has nobody to wait for. */
+/** The number of founders to wait for, or undefined if only this member is expected. */
 function expectedOf({ expect = 1 }: JoinOptions): number | undefined {
   return expect > 1 ? expect : undefined;
 }
@@ -164,8 +164,8 @@ async function ask(address: string, request: JoinRequest, options: JoinOptions, 
 }
 
 /**
- * Errors that another attempt gets again. `member-exists` is not one: a member that lost its folder gets it until the leader has missed its
- * former self for an election timeout.
+ * Errors that are not worth retrying. `member-exists` is retried: for a member that lost its folder, the error clears once the old instance
+ * has been silent for an election timeout.
  */
 const FINAL_CODES: ReadonlySet<string> = new Set(['invalid-argument', 'join-refused']);
 

@@ -5,7 +5,7 @@ import type { HttpServer } from '../listen/server.js';
 import type { EtcdOptions } from './etcd-options.js';
 import { isForOperators, type PortSecurity } from './open-tls.js';
 
-/** Resolves with the address that SERVER_ADDRESS has taken. After an error some addresses may be in use: close the server. */
+/** Resolves with the bound address of SERVER_ADDRESS. After an error, close the server: some listeners may already be open. */
 export async function listenForClients(
   http: HttpServer,
   tls: PortSecurity,

@@ -8,11 +8,11 @@
 import { constants, fstatSync, openSync, write, writeSync } from 'node:fs';
 import { isatty } from 'node:tty';
 
-/** Most bytes of lines that wait. */
+/** Maximum bytes of buffered lines. */
 export const WAITING_BYTES_MAX: number = 1024 * 1024;
-/** Pause before the next attempt when there was no room. */
+/** Delay before retrying a write after EAGAIN. */
 const RETRY_MS = 20;
-/** Time limit for the last lines of a process. */
+/** Timeout for flushing the buffer at exit. */
 const LAST_LINES_MS = 500;
 const LINE_BREAK = Buffer.from('\n');
 
@@ -27,7 +27,7 @@ export class LineOutput {
   readonly #onLost: (lines: number) => void;
   readonly #waiting: Buffer[] = [];
   #waitingBytes = 0;
-  /** Whether another thread is writing, or a pause is running. */
+  /** Whether an asynchronous write or a retry timer is pending. */
   #isBusy = false;
   /** Whether a part of the first waiting line has been written. */
   #isPartlyWritten = false;
@@ -102,7 +102,7 @@ export class LineOutput {
     this.#writeWaiting();
   }
 
-  /** False: there is no room now. */
+  /** Writes synchronously. Returns false if the write would block. */
   #writeNow(): boolean {
     try {
       return this.#takeResult(null, writeSync(this.#target.fd, this.#next()));
@@ -140,7 +140,7 @@ export class LineOutput {
     return true;
   }
 
-  /** Waits until no line is waiting: while the reader is slow, more lines will be lost. */
+  /** Reports lost lines only once the buffer is empty, because more may be lost while the reader is slow. */
   #reportLost(): void {
     const lines = this.#linesLost - this.#linesReported;
     if (lines === 0 || this.#waiting.length > 0) return;

@@ -10,9 +10,9 @@ import type { Log } from './log.js';
 const LOOK_EVERY_MS = 3_000;
 /** Time without a leader before a warning. An election takes much less. */
 const NO_LEADER_MS = 10_000;
-/** Silence of a follower before a warning, unless two election timeouts are longer. */
+/** Warn about a follower that is silent for this long, or for two election timeouts if that is longer. */
 const SILENT_MS = 5_000;
-/** Pause between two warnings about the same lack of a leader. */
+/** Interval between repeated "no leader" warnings. */
 const REPEAT_MS = 60_000;
 /** Time limit for another member's answer. */
 const ASK_MS = 2_000;
@@ -22,7 +22,7 @@ const COPY =
 const COPIED = `nothing to do if it has moved. ${COPY}`;
 const MORE_MEMORY = 'raise QUORATE_QUOTA_BYTES (--quota-backend-bytes of quorate-etcd)';
 const MORE_HEAP = 'give keys and leases more room in the JavaScript heap (NODE_OPTIONS=--max-old-space-size=MEGABYTES)';
-/** Below this share of the quota, a full store means that the JavaScript heap is full. */
+/** A no-space alarm below this fraction of the quota means that the JavaScript heap is full. */
 const HEAP_SIGN = 0.8;
 const LOST_MAJORITY =
   'start the others again; if they are lost for good, save a snapshot from a remaining member and restore it, or let that member continue alone (docs/lost-majority.md)';
@@ -57,7 +57,7 @@ export class MemberWatch {
   readonly #options: WatchOptions;
   readonly #nowMs: () => number;
   readonly #ask: NonNullable<WatchOptions['ask']>;
-  /** By member id; empty unless this member leads. */
+  /** Last activity of each follower, by id. Empty unless this member is the leader. */
   readonly #followers = new Map<number, Silence>();
   #last: Sight | undefined;
   #isFull = false;
@@ -100,7 +100,7 @@ export class MemberWatch {
     }
   }
 
-  /** A follower answers its leader several times per election timeout. */
+  /** Warns about silent followers. A healthy follower responds several times per election timeout. */
   #lookAtFollowers({ id: own, members }: MemberStatus, { atMs, received }: Sight): void {
     const silentMs = Math.max(SILENT_MS, 2 * this.#options.electionMs);
     for (const { id, name, peerAddress } of members) {
@@ -143,7 +143,7 @@ export class MemberWatch {
       this.#logLeftOut(status, led);
       return;
     }
-    // Candidates exchange messages with every running member between two checks.
+    // Elections cause traffic with every reachable member, so an unchanged byte count means that a member is unreachable.
     const answering = status.members.filter(({ id }) => sight.received[id] !== previous?.[id]).map(named);
     const syncMs = meanMs(since.syncs, sight.syncs);
     const { electionMs } = this.#options;

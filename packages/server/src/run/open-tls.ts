@@ -1,4 +1,4 @@
-/** Opens the certificates of a server that starts, and reports to its log what happens to them. */
+/** Loads a server's certificates at startup, and logs reloads, expiry warnings and TLS errors. */
 import { isUnspecified, parseAddress } from '../config/address.js';
 import type { Config } from '../config/settings.js';
 import { tlsPlan } from '../tls/plan.js';
@@ -27,13 +27,13 @@ const WITHOUT_TLS: PortSecurity = {
   close: () => {},
 };
 
-/** Call it first: without its certificates a server must not listen. */
+/** Loads the certificates. Must succeed before the server starts listening. */
 export async function openTls(config: Config, log: Log, etcdOptions: EtcdOptions | undefined): Promise<PortSecurity> {
   const plan = etcdOptions?.tls ?? tlsPlan(config);
   const { clients, members, selfSigned: own } = plan;
   const isPlain = clients === undefined && members === undefined && own?.clients !== true && own?.members !== true;
   if (isPlain) return WITHOUT_TLS;
-  // Loaded late, because Node.js takes some milliseconds for its TLS.
+  // Imported lazily, because loading node:tls takes several milliseconds.
   const { ServerTls: Opened } = await import('../tls/server-tls.js');
   const {
     raftStoreDir: dir = '.',

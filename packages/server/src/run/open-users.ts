@@ -1,4 +1,4 @@
-/** Prepares the recognition of callers and the audit log of a server. */
+/** Sets up a server's authentication, rate limits and audit log. */
 import type { Member } from '@quorate/replica';
 import { AuditLog } from '../auth/audit.js';
 import { callerOptions } from '../auth/caller-options.js';
@@ -11,11 +11,11 @@ import type { Log } from './log.js';
 export interface ServerUsers {
   readonly callers: Callers;
   readonly audit: AuditLog | undefined;
-  /** Undefined: there are no limits. */
+  /** Undefined if there are no rate limits. */
   readonly requestLimits: RequestLimits | undefined;
 }
 
-/** `member`: undefined until it is open. */
+/** `member` returns undefined until the member is open. */
 export async function openUsers(config: AuthConfig, log: Log, member: () => Member | undefined): Promise<ServerUsers> {
   const callers = new Callers(() => member()?.door.rights() ?? NO_RIGHTS, await callerOptions(config));
   const { auditLog, userRequestsPerSecond: perUser, addressRequestsPerSecond: perAddress } = config;

@@ -49,7 +49,7 @@ export interface OpenMemberOptions
   /** Called only for an empty folder. Undefined: there are no join addresses. */
   readonly join: ((request: JoinRequest) => Promise<JoinResult | NewCluster>) | undefined;
   readonly log: Log;
-  /** @deprecated Repeats the quota and the options that etcd's flags set. Programs may spread it over options of their own. */
+  /** @deprecated A copy of the quota and of the options set by etcd's flags, for callers that merge them into their own options. */
   readonly place?: Partial<OpenOptions>;
 }
 
@@ -63,7 +63,7 @@ export interface ServerModules {
   readonly openMember: OpenMember;
   readonly openStandalone: OpenStandalone;
   readonly log: Log;
-  /** Stops the start: startServer() then rejects with the signal's reason. */
+  /** Aborts startup: startServer() then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
 }
 
@@ -210,7 +210,7 @@ async function openMember(
     join: addresses.length > 0 ? join : undefined,
     locate: (clusterId) => locateMembers(addresses, clusterId, security),
     ...(tls.members && { tls: tls.members.options }),
-    // Clients take their endpoints from the list of members. While plain connections are allowed, not all of them may speak TLS.
+    // Advertise https only when TLS is required. Clients take endpoints from the member list, and until then some may not support TLS.
     ...(tls.isRequired && { clientUrls: etcdOptions?.member.clientUrls ?? [`https://${clientAddress}`] }),
     log,
     onFault,
@@ -279,7 +279,7 @@ class Server implements RunningServer {
     const { api, http, etcd, former, users } = this.#interfaces;
     former.close();
     api.beginStop();
-    // HTTP/2 connections belong to the same listeners, which close only after them.
+    // Close gRPC first: its connections share the HTTP listeners, which cannot finish closing while connections are open.
     const etcdClosed = etcd.close(timeoutMs / 2);
     const drained = Promise.all([http.drain(Math.min(LINGER_MS, timeoutMs / 4)), etcdClosed]).then(() => {});
     await within(drained, timeoutMs / 2);

@@ -13,19 +13,19 @@ interface Setting {
   readonly value: number;
 }
 
-/** Node.js 20: executed bytes of a function's bytecode. V8's default is 67,584. */
+/** Optimization threshold in Node.js 20, in bytes of bytecode executed per function. V8's default is 67,584. */
 const BY_BYTES: Setting = { flag: '--interrupt-budget', value: 16_384 };
-/** Node.js 22 and later, which compile twice: calls of a function before the second, better compilation. V8's default is 3,000. */
+/** Optimization threshold in Node.js 22 and later, in calls before TurboFan (the top tier) compiles a function. V8's default is 3,000. */
 const BY_CALLS: Setting = { flag: '--invocation-count-for-turbofan', value: 1_000 };
 const V8_THAT_COUNTS_CALLS = 12;
 
-/** The option for a V8 of this version. Undefined: the `flags` of the process set it already. */
+/** Returns the flag to set for this V8 version, or undefined if `flags` already contains it. */
 export function earlyOptimization(v8Version: string, flags: readonly string[]): string | undefined {
   const { flag, value } = Number.parseInt(v8Version, 10) < V8_THAT_COUNTS_CALLS ? BY_BYTES : BY_CALLS;
   return isFlagGiven(flag, flags) ? undefined : `${flag}=${value}`;
 }
 
-/** Applies to this process until it ends. */
+/** Lowers V8's optimization threshold for the lifetime of the process. */
 export function optimizeEarly(): void {
   const setting = earlyOptimization(process.versions.v8, process.execArgv);
   if (setting !== undefined) setFlagsFromString(setting);

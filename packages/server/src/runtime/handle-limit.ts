@@ -1,10 +1,10 @@
 /** Keeps connections from using up the limit on open files: a member that cannot open the next file of its log stops. */
 import { readFileSync } from 'node:fs';
 
-/** Handles for the log, snapshots, other members and the program: several times what they need. */
+/** File descriptors reserved for the log, snapshots, peers and the runtime. This is several times what they need. */
 const KEPT_HANDLES = 256;
 
-/** The most connections that leave enough handles, at most `wanted`. Under a low limit, connections get half of the handles. */
+/** Caps `wanted` so that KEPT_HANDLES descriptors remain free. Under a low limit, connections get half of the descriptors. */
 export function connectionsWithin(wanted: number, handlesMax: number): number {
   return Math.min(wanted, Math.max(Math.floor(handlesMax / 2), handlesMax - KEPT_HANDLES));
 }

@@ -37,7 +37,7 @@ export class HeapGrowth {
     this.#growthBytes = Math.min(GROWTH_BYTES, GROWTH_SHARE * memoryBytes);
   }
 
-  /** Sets the option for the present heap. V8 reads it after a collection, so call this regularly. */
+  /** Sets --heap-growing-percent for the current heap size. V8 reads the flag after each collection, so call this regularly. */
   look(): void {
     const { flags } = this.#engine;
     if (isFlagGiven(FLAG, flags)) return;
@@ -49,7 +49,7 @@ export class HeapGrowth {
   }
 }
 
-/** Applies to this process until it ends. */
+/** Keeps adjusting the heap growth for the lifetime of the process. */
 export function letSmallHeapGrow(): void {
   const engine: Engine = {
     flags: process.execArgv,

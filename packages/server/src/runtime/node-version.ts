@@ -3,7 +3,7 @@
 /** Range in npm's notation, the same as in every package.json. */
 export const NODE_VERSIONS = '^20.19 || >=22.2';
 
-/** Undefined: the version is supported. */
+/** Returns an error message, or undefined if the version is supported. */
 export function versionProblem(version: string): string | undefined {
   const [major = 0, minor = 0] = version.split('.').map(Number);
   const isGood = major === 20 ? minor >= 19 : major === 22 ? minor >= 2 : major > 22;
@@ -12,7 +12,7 @@ export function versionProblem(version: string): string | undefined {
     : `Quorate needs Node.js 20.19 or a later 20, or 22.2 or anything newer; this is Node.js ${version}`;
 }
 
-/** Undefined: a server can run here. `versions` is process.versions, where Bun adds its own. */
+/** Returns an error message if the runtime is Bun, which cannot run a server. `versions` is process.versions. */
 export function serverProblem(versions: Readonly<Record<string, string | undefined>>): string | undefined {
   return versions['bun'] === undefined
     ? undefined

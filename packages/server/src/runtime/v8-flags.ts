@@ -1,4 +1,4 @@
-/** Options of V8 that the user gave take precedence over Quorate's. */
+/** V8 flags set by the user take precedence over Quorate's. */
 
 /** `flag`: with its dashes, without a value. `given`: process.execArgv. */
 export function isFlagGiven(flag: string, given: readonly string[]): boolean {

@@ -3,7 +3,7 @@ import { isIP, type Socket } from 'node:net';
 import { type ConnectionOptions, connect } from 'node:tls';
 
 export interface CallSecurity {
-  /** Whether to call without TLS where a server does not speak it. */
+  /** Whether to fall back to plaintext if a server does not support TLS. */
   readonly isPlainAllowed: boolean;
   /** Emits `secureConnect` when the other side has shown a valid certificate. */
   connect(host: string, port: number): Socket;
@@ -13,7 +13,7 @@ export interface CallSecurity {
 export function secureCalls(options: () => ConnectionOptions, isPlainAllowed = false): CallSecurity {
   return {
     isPlainAllowed,
-    // SNI allows only names.
+    // SNI allows host names only, not IP addresses.
     connect: (host, port) => connect({ ...(isIP(host) === 0 && { servername: host }), ...options(), host, port }),
   };
 }

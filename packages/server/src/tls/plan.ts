@@ -6,11 +6,11 @@ import type { Config } from '../config/settings.js';
 export interface ClientPort extends Omit<TlsOptions, 'plain'> {
   /** Whether the common name of a certificate is a user's name. */
   readonly namesUsers: boolean;
-  /** Clients without TLS get nothing, probes and metrics, or everything. */
+  /** Access for clients without TLS: none, only probes and metrics, or full. */
   readonly plain: 'refused' | 'probes' | 'allowed';
 }
 
-/** What an address serves. */
+/** Whether a listen address accepts TLS, plaintext or both. */
 export interface AddressOffer {
   readonly tls: boolean;
   readonly plain: boolean;
@@ -21,9 +21,9 @@ export interface TlsPlan {
   readonly clients: ClientPort | undefined;
   /** Undefined: members connect without TLS. */
   readonly members: TlsOptions | undefined;
-  /** What each host:port for clients serves. Undefined: `clients.plain` decides for all. */
+  /** Protocols accepted on each client host:port. By default, `clients.plain` applies to all addresses. */
   readonly offers?: ReadonlyMap<string, AddressOffer>;
-  /** Ports whose certificate this member makes itself, and its validity. */
+  /** The ports that use a self-signed certificate, and the certificate's validity in days. */
   readonly selfSigned?: { readonly clients: boolean; readonly members: boolean; readonly days: number };
 }
 
@@ -33,12 +33,12 @@ export const FOLDER_FILES = {
   caKey: 'ca.key',
   memberCa: 'members-ca.crt',
   memberCaKey: 'members-ca.key',
-  /** Name of the client that commands use. */
+  /** Base name of the CLI's default client certificate. */
   client: 'client',
   /** Certificate of a server or client by its name. */
   certificate: (name: string) => `${name}.crt`,
   key: (name: string) => `${name}.key`,
-  /** Certificate of a member for the others. */
+  /** A member's certificate for the peer port. */
   memberCertificate: (name: string) => `${name}.member.crt`,
   memberKey: (name: string) => `${name}.member.key`,
 } as const;
@@ -87,7 +87,7 @@ export function tlsPlan(config: Config): TlsPlan {
 
 type Files = Pick<TlsOptions, 'certFile' | 'keyFile' | 'caFile' | 'crlFile'>;
 
-/** Undefined without a certificate. */
+/** Returns the configured files, or undefined if the certificate or its key is not set. */
 function filesOf(given: { readonly [K in keyof Files]: string | undefined }): Files | undefined {
   const { certFile, keyFile, caFile, crlFile } = given;
   if (certFile === undefined || keyFile === undefined) return undefined;

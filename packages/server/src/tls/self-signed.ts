@@ -4,7 +4,7 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { makeCertificate, type TlsOptions } from '@quorate/replica/tls';
 
-/** Uses the certificate in `folder` until it has expired. The files are where etcd keeps its own. */
+/** Reuses the certificate in `folder`, or creates one if it is missing or expired. The file locations match etcd's. */
 export async function selfSigned(
   folder: string,
   hosts: readonly string[],

@@ -17,17 +17,17 @@ import { selfSigned } from './self-signed.js';
 export interface ServerTlsOptions {
   /** Data folder, for certificates that the server makes itself. */
   readonly dir: string;
-  /** Host names and addresses of the server, for the same. */
+  /** Host names and addresses to put in self-signed certificates. */
   readonly hosts: readonly string[];
   readonly isProbe: (path: string) => boolean;
-  /** Gets what happens to the files of the port for clients. The member reports on those of its own port. */
+  /** Notified of certificate reloads on the client port. The member reports those of the peer port. */
   readonly listener: TlsListener;
-  /** Called for certificates of that port which expire soon. */
+  /** Called when a certificate of the client port is about to expire. */
   readonly onExpiry: (expiry: Expiry) => void;
   readonly onRefused: TlsAcceptorOptions['onRefused'];
 }
 
-/** Most handshakes of clients at the same time: about 60 ms of work for the main thread. */
+/** Maximum number of handshakes of clients at the same time: about 60 ms of work for the main thread. */
 const HANDSHAKES_MAX = 32;
 
 export class ServerTls {
@@ -81,7 +81,7 @@ export class ServerTls {
     return { namesUsers: port.namesUsers, accept: (options) => new TlsAcceptor({ ...common, ...options }) };
   }
 
-  /** What an address for clients serves. `serves`: the only paths there. */
+  /** Returns the paths and protocols to serve on a client address. `serves` restricts the paths. */
   offerAt(address: string, serves?: (path: string) => boolean): Interface {
     const offer = this.#offers?.get(address);
     if (this.#port === undefined || offer?.tls === false) return { serves };
@@ -115,7 +115,7 @@ function optionsOf({ namesUsers: _namesUsers, plain: _plain, ...options }: Clien
   return options;
 }
 
-/** Puts certificates that the server makes itself in place of the files. */
+/** Substitutes self-signed certificates on the ports for which the plan requests them. */
 async function withOwn(
   { clients, members, selfSigned: own }: TlsPlan,
   { dir, hosts }: ServerTlsOptions,
