@@ -3,7 +3,7 @@ export function assert(condition: boolean, message: () => string): asserts condi
   if (!condition) assertionFailed(message());
 }
 
-/** For hot paths, which would otherwise create a `message` function on each call. */
+/** Fails an assertion directly. Hot paths use this to avoid allocating assert()'s `message` closure. */
 export function assertionFailed(message: string): never {
   throw new Error(`assertion failed: ${message}`);
 }

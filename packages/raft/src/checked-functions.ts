@@ -1,7 +1,4 @@
-/**
- * The functions on configurations that the package exports, with checks of their arguments. Wrong ones throw a RangeError that names the
- * argument.
- */
+/** Exported wrappers of the configuration functions. They validate their arguments and throw a RangeError that names the invalid one. */
 import { checkBytes, checkConfig, checkConfigChange, checkInteger, checkVoters, refuse } from './checks.js';
 import * as changes from './config-change.js';
 import * as codec from './config-change-codec.js';

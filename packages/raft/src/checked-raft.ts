@@ -96,7 +96,7 @@ export class CheckedRaft extends Raft {
   }
 }
 
-/** A core that checks what it begins with, and no later arguments. */
+/** Creates a core that validates its config and initial state, but not the arguments of later calls. */
 export function openRaft(config: RaftConfig, initial: InitialState): Raft {
   return new Raft(checkedConfig(config, initial), initial);
 }
@@ -156,7 +156,7 @@ function checkInitial(initial: InitialState): void {
   checkEntries('entries', entries, compacted.index, compacted.term);
 }
 
-/** Checks a random number. A wrong one could make a member campaign at once, or never. */
+/** Validates a result of random(). A bad value could make a member campaign immediately, or never. */
 function drawn(value: number, bound: number): number {
   if (!(Number.isSafeInteger(value) && value >= 0 && value < bound)) {
     refuse('the answer of random()', value, `an integer in [0, ${bound})`);

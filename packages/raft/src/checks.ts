@@ -100,7 +100,7 @@ export function refuse(name: string, value: unknown, allowed: string): never {
   throw new RangeError(`${name} is ${shown(value)}; allowed: ${allowed}`);
 }
 
-/** Objects are not converted, because their toString() may be missing or throw. */
+/** Formats a value for an error message. Objects are not stringified, because their toString() may be missing or throw. */
 export function shown(value: unknown): string {
   return typeof value === 'object' && value !== null ? 'an object' : String(value);
 }

@@ -13,7 +13,7 @@ import type { ConfigChange, SingleChange } from './types.js';
 /** First byte of the encoding. A new format needs a new version. */
 export const CONFIG_CHANGE_VERSION = 1;
 
-/** Thrown for bytes that are no configuration change of this version. */
+/** Thrown if the bytes are not a valid configuration change in this format version. */
 export class ConfigChangeDecodeError extends Error {
   override readonly name = 'ConfigChangeDecodeError';
   /** Position in the bytes where the error was found. */
@@ -72,7 +72,7 @@ export function decodeConfigChange(bytes: Uint8Array): ConfigChange {
   return { changes, transition, context };
 }
 
-/** Fails for an unknown name, which would be decoded as another one. */
+/** Returns the code for `name`. Asserts that the name is known; otherwise it would decode as a different name. */
 function codeOf(codes: Readonly<Record<string, number>>, name: string): number {
   const code = Object.hasOwn(codes, name) ? codes[name] : undefined;
   assert(code !== undefined, () => `${name} has no code`);
@@ -87,7 +87,7 @@ function pushVarint(bytes: number[], value: number): void {
   bytes.push(left);
 }
 
-/** Bytes of 2^53-1 in groups of 7 bits. */
+/** Length of the largest varint, 2^53-1. */
 const VARINT_BYTES_MAX = 8;
 
 class Reader {

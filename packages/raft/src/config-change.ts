@@ -14,7 +14,7 @@
  */
 import type { ConfigChange, ConfigState, MemberId, SingleChange } from './types.js';
 
-/** Largest number of single changes in one ConfigChange. */
+/** Maximum number of single changes in one ConfigChange. */
 export const CONFIG_CHANGES_MAX = 1_024;
 
 /** Thrown if a change does not fit the configuration, or the configuration is invalid. The messages are those of etcd-io/raft. */
@@ -54,7 +54,7 @@ export function applyConfigChange(config: ConfigState, change: ConfigChange): Co
   }
 }
 
-/** True for the change that ends a joint configuration. With a joint transition, an empty change enters one that changes nothing. */
+/** True for an empty `auto` change, which leaves a joint configuration. An empty change with a joint transition enters one instead. */
 export function leavesJoint(change: ConfigChange): boolean {
   return change.changes.length === 0 && change.transition === 'auto';
 }

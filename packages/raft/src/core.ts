@@ -34,11 +34,11 @@ export class Core {
   role: Role = 'follower';
   leader: MemberId = NO_MEMBER;
 
-  /** Configuration as of the last applied entry. Raft thesis 4.1 lets a change count earlier. */
+  /** Configuration as of the last applied entry. This differs from Raft thesis 4.1, where a change takes effect when it is appended. */
   config: ConfigState;
   /**
-   * Index of the last configuration change in the log, or a higher one. No new change may be proposed before it is applied, so at most one is
-   * ever unapplied.
+   * Upper bound on the index of the last configuration change in the log. No new change may be proposed until this index is applied, so at
+   * most one change is pending.
    */
   pendingConfigIndex = 0;
   /** Index of the last committed configuration entry. */
@@ -49,13 +49,13 @@ export class Core {
   /** Followers: ticks since the last message from the leader. Candidates: since the campaign began. Leaders: since the last check-quorum. */
   electionElapsed = 0;
   heartbeatElapsed = 0;
-  /** Random ticks in [electionTicks, 2 x electionTicks), new with every role and campaign (Raft paper 5.2). */
+  /** Election timeout in ticks, redrawn from [electionTicks, 2 x electionTicks) on every role change and campaign (Raft paper 5.2). */
   electionTimeout = 0;
-  /** With lease reads: time by now() until which this member votes only for candidates that the leader ordered to campaign. */
+  /** With lease reads, this member grants no votes until now() reaches this time, except in a leadership transfer. */
   promisedUntil: number = Number.NEGATIVE_INFINITY;
   /** Answers to the current campaign. */
   readonly votes: Map<MemberId, boolean> = new Map();
-  /** True if the leader ordered a campaign that waits until the committed configuration entries are applied. */
+  /** True if the leader has requested a campaign, and the campaign is deferred until committed configuration entries are applied. */
   campaignOrdered = false;
 
   /** Leader: log position of each member, including this one unless it was removed. Empty in other roles. */
@@ -64,7 +64,7 @@ export class Core {
   peers: MemberId[] = [];
   /** Leader: members that get an append even without new entries, because they answered a heartbeat or refused an append. */
   readonly appendOwed: Set<MemberId> = new Set();
-  /** Leader: true if something has changed since the last appends. The next Ready contains one append per member for all of it. */
+  /** Leader: true if there may be new appends to send. The next Ready batches them per member. */
   appendsDue = false;
   /** Leader: an unapplied entry removes this member's vote. Nothing may be appended after it (transfer.ts). */
   removalInLog = false;
@@ -74,16 +74,16 @@ export class Core {
 
   transferee: MemberId = NO_MEMBER;
   transferElapsed = 0;
-  /** True if a TimeoutNow was sent in this term. Voters ignore their lease for its receiver, so this leader has no lease. */
+  /** True if a TimeoutNow was sent in this term. The leader's lease is then void, because voters may elect the recipient at any time. */
   leaseBroken = false;
   /** Removed leader: for each member, the first round of heartbeats that carried the commit index of the removal. */
   readonly farewellRounds: Map<MemberId, number> = new Map();
-  /** Removed leader: members that know durably that the removal is committed. */
+  /** Removed leader: the members that have persisted a commit index covering the removal. */
   readonly farewellKnown: Set<MemberId> = new Set();
 
   /** Messages that can be sent at once. */
   messages: Message[] = [];
-  /** Messages that promise something which must be durable first. */
+  /** Messages that may be sent only after the state that they acknowledge is durable. */
   messagesAfterPersist: Message[] = [];
   readStates: ReadState[] = [];
   /** Snapshot that has replaced the log and that no Ready has reported yet. */
@@ -117,7 +117,7 @@ export class Core {
     this.vote = hardState.vote;
     this.config = applied.config;
     this.configCommit = this.log.configEntryBetween(this.log.applied, this.log.commit);
-    // After a restart, keep a promise that an earlier run may have made to a leader.
+    // Before the restart this member may have granted a lease to a leader, so keep honouring it.
     if (options.reads === 'lease' && hardState.term > 0) this.promise();
     // The log may prove a higher commit index than the hard state. The next Ready then reports it.
     this.hardStateReported = { term: this.term, vote: this.vote, commit: Math.min(hardState.commit, this.log.commit) };
@@ -139,12 +139,12 @@ export class Core {
     this.messages.push(message);
   }
 
-  /** For messages that promise a vote or stored entries. They leave once the Ready that contains them is durable. */
+  /** Queues a message that grants a vote or acknowledges entries. It is sent once its Ready is durable. */
   sendAfterPersist(message: Message): void {
     this.messagesAfterPersist.push(message);
   }
 
-  /** True if this member may vote and lead. Other members still answer vote requests, since the candidate may know a newer configuration. */
+  /** True if this member is a voter and may lead. Non-voters still answer vote requests: the candidate may know a newer configuration. */
   get isVoter(): boolean {
     return isVoter(this.config, this.id);
   }

@@ -10,7 +10,7 @@ import { describeConfig } from './config-change.js';
 import { decodeConfigChange } from './config-change-codec.js';
 import type { ConfigChange, Entry, Message, RaftStatus, Ready, SnapshotMetadata } from './types.js';
 
-/** Longest data that is shown; beyond it, the size. */
+/** Data longer than this is shown only as a byte count. */
 const DATA_SHOWN_BYTES_MAX = 32;
 const FIRST_PRINTABLE = 0x20;
 const LAST_PRINTABLE = 0x7e;
@@ -79,7 +79,7 @@ function describeRound(round: number): string {
   return round === 0 ? '' : ` round=${round}`;
 }
 
-/** One line per duty; an empty Ready has one line. */
+/** Formats a Ready as a header line followed by one line per work item. */
 export function describeReady(ready: Ready): string[] {
   const { softState, hardState, snapshot, entries, committedEntries } = ready;
   const lines = [`ready ${ready.id}${ready.mustSync ? ' sync' : ''}`];

@@ -34,7 +34,7 @@ export function handleAppend(core: Core, message: AppendMessage): void {
     () => `append after ${previousIndex} does not hold the entries up to ${lastNewIndex}`,
   );
   refuseOtherHistory(core, message);
-  // Committed entries agree with every leader, also where they are compacted [B20].
+  // Committed entries match every leader's log, even if compacted here, so acknowledge up to the commit index [B20].
   if (previousIndex < log.commit) {
     accept(core, from, log.commit);
     return;
@@ -83,15 +83,15 @@ export function handleHeartbeat(core: Core, message: HeartbeatMessage): void {
     readContext: message.readContext,
   } as const;
   const { hardStatePersisted, options } = core;
-  // A removed leader relies on this answer to mean that this member knows of the removal, so that must be durable (transfer.ts).
+  // A removed leader takes this response as proof that its removal is known here, so persist the commit index first (transfer.ts).
   const confirmsConfig = core.configCommit > hardStatePersisted.commit;
-  // The answer renews a lease, which a restarted member keeps only if its stored term shows that it ran before (inLease).
+  // The response renews the leader's lease. A restarted member honours leases only if it has a stored term (inLease), so persist first.
   const isForgetful = options.reads === 'lease' && hardStatePersisted.term === 0;
   if (confirmsConfig || isForgetful) core.sendAfterPersist(response);
   else core.send(response);
 }
 
-/** The snapshot's data are durable at this point. Replaces the log by the snapshot, or keeps the log if it is as good. */
+/** Handles a snapshot whose data is already durable. The snapshot replaces the log unless the log already covers it. */
 export function handleInstallSnapshot(core: Core, message: InstallSnapshotMessage): void {
   if (restore(core, message.snapshot)) accept(core, message.from, core.log.lastIndex);
   else accept(core, message.from, core.log.commit);
@@ -100,7 +100,7 @@ export function handleInstallSnapshot(core: Core, message: InstallSnapshotMessag
 /** Returns true if the log and the configuration were replaced. */
 function restore(core: Core, snapshot: SnapshotMetadata): boolean {
   const { log } = core;
-  // An old snapshot. With the committed index but another term, it comes from another cluster [B23].
+  // Ignore a stale snapshot. A snapshot at the commit index but with a different term comes from another cluster [B23].
   if (snapshot.index <= log.commit) return false;
   if (log.matches(snapshot.index, snapshot.term)) {
     // The log contains this position, and possibly later entries, so it stays [B5] [B64]. Everything up to the position is committed.
@@ -110,7 +110,7 @@ function restore(core: Core, snapshot: SnapshotMetadata): boolean {
   // A snapshot from before this member was added would remove it from its own configuration.
   if (!configMembers(snapshot.config).includes(core.id)) return false;
   log.reset(snapshot);
-  // Configurations in the log are gone with it [B24].
+  // Configuration entries were discarded with the log, so adopt the snapshot's configuration [B24].
   core.config = snapshot.config;
   core.pendingConfigIndex = 0;
   // The snapshot's configuration is durable together with its index.
@@ -131,17 +131,14 @@ export function handleResignation(core: Core): void {
   if (core.options.priority > 0) handleTimeoutNow(core);
 }
 
-/** Starts an ordered campaign that waited for entries to be applied. */
+/** Starts a campaign that the leader requested and that was deferred until configuration entries were applied. */
 export function resumeOrderedCampaign(core: Core): void {
   if (!core.campaignOrdered || core.role !== 'follower' || core.hasUnappliedConfig) return;
   core.campaignOrdered = false;
   campaign(core, 'transfer');
 }
 
-/**
- * Acknowledges all entries up to `index`, once they are durable. Several appends of one turn get only the last acknowledgement, which covers
- * the others.
- */
+/** Acknowledges all entries up to `index` once they are durable. Consecutive acknowledgements in one turn are coalesced into the last. */
 function accept(core: Core, to: MemberId, index: number): void {
   const response: AppendResponseMessage = {
     type: 'append-response',

@@ -10,7 +10,7 @@
  */
 import { assert } from './assert.js';
 
-/** Slots for the first message. The ring doubles when needed, so idle followers cost little. */
+/** Initial capacity. The ring doubles when needed, so idle followers use little memory. */
 const SLOTS_MIN = 4;
 
 export class Inflights {

@@ -1,6 +1,6 @@
 /**
- * The core for the members of this workspace, without checks of arguments: what members pass was checked when it was decoded. Each message, each
- * entry and each request would pay for them again. No stability promised.
+ * Internal entry point for this workspace, with no stability guarantee. It skips argument validation: inputs are validated when decoded,
+ * and checking again would slow down every message, entry and request.
  */
 export { openRaft } from './checked-raft.js';
 export { checkInvariants, configMembers, isVoter } from './config-change.js';

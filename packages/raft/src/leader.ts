@@ -1,4 +1,4 @@
-/** The leader's side: answers of followers, the owner's reports about followers, and ticks. */
+/** Leader-side handling of follower responses, the owner's reports about followers, and ticks. */
 import type { Core } from './core.js';
 import { becomeFollower } from './election.js';
 import { leaveJointIfDue } from './membership.js';
@@ -24,11 +24,11 @@ function heardFrom(core: Core, progress: Progress): void {
 }
 
 function rejected(core: Core, progress: Progress, message: AppendResponseMessage): void {
-  // The follower's log has at most hintTerm up to hintIndex, so it cannot agree where this log has a higher term. Both searches together skip a
-  // whole term per round trip [B59].
+  // The follower's terms up to hintIndex are at most hintTerm, so entries here with a higher term cannot match. Together with the
+  // follower's own search, this skips a whole term per round trip [B59].
   const { hintIndex, hintTerm } = message;
   const hint = hintTerm > 0 ? core.log.lastPositionAtOrBelowTerm(hintIndex, hintTerm).index : hintIndex;
-  // A late refusal changes nothing [B22].
+  // Ignore a stale rejection [B22].
   if (!progress.maybeDecrementTo(message.index, hint)) return;
   if (progress.state === 'replicate') progress.becomeProbe();
   // The refused position is inside the log, so there is an entry to send again.
@@ -47,7 +47,7 @@ function accepted(core: Core, progress: Progress, message: AppendResponseMessage
       progress.becomeReplicate();
       break;
     case 'snapshot':
-      // The log reaches the follower again, through this snapshot or otherwise.
+      // Resume replication once the follower can catch up from the log, whether or not this snapshot got it there.
       if (progress.match + 1 >= core.log.firstIndex || progress.match >= progress.pendingSnapshot) {
         progress.becomeProbe();
         progress.becomeReplicate();
@@ -78,7 +78,7 @@ export function handleHeartbeatResponse(core: Core, message: HeartbeatResponseMe
   acknowledgeFarewell(core, from, readContext);
 }
 
-/** Messages to the member fail, so those in flight are probably lost. */
+/** Handles a report that the member is unreachable. In-flight appends are probably lost, so fall back to probing. */
 export function handleUnreachable(core: Core, id: MemberId): void {
   const progress = core.progress.get(id);
   if (progress === undefined || id === core.id) return;
@@ -140,8 +140,8 @@ function quorumIsActive(core: Core): boolean {
 }
 
 /**
- * Steps down, and asks the voter with the longest log to campaign. The others may still hear this member: without the request they would
- * wait for another election timeout. The request is no TimeoutNow, because that also obliges members that never campaign by themselves.
+ * Steps down and asks the voter with the longest log to campaign. Followers that still receive this leader's messages would otherwise wait
+ * another election timeout. TimeoutNow is not used, because it would force even a member with priority 0 to campaign.
  */
 function resign(core: Core): void {
   const successor = longestVoter(core, () => true);

@@ -27,9 +27,9 @@ import { type Write, WriteQueue } from './writes.js';
 
 const NO_ENTRIES: readonly Entry[] = Object.freeze([]);
 const NO_DATA = new Uint8Array(0);
-/** Fills the slots of packed entries. */
+/** Placeholder for array slots whose entries have moved to PackedEntries. */
 const DEAD: Entry = Object.freeze({ index: 0, term: 0, type: 'normal', data: NO_DATA });
-/** Least number of dead slots that is worth copying the array. */
+/** The array is shrunk only when it has at least this many dead slots. */
 const DEAD_SLOTS_MIN = 1_024;
 
 export interface LogPosition {
@@ -133,7 +133,7 @@ export class RaftLog {
     return this.termAt(index) === term;
   }
 
-  /** Raft paper 5.4.1: the later last term wins, and only between equal terms the longer log [B18]. */
+  /** Compares logs by last term, and by length only if the terms are equal (Raft paper 5.4.1) [B18]. */
   isUpToDate(lastIndex: number, lastTerm: number): boolean {
     return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex);
   }
@@ -179,7 +179,8 @@ export class RaftLog {
   }
 
   /**
-   * The last position at or before `index` with at most `term`: where this log may agree with one that has `term` at `index` (Raft paper 5.3).
+   * Finds the last entry at or before `index` whose term is at most `term`. That is the latest point where this log can match a log that
+   * has `term` at `index` (Raft paper 5.3).
    *
    * Leader and follower both use it, so a mismatch costs one round trip per term instead of one per entry. Term 0 marks a position before the
    * log in memory; it is committed, so the logs agree there.
@@ -238,7 +239,7 @@ export class RaftLog {
     return page;
   }
 
-  /** Ignores an index that a snapshot has overtaken [B19]. */
+  /** Advances the applied index. Ignores an index that an installed snapshot already covers [B19]. */
   appliedTo(index: number): void {
     if (index <= this.applied) return;
     assert(index <= this.handedToApply, () => `applied ${index} but only ${this.handedToApply} was handed out`);
@@ -261,7 +262,7 @@ export class RaftLog {
     return this.handedToWrite < this.lastIndex;
   }
 
-  /** Entries that were not given out to be written yet. Call handedOut() afterwards. */
+  /** Returns the entries not yet passed to the owner for writing. Call handedOut() afterwards. */
   takeEntriesToWrite(): readonly Entry[] {
     const entries = this.slice(this.handedToWrite + 1, Number.POSITIVE_INFINITY);
     this.handedToWrite = this.lastIndex;
@@ -323,7 +324,7 @@ export class RaftLog {
   }
 
   /**
-   * Commit index that the log itself proves; 0 if none.
+   * Lower bound on the commit index, inferred from the log's entries; 0 if there is none.
    *
    * A leader appends a configuration change only when the previous one is committed. So all configuration entries but the last are committed.
    */

@@ -64,7 +64,7 @@ export function leaveJointIfDue(core: Core): void {
 export function applyConfigEntry(core: Core, entry: Entry): ConfigState {
   const { log } = core;
   assert(entry.type === 'config', () => `entry ${entry.index} is not a configuration change`);
-  // A snapshot with a later configuration has overtaken this entry.
+  // An installed snapshot already covers this entry and has a newer configuration.
   if (entry.index <= log.applied) return core.config;
   const skipped = log.configEntryBetween(log.applied, entry.index - 1);
   assert(skipped === 0, () => `configuration entry ${entry.index} applied before ${skipped}`);

@@ -18,9 +18,9 @@ import type { Entry, EntryType } from './types.js';
 
 const CHUNK_ENTRIES = 256;
 const SLAB_BYTES: number = 64 * 1024;
-/** Largest data that are copied into slabs. Larger ones usually have a buffer of their own, and would waste the ends of slabs. */
+/** Entry data up to this size is copied into slabs. Larger data usually has its own buffer and would waste space at the end of a slab. */
 const COPIED_BYTES_MAX: number = 4 * 1024;
-/** Most slabs and chunks kept for reuse. */
+/** Maximum numbers of free slabs and chunks kept for reuse. */
 const FREE_SLABS_MAX = 64;
 const FREE_CHUNKS_MAX = 64;
 
@@ -55,7 +55,7 @@ export class PackedEntries {
     this.#lastIndex = index;
   }
 
-  /** Index of the last entry; if there is none, of the last dropped one. */
+  /** Index of the last entry, or of the last dropped entry if the queue is empty. */
   get lastIndex(): number {
     return this.#lastIndex;
   }

@@ -60,21 +60,21 @@ export class Progress {
    * True if a message came from the member since the last election timeout began. Also true for new members, which have had no time to answer.
    */
   recentlyActive = true;
-  /** Tick of the last message from the member; at first, when the leader began to count. */
+  /** Tick of the member's last message. Initially the tick at which this Progress was created. */
   heardTick: number;
   /** Value of `recentlyActive` before the last check-quorum. */
   activeBefore = false;
   /**
-   * True while sending is paused: in `probe` after a probe, in `replicate` with a full window. Any answer ends the pause, also that to a
-   * heartbeat, so lost messages never stop replication for good.
+   * True while sending is paused: in `probe` after a probe, in `replicate` when the window is full. Any response, even to a heartbeat, ends
+   * the pause, so lost messages cannot stall replication forever.
    */
   probeSent = false;
   learner: boolean;
   /** Append messages in flight. Invariant: empty outside `replicate`. */
   readonly inflights: Inflights;
   /**
-   * Commit index in the last message. It goes back when that message was probably lost or refused, and with a heartbeat, which carries at most
-   * `match`.
+   * The commit index last sent to the member. It decreases if that message was probably lost or rejected, or after a heartbeat, whose
+   * commit index is capped at `match`.
    */
   #commitSent = 0;
 
@@ -124,7 +124,7 @@ export class Progress {
   }
 
   /**
-   * Notes that the member has stored everything up to `index`. False if that was known.
+   * Records that the member has stored everything up to `index`. Returns false for a stale acknowledgement.
    *
    * The caller frees the window (inflights.freeUpTo) and changes the state.
    */
@@ -145,16 +145,16 @@ export class Progress {
    */
   maybeDecrementTo(rejected: number, hint: number): boolean {
     if (this.state === 'replicate') {
-      // An entry acknowledged meanwhile cannot be refused: messages may arrive late or twice.
+      // A rejection at or below `match` is stale: messages can be delayed or duplicated.
       if (rejected <= this.match) return false;
       this.next = this.match + 1;
     } else if (this.state === 'probe') {
-      // Only one probe is in flight at a time, so this refusal is late.
+      // Only one probe is in flight at a time, so a rejection of any other index is stale.
       if (rejected !== this.next - 1) return false;
       this.next = Math.max(Math.min(rejected, hint + 1), this.match + 1);
       this.probeSent = false;
     } else {
-      // The refusal is older than the snapshot, after which the log continues.
+      // The rejection predates the pending snapshot, so it is stale.
       return false;
     }
     // The refused message did not deliver its commit index.
@@ -171,7 +171,7 @@ export class Progress {
   sentEntries(count: number, bytes: number): void {
     assert(this.state !== 'snapshot', () => 'append sent while a snapshot is under way');
     if (this.state === 'probe') {
-      // `next` stays until the answer. An empty append is a probe, too.
+      // `next` does not advance until the response arrives. An empty append also counts as a probe.
       this.probeSent = true;
       return;
     }
@@ -184,7 +184,7 @@ export class Progress {
     this.#check();
   }
 
-  /** True if nothing may be appended now. After a heartbeat's answer, a full window takes one empty append. */
+  /** True if no append may be sent now. After a heartbeat response, one empty append is allowed even if the window is full. */
   isPaused(): boolean {
     return this.state === 'snapshot' || this.probeSent;
   }
@@ -194,7 +194,7 @@ export class Progress {
     this.#commitSent = commit;
   }
 
-  /** True if sending `commit` could raise the member's commit index. Prevents appends that only repeat a known or useless one. */
+  /** True if sending `commit` could advance the member's commit index. Used to avoid redundant empty appends. */
   canBumpCommit(commit: number): boolean {
     return commit > this.#commitSent && this.#commitSent < this.next - 1;
   }

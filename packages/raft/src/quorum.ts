@@ -22,7 +22,7 @@ export interface QuorumConfig {
   readonly votersOutgoing: readonly MemberId[];
 }
 
-/** `pending`: the missing votes can still win. `lost`: they cannot. */
+/** `pending` means that the outstanding votes could still form a majority; `lost` means that they cannot. */
 export type VoteResult = 'won' | 'lost' | 'pending';
 
 /** Size of a majority of `voterCount` voters. */
@@ -52,7 +52,7 @@ export function voteResult(config: QuorumConfig, voteOf: (id: MemberId) => boole
   return incoming === 'won' && outgoing === 'won' ? 'won' : 'pending';
 }
 
-/** Halves with up to this many voters are sorted without allocating memory. */
+/** Voter sets up to this size are sorted without allocating. */
 const SCRATCH_VOTERS_MAX = 7;
 
 const scratch = new Float64Array(SCRATCH_VOTERS_MAX);

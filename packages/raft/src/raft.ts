@@ -87,7 +87,7 @@ export class Raft {
     if (!hasPromised(core)) campaign(core, 'pre-vote');
   }
 
-  /** Handles a message from another member. It may be late or doubled, or come from a member that is not in the configuration. */
+  /** Handles a message from another member. The message may be delayed, duplicated, or from a member outside the configuration. */
   step(message: Message): void {
     const { core } = this;
     assert(message.to === core.id, () => `message for ${message.to} given to ${core.id}`);
@@ -119,8 +119,8 @@ export class Raft {
   }
 
   /**
-   * Requests an index from which a read is linearizable. It comes as a ReadState, or never if the leader changes or a message is lost: then ask
-   * again with a new context.
+   * Requests a read index for a linearizable read. The result arrives as a ReadState. If the leader changes or a message is lost, no result
+   * arrives; retry with a new context.
    *
    * Contexts must ascend, also after a restart. Returns false if no leader is known or too many reads wait.
    */
@@ -135,7 +135,7 @@ export class Raft {
   /**
    * Hands leadership to `to`, or with NO_MEMBER to the best voter. A follower forwards the request to the leader.
    *
-   * Returns false if nothing was started: no leader is known, or the target is the leader itself or no voter.
+   * Returns false if nothing was started: no leader is known, or the target is the leader itself or is not a voter.
    */
   transferLeadership(to: MemberId): boolean {
     const { core } = this;
@@ -151,8 +151,8 @@ export class Raft {
   }
 
   /**
-   * Starts an election at once, with a pre-vote. Returns false without any effect if this member may not lead now, or has promised the leader
-   * not to.
+   * Starts an election immediately, beginning with a pre-vote. Returns false and does nothing if this member cannot lead now or is bound by
+   * the leader's lease.
    */
   campaign(): boolean {
     const { core } = this;
@@ -163,8 +163,8 @@ export class Raft {
   }
 
   /**
-   * Number of coming ticks that only advance counters. The owner may make these calls of tick() late, but before any other input. 0 without
-   * a leader.
+   * Number of upcoming ticks that only advance counters; 0 if there is no leader. The owner may defer these tick() calls, but must make
+   * them before any other input.
    */
   get idleTicks(): number {
     const { core } = this;
@@ -221,8 +221,8 @@ export class Raft {
   }
 
   /**
-   * Allows the log in memory to drop entries up to `index`. It keeps those that are not applied or not durable, and those that a member needs
-   * after the snapshot that it is receiving.
+   * Drops in-memory entries up to `index`. Entries are kept if they are not yet applied, not yet durable, or needed by a member to catch up
+   * after a snapshot in flight.
    */
   compact(index: number): void {
     const { core } = this;
@@ -320,17 +320,17 @@ export class Raft {
     const { core } = this;
     if (core.role !== 'leader') return 'not-leader';
     if (core.transferee !== NO_MEMBER || core.removalInLog || core.isRetiring) return 'transferring';
-    // The first proposal always fits: a low limit would otherwise refuse a large one for ever.
+    // With nothing uncommitted, accept any size. Otherwise a proposal larger than the limit could never succeed.
     const full = core.uncommittedBytes > 0 && core.uncommittedBytes + bytes > core.options.uncommittedBytesMax;
     return full && bytes > 0 ? 'full' : undefined;
   }
 
-  /** Handles the term of a message from a higher one. Returns false if the message is to be ignored. */
+  /** Handles a message with a higher term, stepping down if necessary. Returns false if the message must be ignored. */
   #acceptHigherTerm(message: Message): boolean {
     const { core } = this;
     switch (message.type) {
       case 'pre-vote':
-        // While a leader is active, no member needs this vote, unless the leader itself ordered the campaign.
+        // Ignore the request while a leader is active, unless it is part of a leadership transfer.
         return message.transfer || !inLease(core);
       case 'vote':
         if (!message.transfer && inLease(core)) return false;
@@ -359,7 +359,7 @@ export class Raft {
     }
   }
 
-  /** Sends the current term to leaders and candidates of an earlier one, which would otherwise never learn it [B46]. */
+  /** Replies with the current term to a stale leader or candidate, which might otherwise never learn of the new term [B46]. */
   #answerLowerTerm(message: Message): void {
     const { core } = this;
     const { from: to, type } = message;
@@ -428,7 +428,7 @@ export class Raft {
     const { core } = this;
     assert(core.role !== 'leader', () => `${message.type} from ${message.from}: two leaders in term ${core.term}`);
     if (core.role !== 'follower') {
-      // The order changes nothing, because this member already campaigns.
+      // Ignore TimeoutNow: this member is already campaigning.
       if (message.type === 'timeout-now') return;
       becomeFollower(core, core.term, message.from);
     }

@@ -11,12 +11,12 @@
  * - Only answers to the same or a later round count. Round numbers are never used again, so a late answer cannot confirm a newer read [B7].
  * - Quorums are counted as for commits, over both halves of a joint configuration [B14].
  *
- * A follower's request is itself an answer: when it was sent, the follower had not voted in a later term. If leader and follower are a quorum,
- * as in a cluster of three, the read is answered at once, which takes one round trip instead of two.
+ * A follower's request counts as its acknowledgement: when it was sent, the follower had not voted in a later term. If leader and follower
+ * are a quorum, as in a cluster of three, the read is answered at once, which takes one round trip instead of two.
  *
  * Lease reads (thesis 6.4.1) need no round. Followers refuse their vote for electionTicks after a message from the leader. So an answered round
  * proves leadership until electionTicks after it was *sent*, minus LEASE_MARGIN_TICKS for clocks that run at different rates. A TimeoutNow ends
- * the lease, because voters ignore theirs for its receiver [B9] [B10].
+ * the lease, because voters may elect its recipient at any time [B9] [B10].
  */
 
 import type { Core } from './core.js';
@@ -25,7 +25,7 @@ import type { WaitingRead } from './read-queue.js';
 import { broadcastHeartbeat } from './replication.js';
 import type { MemberId } from './types.js';
 
-/** Number of ticks by which the leader's lease ends before the followers' promise. */
+/** Margin for clock drift: the leader's lease expires this many ticks before followers may vote again. */
 const LEASE_MARGIN_TICKS = 2;
 
 /** Requests a read for this leader or a follower. False if too many reads wait. */
@@ -48,7 +48,7 @@ export function readsAskable(core: Core): boolean {
   return core.reads.waiting.length > 0 && core.hasCommittedInTerm;
 }
 
-/** Sends one request for all reads of this turn. */
+/** Confirms all waiting reads with a single heartbeat round, or with the lease if it is valid. */
 export function askReads(core: Core): void {
   if (!readsAskable(core)) return;
   const { reads, log } = core;
@@ -66,7 +66,7 @@ export function askReads(core: Core): void {
   if (reads.confirmed < round) broadcastHeartbeat(core, round);
 }
 
-/** Sends the regular heartbeat, which repeats an open read request. */
+/** Sends the periodic heartbeat, which also retries any unconfirmed read round. */
 export function heartbeat(core: Core): void {
   const { reads, options } = core;
   const asks = options.reads === 'lease' || core.isRetiring;
@@ -74,7 +74,7 @@ export function heartbeat(core: Core): void {
   broadcastHeartbeat(core, asks || reads.confirmed < round ? round : 0);
 }
 
-/** Counts a member's answer: when it was sent, the member had not voted for another leader. */
+/** Records a member's acknowledgement of a round. It proves that the member had not yet voted for another leader. */
 export function acknowledgeRound(core: Core, from: MemberId, round: number): void {
   const { reads } = core;
   if (round === 0 || round <= (reads.acknowledged.get(from) ?? 0)) return;

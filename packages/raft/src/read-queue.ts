@@ -1,7 +1,7 @@
 /** The reads that wait until their leader has confirmed that it still leads. read-index.ts explains the rules. */
 import type { MemberId } from './types.js';
 
-/** Most reads that wait at a leader. Owners share one request among all reads of a turn, so they stay far below. */
+/** Maximum number of pending reads at a leader. Owners batch each turn's reads into one request, so they stay far below this limit. */
 export const READS_WAITING_MAX = 65_536;
 
 export interface WaitingRead {
@@ -18,9 +18,9 @@ export interface ReadRound {
 }
 
 export class ReadQueue {
-  /** Reads not requested yet: the turn has not ended, or the leader has not committed in its term. */
+  /** Reads not yet assigned to a heartbeat round, because the turn has not ended or the leader has not committed in its term. */
   waiting: WaitingRead[] = [];
-  /** Requested reads, oldest first. */
+  /** Heartbeat rounds in flight, with their reads, oldest first. */
   asked: ReadRound[] = [];
   askedCount = 0;
   /** Number of the last round. It is never used again in the same term. */
@@ -37,7 +37,7 @@ export class ReadQueue {
     return this.waiting.length + this.askedCount >= READS_WAITING_MAX;
   }
 
-  /** Round numbers go on, so that a late answer cannot confirm a later round. */
+  /** Clears the queue but keeps the round counter, so that a delayed response cannot confirm a newer round. */
   reset(): void {
     this.waiting = [];
     this.asked = [];

@@ -73,8 +73,8 @@ export function takeReady(core: Core): Ready {
     messages: messages.length > 0 ? messages : NO_MESSAGES,
     messagesAfterPersist: messagesAfterPersist.length > 0 ? messagesAfterPersist : NO_MESSAGES,
     readStates: readStates.length > 0 ? readStates : NO_READ_STATES,
-    // Term and vote must always be durable [B54]. The commit index must be only when it covers a configuration change, because a removed leader
-    // relies on it (transfer.ts).
+    // Term and vote changes always need a sync [B54]. A new commit index needs one only if it covers a configuration change, because a
+    // removed leader relies on that index being durable (transfer.ts).
     mustSync:
       entries.length > 0 ||
       snapshot !== undefined ||

@@ -47,7 +47,7 @@ export function raiseCommit(core: Core, index: number): void {
 function appendWanted(core: Core, id: MemberId, progress: Progress): boolean {
   if (progress.isPaused()) return false;
   const { log } = core;
-  // A silent member gets no snapshot. Its answer to a heartbeat shows when it is back.
+  // Do not send a snapshot to an inactive member. Wait until it responds to a heartbeat.
   if (progress.next - 1 < log.compactedIndex) return progress.recentlyActive;
   if (core.appendOwed.has(id)) return true;
   if (progress.state !== 'replicate') return progress.next <= log.lastIndex;
@@ -63,7 +63,7 @@ export function appendsWanted(core: Core): boolean {
   return false;
 }
 
-/** Sends each member all that it may get now. */
+/** Sends each peer as many appends as flow control allows. */
 export function makeAppends(core: Core): void {
   if (!core.appendsDue) return;
   for (const id of core.peers) {
@@ -84,7 +84,7 @@ export function sendAppend(core: Core, to: MemberId, progress: Progress): void {
     sendSnapshot(core, to, progress);
     return;
   }
-  // A full window takes only an empty append, which finds out whether earlier ones were lost.
+  // If the window is full, send an empty append to detect whether earlier appends were lost.
   const withheld = progress.state === 'replicate' && progress.inflights.full();
   const entries = withheld ? [] : log.slice(progress.next, options.appendBytesMax);
   const bytes = log.bytesBetween(previousIndex, previousIndex + entries.length);

@@ -22,7 +22,7 @@ import type { Progress } from './progress.js';
 import { voteResult } from './quorum.js';
 import { type MemberId, NO_MEMBER } from './types.js';
 
-/** The other voter with the longest log that `mayLead`, and among equals the lowest id. NO_MEMBER if there is none. */
+/** Returns the voter with the longest log that satisfies `mayLead`, excluding this member, or NO_MEMBER. Ties go to the lowest id. */
 export function longestVoter(core: Core, mayLead: (progress: Progress) => boolean): MemberId {
   let best = NO_MEMBER;
   let bestMatch = -1;

@@ -14,7 +14,7 @@ export const NO_MEMBER: MemberId = 0;
 /** `normal`: data of the owner. `config`: an encoded ConfigChange, which the core interprets. */
 export type EntryType = 'normal' | 'config';
 
-/** One entry of the replicated log. Log, disk and network share its `data`, so never write to them. */
+/** One entry of the replicated log. Never modify `data`: the log, the disk and the network share it. */
 export interface Entry {
   readonly index: number;
   readonly term: number;
@@ -55,15 +55,15 @@ export interface ConfigState {
   readonly autoLeave: boolean;
 }
 
-/** One step of a configuration change. `update` changes no configuration, but brings the change's context to all members. */
+/** One step of a configuration change. `update` leaves the membership unchanged and only replicates the change's context. */
 export type SingleChange = {
   readonly type: 'add-voter' | 'add-learner' | 'remove' | 'update';
   readonly member: MemberId;
 };
 
 /**
- * A configuration change in the log. With at most one changed voter it is a single step; larger ones use a joint configuration, which an empty
- * change ends.
+ * A configuration change in the log. Changing at most one voter takes a single step. Larger changes enter a joint configuration, and a
+ * later empty change leaves it.
  */
 export interface ConfigChange {
   readonly changes: readonly SingleChange[];
@@ -155,8 +155,8 @@ export interface TimeoutNowMessage extends MessageBase {
 }
 
 /**
- * Follower to leader: the owner's request to hand leadership to `transferee`. From a leader that has stepped down: the request to campaign, if the
- * transferee may.
+ * From a follower, asks the leader to transfer leadership to `transferee`. From a leader that has stepped down, asks `transferee` to
+ * campaign if it is eligible.
  */
 export interface TransferLeaderMessage extends MessageBase {
   readonly type: 'transfer-leader';
@@ -223,7 +223,7 @@ export interface Ready {
   readonly messages: readonly Message[];
   readonly messagesAfterPersist: readonly Message[];
   readonly readStates: readonly ReadState[];
-  /** False if a crash may lose this write, because only the commit index has changed. */
+  /** False if the write needs no sync, because only the commit index changed and losing it is safe. */
   readonly mustSync: boolean;
 }
 
@@ -283,8 +283,8 @@ export interface InitialState {
 export interface RaftConfig {
   readonly id: MemberId;
   /**
-   * Shortest election timeout in ticks; the actual one is random, up to twice this. Must be greater than heartbeatTicks, and ten times as much
-   * tolerates a few lost heartbeats.
+   * Minimum election timeout in ticks; the actual timeout is random, up to twice this. Must exceed heartbeatTicks. A ratio of ten tolerates
+   * a few lost heartbeats.
    */
   readonly electionTicks: number;
   /** Ticks between a leader's heartbeats. */
@@ -292,17 +292,17 @@ export interface RaftConfig {
   /** Returns a random integer in [0, bound). */
   readonly random: (bound: number) => number;
   /**
-   * Most bytes of data in one append message, which always has room for one entry. Small values make probes cheap, large ones increase
-   * throughput.
+   * Maximum bytes of entry data per append message; a single larger entry is still sent. Small values make probes cheap, and large values
+   * increase throughput.
    */
   readonly appendBytesMax: number;
-  /** Most append messages in flight to one follower (Raft thesis 10.2.1). */
+  /** Maximum append messages in flight to one follower (Raft thesis 10.2.1). */
   readonly inflightMessagesMax: number;
-  /** Most bytes of entries in flight to one follower: at least throughput x round trip, such as 100 MB/s x 10 ms = 1 MB. */
+  /** Maximum bytes of entries in flight to one follower: at least throughput x round trip, such as 100 MB/s x 10 ms = 1 MB. */
   readonly inflightBytesMax: number;
-  /** Most bytes of uncommitted data at the leader. Further proposals are refused as `full`, but one always fits. */
+  /** Maximum bytes of uncommitted data at the leader. Proposals beyond it are rejected as `full`, unless nothing is uncommitted. */
   readonly uncommittedBytesMax: number;
-  /** Most bytes of committed entries in one Ready, so that applying them does not delay other work. */
+  /** Maximum bytes of committed entries in one Ready, so that applying them does not delay other work. */
   readonly committedBytesPerReadyMax: number;
   /**
    * `safe` confirms each batch of reads with a quorum (ReadIndex). `lease` uses the leader's lease instead, which is right only while all
@@ -310,13 +310,13 @@ export interface RaftConfig {
    */
   readonly reads: 'safe' | 'lease';
   /**
-   * Monotonic clock of the owner, in ticks with fractions, for leases: ticks come late when the program is busy. Without it, `lease` is right
-   * only if each tick() is called on time.
+   * Monotonic clock in fractional ticks, used for leases because tick() can be late under load. Without this clock, lease reads are safe
+   * only if every tick() is on time.
    */
   readonly now?: () => number;
   /**
-   * Election priority from 0 to 255. A member with 0 never campaigns by itself. A leader hands over to a voter with a higher priority only on
-   * yieldLeadership().
+   * Election priority from 0 to 255. A member with priority 0 never campaigns on its own. A leader never steps down just because another
+   * voter has a higher priority: the owner must start the transfer.
    */
   readonly priority: number;
 }

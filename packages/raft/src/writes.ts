@@ -39,7 +39,7 @@ export class WriteQueue {
     this.#writes.push(write);
   }
 
-  /** Called when the log is cut after `index`: no write in flight makes later entries durable any more. */
+  /** Called when the log is truncated after `index`. Caps the durableIndex of every write in flight at `index`. */
   truncated(index: number): void {
     for (const write of this.#writes) write.durableIndex = Math.min(write.durableIndex, index);
   }

@@ -28,7 +28,7 @@ export interface ClusterOptions {
   readonly settings: Partial<Omit<RaftConfig, 'id'>>;
 }
 
-/** Position of the first configuration. Empty members get it by snapshot. */
+/** Log position of the initial configuration. Members that start empty receive that configuration in a snapshot. */
 const FOUNDING = { index: 1, term: 1 } as const;
 
 const SETTINGS_DEFAULT: Omit<RaftConfig, 'id'> = {

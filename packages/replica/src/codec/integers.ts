@@ -2,7 +2,7 @@
  * Integers in byte arrays, for everything that is stored or sent. All of them are little-endian.
  *
  * A varint is an integer from 0 to 2^53-1 in groups of 7 bits, the lowest first; every byte but the last has its top bit set. Only the
- * shortest form is accepted, so equal content is equal bytes, and the length of a varint follows from its value.
+ * shortest form is accepted, so the encoding is canonical, and the length of a varint follows from its value.
  */
 
 export const VARINT_BYTES_MAX = 8;
@@ -16,11 +16,11 @@ export const VARINT_MALFORMED = -2;
 const TWO_32 = 0x1_0000_0000;
 const SCALE_MAX = 0x80 ** (VARINT_BYTES_MAX - 1);
 
-/** Writes a safe integer from 0; returns the offset after it. */
+/** Writes a non-negative safe integer as a varint and returns the offset after it. */
 export function writeVarint(bytes: Uint8Array, offset: number, value: number): number {
   let position = offset;
   let rest = value;
-  // Bit operations see only 32 bits: divide what is larger.
+  // Bitwise operators truncate to 32 bits, so use division for larger values.
   while (rest > 0x7fffffff) {
     bytes[position++] = (rest % 0x80) | 0x80;
     rest = Math.floor(rest / 0x80);
@@ -33,7 +33,7 @@ export function writeVarint(bytes: Uint8Array, offset: number, value: number): n
   return position;
 }
 
-/** The integer at `offset`, or VARINT_TRUNCATED or VARINT_MALFORMED, both below 0. The next field is varintBytes() further on. */
+/** Reads the varint at `offset`; its length is varintBytes(result). Errors are negative: VARINT_TRUNCATED or VARINT_MALFORMED. */
 export function readVarint(bytes: Uint8Array, offset: number, end: number): number {
   let value = 0;
   let scale = 1;
@@ -49,7 +49,7 @@ export function readVarint(bytes: Uint8Array, offset: number, end: number): numb
   return VARINT_TRUNCATED;
 }
 
-/** Length of the varint of `value`, a safe integer from 0. */
+/** Encoded length of `value`, a non-negative safe integer. */
 export function varintBytes(value: number): number {
   let bytes = 1;
   for (let limit = 0x80; value >= limit; limit *= 0x80) bytes++;
@@ -73,13 +73,13 @@ export function readU32(bytes: Uint8Array, offset: number): number {
   );
 }
 
-/** Writes a safe integer from 0 as 8 bytes. */
+/** Writes a non-negative safe integer as 8 bytes. */
 export function writeU64(bytes: Uint8Array, offset: number, value: number): void {
   writeU32(bytes, offset, value >>> 0);
   writeU32(bytes, offset + 4, Math.floor(value / TWO_32));
 }
 
-/** Imprecise above 2^53-1, which writeU64() does not write: check with Number.isSafeInteger(). */
+/** Loses precision above 2^53-1. writeU64() never writes such values, but validate untrusted input with Number.isSafeInteger(). */
 export function readU64(bytes: Uint8Array, offset: number): number {
   return readU32(bytes, offset + 4) * TWO_32 + readU32(bytes, offset);
 }

@@ -42,6 +42,6 @@ export interface NetworkInput {
    * (wire/versions.ts). This member may not know the peer yet.
    */
   introduced(peer: PeerAddress, version: number): void;
-  /** A peer refuses this member for good. `removed`: this member was removed from the cluster. `why` is a text for people. */
+  /** A peer has permanently rejected this member. `removed` means removal from the cluster. `why` is a human-readable explanation. */
   refused(peer: number, reason: 'removed' | 'other-cluster' | 'version', why?: string): void;
 }

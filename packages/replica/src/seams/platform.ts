@@ -8,6 +8,6 @@ export interface Platform {
   writeLatin1(text: string, into: Uint8Array, offset: number): number;
   /** Compares like Buffer.compare(): negative, zero or positive. Without this function the store compares byte by byte. */
   readonly compare?: (left: Uint8Array, right: Uint8Array) => number;
-  /** An uninitialised array: the caller must write every byte. Throws a RangeError unless `bytes` is a whole number from 0. */
+  /** Allocates an uninitialised array: the caller must write every byte. Throws a RangeError unless `bytes` is a non-negative integer. */
   allocate(bytes: number): Uint8Array;
 }

@@ -1,7 +1,7 @@
 /** The Trace seam: events of a member, as data. A running member logs some of them; tests and the simulator record all. */
 import type { Channel } from './network.js';
 
-/** Each event's fields, by its name. Operators search logs for both, so neither changes. */
+/** Maps each event name to its fields. Keep event and field names stable, because operators search logs for them. */
 export interface TraceEvents {
   recovered: { snapshotIndex: number; appliedIndex: number; lastIndex: number };
   'log-torn-tail': { file: string; offset: number; bytes: number };
@@ -50,13 +50,13 @@ export interface TraceEvents {
   };
   halted: { reason: string };
   'certificates-changed': { expireAt: string };
-  /** `expireAt` is less than two weeks away, or over. */
+  /** A certificate expires in less than two weeks, or has already expired. */
   'certificate-expires': { file: string; expireAt: string; isOver: boolean };
   /** New files cannot be used, and the old certificates stay in use. */
   'certificates-refused': { reason: string };
-  /** Another process has connected and was refused for its certificate. */
+  /** An incoming connection was rejected because of its certificate. */
   'tls-refused': { remote: string; reason: string };
-  /** No connection can be made because of a certificate. */
+  /** An outgoing connection failed because of a certificate problem. */
   'tls-failed': { address: string; reason: string };
   'network.listen-error': { reason: string };
   'network.connection-dropped': { connectionsMax: number };
@@ -65,7 +65,7 @@ export interface TraceEvents {
   'network.disconnected': Link & { reason: string };
   'network.dial-failed': Link & { address: string; reason: string; dropped: number };
   'network.inbound-closed': {
-    /** Undefined until the other side has introduced itself, as is `channel`. */
+    /** `peer` and `channel` are undefined until the other side has identified itself. */
     peer: number | undefined;
     channel: Channel | undefined;
     remote: string | undefined;
@@ -77,7 +77,7 @@ export interface TraceEvents {
 interface NewMember {
   name: string;
   id: number;
-  /** Id of the member whose place it takes. */
+  /** Id of the member being replaced, if any. */
   replaces: number | undefined;
   address: string;
 }
@@ -89,15 +89,15 @@ interface Link {
 
 export type TraceEventName = keyof TraceEvents;
 
-/** Takes the events of a member. A `Trace` is one, too. */
+/** Typed receiver of a member's events. Any `Trace` can be used as a Tracer. */
 export interface Tracer {
   event<Name extends TraceEventName>(name: Name, data: Readonly<TraceEvents[Name]>): void;
 }
 
-/** The listener that a program hands in. It takes any name, so that it compiles with releases that have other events. */
+/** The listener that an application supplies. It accepts any event name, so it still compiles when a release changes the events. */
 export interface Trace {
   event(name: string, data: Readonly<Record<string, unknown>>): void;
 }
 
-/** Keeps nothing. */
+/** Discards all events. */
 export const noTrace: Trace = { event: () => {} };

@@ -1,7 +1,7 @@
 /**
  * Reading and writing of the store's byte formats: commands, responses and snapshot streams.
  *
- * Equal content is equal bytes: the store's hash relies on it. Reading is strict: malformed bytes throw a StoreCodecError, and nothing is
+ * The encoding is canonical, which the store's hash relies on. Reading is strict: malformed bytes throw a StoreCodecError, and nothing is
  * allocated for a length before that many bytes are known to be there.
  */
 import {
@@ -31,7 +31,7 @@ export class StoreVersionError extends StoreCodecError {
 
 /** The bytes end too early. The reader of a stream that is still arriving waits for more. */
 export class StoreTruncatedError extends StoreCodecError {
-  /** Number of bytes missing, at least. */
+  /** Lower bound on the number of missing bytes. */
   readonly missingBytes: number;
 
   constructor(missingBytes: number) {
@@ -50,12 +50,12 @@ export function compareBytes(left: Uint8Array, right: Uint8Array): number {
   return left.length - right.length;
 }
 
-/** For the branch of a switch that the types exclude: only an untyped caller reaches it. */
+/** Exhaustiveness check for a switch's default branch. Only an untyped caller can reach it. */
 export function unreachable(value: never): never {
   throw new Error(`not a kind that the store knows: ${String(value)}`);
 }
 
-/** Accepts arrays of other realms too, such as a test runner's sandbox, but none of wider elements: their upper bytes would be lost. */
+/** Checks for a Uint8Array from any realm, such as a test runner's sandbox. Wider typed arrays are rejected: they would be truncated. */
 export function isBytes(value: unknown): value is Uint8Array {
   return ArrayBuffer.isView(value) && (value as Uint8Array)[Symbol.toStringTag] === 'Uint8Array';
 }
@@ -236,7 +236,7 @@ export class ByteReader {
     return value;
   }
 
-  /** The number of items that follow. Refuses a number for which too few bytes are left, so that callers may allocate by it. */
+  /** Reads an item count. Throws if the remaining bytes cannot hold that many items, so the count is safe to use as an allocation size. */
   count(itemBytesMin: number): number {
     const count = this.varint();
     if (count * itemBytesMin > this.remaining) throw new StoreCodecError(`${count} items in ${this.remaining} bytes`);

@@ -10,9 +10,9 @@
  *
  * Encoding refuses everything that decoding would refuse, so the log never holds an unreadable command.
  *
- * Version 3 is written only for commands that have an author or that earlier versions lack, such as puts with an update. A new command takes the next kind, and its place
- * in THIRD_KINDS, writeThird() and readThird(). refusalOf() in replica/upkeep/cluster-version.ts keeps it out of a cluster that is not at
- * version 3 yet.
+ * Version 3 is written only for commands that have an author or that earlier versions lack, such as puts with an update. To add a command,
+ * assign the next kind and extend THIRD_KINDS, writeThird() and readThird(). refusalOf() in replica/upkeep/cluster-version.ts rejects the
+ * command until the cluster is at version 3.
  *
  * A command that this list does not have needs a new format version. An entry of a known version that cannot be read is an error on which
  * all members agree. An entry of an unknown version stops the member, because other members may be able to apply it.
@@ -100,7 +100,7 @@ function readLimits(reader: ByteReader): WriteLimits {
   return { keyBytesMax: reader.varint(), valueBytesMax: reader.varint(), keysMax: reader.varint() };
 }
 
-/** The author follows the operation, so that the time of a lease operation keeps its place. */
+/** The author is written after the operation, so that the timestamp of a lease operation stays at its fixed offset. */
 function encodeThird(platform: Platform, { operation, limits, author, timeMs = 0 }: Command): Uint8Array {
   const isLimited = limits !== undefined;
   const isTimed = extentOf(operation) === 'timed';
@@ -121,7 +121,7 @@ function encodeThird(platform: Platform, { operation, limits, author, timeMs = 0
   return writer.finish();
 }
 
-/** The last author that was added to a command, with its bytes: most commands in a row have the same one. */
+/** Cached encoding of the most recent author. Consecutive commands usually have the same author. */
 let added: { readonly author: NamedAuthor; readonly bytes: Uint8Array } | undefined;
 
 function bytesOfAuthor(platform: Platform, { user, revision }: NamedAuthor): Uint8Array {
@@ -134,7 +134,7 @@ function bytesOfAuthor(platform: Platform, { user, revision }: NamedAuthor): Uin
   return added.bytes;
 }
 
-/** A copy of an encoded command without author, together with one. The formats of all versions begin alike: only version 3 has TIMED. */
+/** Copies an encoded command that has no author and appends `author`. All versions share a header layout; only version 3 sets TIMED. */
 export function withAuthor(platform: Platform, command: Uint8Array, author: NamedAuthor): Uint8Array {
   const suffix = bytesOfAuthor(platform, author);
   const authored = platform.allocate(command.length + suffix.length);
@@ -173,7 +173,7 @@ function readThird(reader: ByteReader): Command['operation'] {
   return isControlKind(kind) ? readControl(reader, kind) : readCommandOperation(reader, kind);
 }
 
-/** Reads the command after its version. */
+/** Reads the rest of a version 3 command, after the version byte. */
 function readThirdVersion(reader: ByteReader): Command {
   const flags = readFlags(reader, LIMITS | AUTHOR | BY_SYSTEM | TIMED);
   const time = (flags & TIMED) === 0 ? undefined : { timeMs: readTime(reader) };
@@ -218,7 +218,7 @@ function encodeRaise(
   return writer.finish();
 }
 
-/** Reads the command after its version. */
+/** Reads the rest of a version 2 command, after the version byte. */
 function readSecondVersion(reader: ByteReader): Command {
   if (reader.byte() !== 0 || reader.byte() !== KIND_RAISE_REVISION) {
     throw new StoreCodecError('no command of version 2');
@@ -243,8 +243,8 @@ export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
 }
 
 /**
- * The command of a log entry; undefined if it holds none, which is the same on every member. Throws a StoreVersionError for a later format,
- * which other members may know.
+ * Decodes the command in a log entry. Returns undefined for a malformed entry, as every member will. Throws a StoreVersionError for a newer
+ * format, which other members may be able to apply.
  */
 export function commandIn(platform: Platform, data: Uint8Array): Command | undefined {
   try {

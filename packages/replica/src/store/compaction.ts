@@ -19,10 +19,10 @@ import { KEY_OVERHEAD_BYTES, type Keyspace, VERSION_OVERHEAD_BYTES } from './key
 import type { Key } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
-/** Moving this number of bytes costs a slice as much as visiting a key. */
+/** Moving this many bytes uses as much of a slice's work budget as visiting one key. */
 const MOVED_BYTES_PER_KEY = 4096;
 
-/** Tombstones that wait for the release of all views up to this freeze of the tree. */
+/** Tombstones that can be freed once all views with a freeze number up to `freezes` are released. */
 interface Waiting {
   readonly freezes: number;
   readonly tombstones: Version[];
@@ -30,9 +30,9 @@ interface Waiting {
 
 interface Pass {
   readonly trimRevision: number;
-  /** All keys before it are done. */
+  /** The key at which the pass resumes. All smaller keys have been swept. */
   position: Key;
-  /** The next version in the chain of `position`, and the newer one that refers to it. */
+  /** Resume point in the current key's version chain: the next version to sweep, and the newer version that links to it. */
   resume: { readonly newer: Version; readonly version: Version } | undefined;
 }
 
@@ -45,7 +45,7 @@ export class Sweeper {
   readonly #detached: Version[] = [];
   /** Waiting tombstones, by ascending `freezes`. */
   readonly #waiting: Waiting[] = [];
-  /** The oldest frozen view, by the number of its freeze, counted from 1; infinite if there is none. */
+  /** Freeze number (starting at 1) of the oldest unreleased view, or Infinity if there is none. */
   #oldestView = 0;
   /** Number of freed versions. */
   freedTotal = 0;
@@ -57,7 +57,7 @@ export class Sweeper {
     this.#trimmedRevision = trimmedRevision;
   }
 
-  /** Versions that are cut off and not yet freed, for checks: each is the start of a chain. */
+  /** Heads of the version chains that are detached but not yet freed. Used by invariant checks. */
   get detached(): readonly Version[] {
     return [...this.#detached, ...this.#waiting.flatMap(({ tombstones }) => tombstones)];
   }
@@ -91,7 +91,7 @@ export class Sweeper {
     return true;
   }
 
-  /** Continues the pass. True at its end. */
+  /** Continues the pass. Returns true when the pass is complete. */
   #walk(pass: Pass): boolean {
     const { tree, versions } = this.#keyspace;
     const cursor = new Cursor(tree.root, pass.position);
@@ -109,7 +109,7 @@ export class Sweeper {
         cursor.seek(tree.root, key);
         continue;
       }
-      // Most keys have one version, in a slab that stays.
+      // Most keys need no work: they have a single version, and its slab is not being evacuated.
       if (versions.previous(head) !== NO_VERSION || versions.slab(head).evacuating) {
         const isDone =
           resume === undefined
@@ -125,7 +125,7 @@ export class Sweeper {
     return true;
   }
 
-  /** Sweeps a chain from `first` to older versions. False if the slice ended before the chain. */
+  /** Sweeps a chain from `first` towards older versions. Returns false if the budget runs out first. */
   #sweepChain(pass: Pass, before: Version, first: Version): boolean {
     const { versions } = this.#keyspace;
     let newer = before;
@@ -181,7 +181,7 @@ export class Sweeper {
     return this.#detached.length > 0 || this.#released() !== undefined;
   }
 
-  /** The first tombstones that no longer have to wait. */
+  /** Returns the oldest batch of waiting tombstones if no view can refer to them any more. */
   #released(): Waiting | undefined {
     const first = this.#waiting[0];
     return first !== undefined && first.freezes < this.#oldestView ? first : undefined;
@@ -200,7 +200,7 @@ export class Sweeper {
     }
   }
 
-  /** Frees a chain, newest version first. The rest after the end of the slice stays in #detached. */
+  /** Frees a chain, newest version first. If the budget runs out, the remainder goes back into #detached. */
   #freeChain(chain: Version): void {
     const { tree, versions } = this.#keyspace;
     let version = chain;

@@ -25,13 +25,13 @@ const KIND_LEASE_REVOKE = 9;
 const KIND_ALARM = 10;
 
 const THIRD_VERSION = 3;
-/** Flag of limits in a command of version 3. */
+/** Flag in a version 3 command: write limits are present. */
 export const LIMITS = 1;
-/** Flag of a cluster time in a command of version 3 on keys, whose puts have a time to live. */
+/** Flag in a version 3 command: a cluster timestamp is present, because one of the command's puts has a TTL. */
 export const TIMED = 8;
-/** Offset after the format version, "no limits" and the kind. */
+/** Offset of the timestamp in a lease command: after the format version, the "no limits" byte and the kind. */
 const TIME_OFFSET = 3;
-/** Offset after the format version and the flags. */
+/** Offset of the timestamp in a TIMED command: after the format version and the flags. */
 const FLAGGED_TIME_OFFSET = 2;
 
 /** Highest cluster time that a command may have, in milliseconds. With the longest TTL added, it is still a safe integer. */
@@ -198,7 +198,7 @@ export function writeAlarms(writer: ByteWriter, alarms: readonly Alarm[]): void 
   for (const alarm of alarms) writeAlarm(writer, alarm);
 }
 
-/** `count`: as the caller has read and checked it. */
+/** Reads `count` alarms. The caller has already read and validated the count. */
 export function readAlarms(reader: ByteReader, count: number): Alarm[] {
   const alarms: Alarm[] = [];
   for (let index = 0; index < count; index++) alarms.push(readAlarm(reader));

@@ -9,8 +9,8 @@
  * it after its deadline, so a renewal that comes first saves it. A leader that is late or deposed cannot end a lease that was renewed
  * meanwhile.
  *
- * A renewal adds a slack to the deadline. Until the slack is over, the server answers further renewals of the lease without a command, so
- * that clients which renew in quick succession do not fill the log.
+ * A renewal adds some slack to the deadline. During the slack period, the server answers further renewals of the lease without a command,
+ * so that clients which renew in quick succession do not fill the log.
  */
 import type { Authors } from './auth/authors.js';
 import type { Rights } from './auth/rights.js';
@@ -32,25 +32,25 @@ import {
   type StoreErrorCode,
 } from './types.js';
 
-/** Largest number of raised alarms; a further one is ignored. */
+/** Maximum number of active alarms. Additional alarms are ignored. */
 export const ALARMS_MAX = 1024;
 
-/** Most milliseconds that a renewed lease lasts longer than its time to live. */
+/** Maximum extra time, in milliseconds, that a renewal grants on top of the lease's TTL. */
 export const RENEWAL_SLACK_MS_MAX = 1_000;
-/** Cluster version from which on renewals have a slack. */
+/** First cluster version in which renewals add slack to the deadline. */
 const RENEWAL_SLACK_VERSION = 3;
 
-/** Milliseconds that a renewed lease lasts longer than its time to live: a tenth, up to the maximum. */
+/** Extra milliseconds that a renewal grants on top of the TTL: 10% of the TTL, capped at RENEWAL_SLACK_MS_MAX. */
 export function renewalSlackMs(ttlSeconds: number): number {
   return Math.min(RENEWAL_SLACK_MS_MAX, Math.floor(100 * ttlSeconds));
 }
 
-/** Everything here that a snapshot contains. */
+/** The control state that is saved in a snapshot. */
 export interface ControlState {
   /** See Store.clusterVersion. */
   readonly clusterVersion: number;
   readonly timeMs: number;
-  /** By member, then by kind. */
+  /** Sorted by member, then by kind. */
   readonly alarms: readonly Alarm[];
   /** In the order of their grants. */
   readonly leases: FrozenGrants;
@@ -82,12 +82,12 @@ export class Control {
     return { clusterVersion, timeMs, alarms, auth, authors: authors.blocks(), leases: this.leases.freeze() };
   }
 
-  /** Moves the clock. Call it first with every command or operation that may have a time. */
+  /** Advances cluster time. Call this before applying any command or operation that may carry a timestamp. */
   advance(timed: ControlOperation | Command): void {
     if ('timeMs' in timed && timed.timeMs !== undefined) this.timeMs = Math.max(this.timeMs, timed.timeMs);
   }
 
-  /** Grants a lease, with refusals in etcd's order. A TTL below one second counts as one; the API raises short ones further [E27]. */
+  /** Grants a lease, validating in the same order as etcd. The TTL is at least one second; the API enforces a higher minimum [E27]. */
   grant(operation: LeaseGrantOperation): LeaseInfo | StoreErrorCode {
     const { lease } = operation;
     if (lease === NO_LEASE) return 'lease-not-found';
@@ -115,7 +115,7 @@ export class Control {
     return info !== undefined && info.deadlineMs <= this.timeMs;
   }
 
-  /** Raises or clears an alarm, and returns it. Returns none if there was none to clear, or if ALARMS_MAX are raised. */
+  /** Raises or clears an alarm and returns it. Returns an empty list if there was nothing to clear or ALARMS_MAX is reached. */
   setAlarm({ action, alarm, member }: AlarmOperation): readonly Alarm[] {
     const others = this.alarms.filter((raised) => raised.alarm !== alarm || raised.member !== member);
     const wasRaised = others.length < this.alarms.length;
@@ -144,10 +144,7 @@ export function compareAlarms(left: Alarm, right: Alarm): number {
   return left.alarm === right.alarm ? 0 : left.alarm === 'no-space' ? -1 : 1;
 }
 
-/**
- * Whether the operation could put, whichever branch its transactions take. While the no-space alarm is raised, etcd judges by this too, but
- * overlooks puts in nested transactions.
- */
+/** Whether any branch of the operation contains a put. etcd uses the same test during a no-space alarm, but misses nested transactions. */
 export function mayPut(operation: Operation): boolean {
   switch (operation.kind) {
     case 'put':

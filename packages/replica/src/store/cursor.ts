@@ -4,7 +4,7 @@ import { childIndex, lowerBound, Node, opened } from './tree.js';
 import type { Key, KeyRange } from './types.js';
 import type { Version } from './versions.js';
 
-/** Where a search ends at a subtree that it skips. */
+/** Empty placeholder leaf, used when a seek lands in a skipped subtree. */
 const NO_LEAF: Node = Node.leaf(0, 0, [], []);
 
 export class Cursor {
@@ -16,8 +16,7 @@ export class Cursor {
   #index = 0;
 
   /**
-   * Points to the first entry whose key is not less than `key`. With `isLiveOnly` it skips nodes in which all keys are deleted, but not all
-   * deleted keys.
+   * Starts at the first key >= `key`. With `isLiveOnly`, nodes without live keys are skipped, but other nodes may still yield deleted keys.
    */
   constructor(root: Node, key: Key, isLiveOnly = false) {
     this.#isLiveOnly = isLiveOnly;

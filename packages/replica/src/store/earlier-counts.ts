@@ -1,9 +1,9 @@
 /**
- * Counts the keys of ranges at earlier revisions without visiting them. Clients that list in pages read all pages at the revision of the
- * first, and each answer has the number of all keys that are left.
+ * Counts the keys of ranges at earlier revisions without visiting them. Paginating clients read every page at the revision of the first
+ * page, and each response includes the number of remaining keys.
  *
- * The tree knows the numbers of the present. So this keeps, for a few revisions, the keys that were created or deleted since. It looks at
- * each change once, and at a limited number of changes for each read.
+ * The tree only has counts for the latest revision. For recently read revisions, this cache tracks the keys created or deleted since. Each
+ * change is processed once, and each read processes a bounded number of changes.
  */
 import type { Keyspace } from './keyspace.js';
 import { countLatest } from './read-view.js';
@@ -12,27 +12,27 @@ import { Tree } from './tree.js';
 import type { Key, KeyRange, RangeOperation } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
-/** Most revisions that are remembered: one for each client that lists in pages. */
+/** Maximum number of cached revisions. Each paginating client needs one. */
 const REVISIONS_MAX = 4096;
-/** Most keys that are remembered for all revisions together. */
+/** Maximum number of cached keys across all revisions. */
 const KEYS_MAX = 1_000_000;
-/** Work of one read, in changes: about a millisecond. */
+/** Maximum number of changes processed per read: about a millisecond of work. */
 const CHANGES_PER_READ = 10_000;
-/** A created or deleted key takes as long as this number of other changes. */
+/** Cost of processing a key's creation or deletion, relative to an ordinary change. */
 const COMPARISON_CHANGES = 10;
 
 export class EarlierCounts {
   readonly #keyspace: Keyspace;
-  /** By revision, the last used at the end. */
+  /** LRU cache keyed by revision, with the most recently used entry last. */
   readonly #differences: Map<number, Differences> = new Map();
-  /** Number of keys in all of them. */
+  /** Total number of keys in #differences. */
   #keys = 0;
 
   constructor(keyspace: Keyspace) {
     this.#keyspace = keyspace;
   }
 
-  /** The number of keys in a range at its revision, which is not compacted. Undefined: too many changes since have to be looked at. */
+  /** Counts the range's keys at the requested revision, which must not be compacted. Returns undefined if too many changes are pending. */
   count(operation: RangeOperation): number | undefined {
     const { revision } = operation;
     const differences = this.#differences.get(revision) ?? new Differences(this.#keyspace, revision);
@@ -68,7 +68,7 @@ class Differences {
   readonly #revision: number;
   readonly #created: Tree = new Tree();
   readonly #deleted: Tree = new Tree();
-  /** The first change that has not been looked at. Undefined after a compaction. */
+  /** Cursor at the first unprocessed change. A compaction resets it to undefined. */
   #next: ChangeCursor | undefined;
   /** Revision of the last change that was looked at. */
   #seenRevision: number;
@@ -87,16 +87,16 @@ class Differences {
     return this.#created.liveCount + this.#deleted.liveCount;
   }
 
-  /** Looks at up to `changesMax` more changes. Returns whether these were the last. */
+  /** Processes up to `changesMax` more changes. Returns true if none remain. */
   update(changesMax: number): boolean {
     const { changes, tree, versions } = this.#keyspace;
-    // Looking at a change twice makes no difference.
+    // The new cursor may repeat some changes, which is harmless.
     this.#next ??= changes.cursor(this.#seenRevision);
     const next = this.#next;
     for (let seen = 0; next.version !== NO_VERSION; seen++) {
       if (seen >= changesMax) return false;
       this.#seenRevision = next.revision;
-      // A change of a key that exists before and after it makes no difference.
+      // Only creations and deletions affect the count.
       if (!exists(next.version) || !exists(versions.previous(next.version))) {
         this.#compare(next.key, tree.find(next.key));
         seen += COMPARISON_CHANGES;
@@ -123,7 +123,7 @@ function exists(version: Version): boolean {
   return version !== NO_VERSION && !isTombstone(version);
 }
 
-/** Stands for every key in a tree of which only the keys matter. */
+/** Dummy value for trees that are used as key sets. */
 const SOME_VERSION = 2 as Version;
 
 function setMember(keys: Tree, key: Key, isMember: boolean): void {

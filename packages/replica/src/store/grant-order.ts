@@ -7,10 +7,10 @@ import type { LeaseInfo } from './types.js';
 const BLOCK_LEASES = 256;
 
 export class GrantBlock {
-  /** Undefined where a lease has ended. */
+  /** The slot of a lease that has ended is undefined. */
   infos: (LeaseInfo | undefined)[] = [];
   live = 0;
-  /** Number of freezes before `infos` was copied. An older array also belongs to a frozen view. */
+  /** Freeze count when `infos` was created or last copied. After a later freeze, a frozen view shares the array. */
   edition: number;
 
   constructor(edition: number) {

@@ -2,8 +2,8 @@
  * Reads all changes of a range of keys between two revisions, in order: for watchers that catch up.
  *
  * A scan keeps only its current revision from one slice to the next. So the store may change and compact in between, and an abandoned scan
- * needs no cleanup. A slice consists of whole revisions, because a watcher gets the events of a revision at once [E20]; it is longer than
- * asked for only if a single revision is.
+ * needs no cleanup. A slice consists of whole revisions, because a watcher gets the events of a revision at once [E20]; it exceeds the
+ * requested size only to finish a revision.
  */
 import { isInRange } from './cursor.js';
 import { RecordReader } from './record.js';
@@ -17,8 +17,8 @@ export interface HistoryScan {
   /** Whether compaction has passed the scan: next() then returns undefined. */
   readonly isCompacted: boolean;
   /**
-   * The events of the next revisions, perhaps none; undefined at the end or if compacted. It reads about `versionsMax` changes, in the
-   * range or not.
+   * Scans about `versionsMax` changes and returns the events within the key range, possibly none. Returns undefined when the scan is
+   * finished or its next revision has been compacted.
    */
   next(versionsMax: number): readonly StoreEvent[] | undefined;
 }

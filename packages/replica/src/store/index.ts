@@ -1,4 +1,4 @@
-/** The key-value state machine: everything that other rooms and the simulator use of it. */
+/** The key-value state machine's public interface, for other modules and the simulator. */
 export type { Demand, OtherDemand } from './auth/judge.js';
 export * from './auth/types.js';
 export { StoreCodecError, StoreVersionError } from './bytes.js';

@@ -36,7 +36,7 @@ export function checkKeyspace(
   const attached = keyspace.leases.attached();
   const marked: Node[] = [];
   checkNode(keyspace.tree.root, undefined, undefined, marked, (key, head) => {
-    // A lease that has ended has let go of all its keys at once.
+    // A key under a deletion mark may still name an ended lease, which detached all its keys at once. Treat such a key as attached.
     if (marked.length > 0 && !attached.has(key)) attached.set(key, leaseOf(head, record));
     checkChain(key, head, revision, account);
     checkLease(key, head, attached, account.record);
@@ -63,8 +63,8 @@ export function checkKeyspace(
 }
 
 /**
- * Checks the order of keys, the depth of the leaves, the size of nodes and the counts of live keys. Returns the height. The keys of a marked
- * node are visited as they were before their deletion: so they are still on the account and with their leases.
+ * Checks key order, leaf depth, node sizes and live key counts, and returns the height. Keys under a marked node are visited as if not yet
+ * deleted, because the memory estimates and the leases still include them.
  */
 function checkNode(
   node: Node,
@@ -129,7 +129,7 @@ function leaseOf(version: Version, record: RecordReader): LeaseId {
   return record.lease;
 }
 
-/** Compares the key's lease, and removes the key from `attached`. */
+/** Checks that the key is attached to the lease in its record, then removes the key from `attached`. */
 function checkLease(key: Key, head: Version, attached: Map<Key, LeaseId>, record: RecordReader): void {
   record.read(head);
   check(

@@ -8,11 +8,11 @@ export interface KeyChange {
   readonly revision: number;
   /** Number of puts since the key was created; 0 for a deletion. */
   readonly version: number;
-  /** Undefined: no user made the change, or the user is not known. */
+  /** The user who made the change, or undefined if there was none or the user is unknown. */
   readonly user: string | undefined;
 }
 
-/** The newest first. */
+/** Returns up to `changesMax` changes of the key, newest first. */
 export function changesOf(
   { tree, versions, record }: Keyspace,
   compactRevision: number,

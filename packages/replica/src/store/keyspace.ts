@@ -28,7 +28,7 @@ export class Keyspace {
   bytes = 0;
   /** The part of `bytes` for history: old versions and deleted keys. */
   historyBytes = 0;
-  /** Sums of what charge() has added, for a transaction that is undone. */
+  /** Running totals of charge(), so that a transaction rollback can preserve these amounts. */
   chargedBytes = 0;
   chargedHistoryBytes = 0;
 
@@ -72,7 +72,7 @@ export class Keyspace {
     return next;
   }
 
-  /** Deletes `key`. `head`, which is no tombstone, is the result of tree.locate(key), called immediately before. */
+  /** Deletes `key`. `head` must be the live version that tree.locate(key) has just returned. */
   delete(key: Key, head: Version, revision: number, order: number): void {
     this.record.read(head);
     this.bytes += VERSION_OVERHEAD_BYTES;
@@ -84,15 +84,15 @@ export class Keyspace {
   }
 
   /**
-   * Ends the leases in `left` that have no keys: nobody else needs them, and they would add up. Call it after each command. Deletions of
-   * ranges leave leases behind, because members take the keys of large ones from their leases at different times.
+   * Ends the per-key TTL leases in `leases.left` that are now empty, so that they do not accumulate. Call this after each command. Range
+   * deletions do not end leases, because members detach the keys of a large range at different times.
    */
   endLeft(): void {
     const { leases, tree } = this;
     for (const lease of leases.left) {
       const keys = leases.keysNow(lease);
       for (const key of keys) {
-        // Looking for a key that a large deletion has deleted takes it from the lease.
+        // The lookup detaches the key from its lease if a lazy range deletion covers the key.
         tree.find(key);
         if (keys.has(key)) break;
       }
@@ -101,7 +101,7 @@ export class Keyspace {
     leases.left.length = 0;
   }
 
-  /** Adds to the estimates for a deletion that was made before: this stays when the present command is undone. */
+  /** Updates the memory estimates for an earlier lazy deletion. The update survives a rollback of the current command. */
   charge(bytes: number, historyBytes: number): void {
     this.bytes += bytes;
     this.historyBytes += historyBytes;

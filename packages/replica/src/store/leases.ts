@@ -14,10 +14,10 @@ import { NO_LEASE } from './types.js';
 
 /** Longest time to live, in seconds [E27]. */
 export const LEASE_TTL_SECONDS_MAX = 9_000_000_000;
-/** Largest number of leases. */
+/** Maximum number of leases. */
 export const LEASES_MAX = 1_000_000;
 
-/** Estimated bytes of a lease, and of a key in its set. */
+/** Estimated memory per lease and per attached key, in bytes. */
 const LEASE_OVERHEAD_BYTES = 320;
 const ATTACHMENT_OVERHEAD_BYTES = 24;
 
@@ -27,7 +27,7 @@ class Lease {
   /** Never changed in place: frozen views share it. */
   info: LeaseInfo;
   readonly keys: Set<Key> = new Set();
-  /** All keys are in [first, last]. Removed keys do not make it smaller. */
+  /** Inclusive bounds of the lease's keys. Removing a key does not narrow the bounds. */
   first: Key = '';
   last: Key = '';
   readonly grant: GrantPosition;
@@ -48,10 +48,10 @@ export class Leases {
   readonly #heap: Lease[] = [];
   #attachments = 0;
   /**
-   * Set while the keys of a large deletion may still be with their leases (range-deletion.ts): takes a key from its lease if it is deleted.
+   * Callback that detaches a key from its lease if the key was lazily deleted. Set while such deletions are pending (range-deletion.ts).
    */
   expandAt: ((key: Key) => void) | undefined;
-  /** Leases made for a key with a time to live that the present command has taken keys from. See Keyspace.endLeft(). */
+  /** Per-key TTL leases that lost a key during the current command. See Keyspace.endLeft(). */
   readonly left: LeaseId[] = [];
 
   get size(): number {
@@ -84,12 +84,12 @@ export class Leases {
     return keys;
   }
 
-  /** Like keysOf(), but perhaps with keys that a large deletion has deleted. */
+  /** Like keysOf(), but may include keys that a lazy range deletion has not detached yet. */
   keysNow(lease: LeaseId): ReadonlySet<Key> {
     return this.#byId.get(lease)?.keys ?? NO_KEYS;
   }
 
-  /** Number of keysNow(). */
+  /** Size of the set that keysNow() returns. */
   sizeOf(lease: LeaseId): number {
     return this.keysNow(lease).size;
   }
@@ -115,8 +115,8 @@ export class Leases {
   }
 
   /**
-   * Leases whose deadline is not after `timeMs`, by deadline: as many as have about `max` keys, each lease counting as one more, but at
-   * least one. If more are due, these are not always the earliest.
+   * Returns leases that have expired by `timeMs`, sorted by deadline. Stops once the number of leases plus their keys reaches `max`. A
+   * truncated result has at least one lease, but not necessarily the earliest.
    */
   due(timeMs: number, max: number): LeaseId[] {
     const found: LeaseInfo[] = [];
@@ -169,14 +169,14 @@ export class Leases {
     }
   }
 
-  /** Takes all keys from a lease, whose deletion is recorded. */
+  /** Detaches all keys from a lease. The caller has already deleted the keys. */
   clear(id: LeaseId): void {
     const keys = this.#byId.get(id)?.keys;
     this.#attachments -= keys?.size ?? 0;
     keys?.clear();
   }
 
-  /** Takes a key from its lease, which stays. */
+  /** Detaches a key from its lease without ending the lease. */
   detach(key: Key, from: LeaseId): void {
     if (this.#byId.get(from)?.keys.delete(key) === true) this.#attachments--;
   }
@@ -273,7 +273,7 @@ export class Leases {
   }
 }
 
-/** The lease of a key with a time to live, from cluster time `timeMs` on. */
+/** Builds the lease for a key whose TTL starts at cluster time `timeMs`. */
 export function lastingMs(lease: LeaseId, ttlMs: number, timeMs: number): LeaseInfo {
   return { lease, ttlSeconds: Math.ceil(ttlMs / 1000), ttlMs, deadlineMs: timeMs + ttlMs };
 }

@@ -17,7 +17,7 @@ export interface LoadedState {
   readonly clusterVersion: number;
   readonly timeMs: number;
   readonly alarms: readonly Alarm[];
-  /** Undefined: there never was a user or a role. */
+  /** Auth data, or undefined if the snapshot has no auth section. */
   readonly rights: LoadedRights | undefined;
   readonly revision: number;
   readonly compactRevision: number;
@@ -51,7 +51,7 @@ export class StoreLoader<Store> {
     this.#keyspace.slabs.expect(bytes);
   }
 
-  /** Takes the next bytes of the stream. The caller may reuse the array. Throws a StoreCodecError if a store cannot have written them. */
+  /** Consumes the next chunk of the stream. The caller may reuse the array. Throws a StoreCodecError for invalid data. */
   push(chunk: Uint8Array): void {
     this.#reader.push(chunk);
   }

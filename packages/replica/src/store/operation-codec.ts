@@ -40,7 +40,7 @@ const KIND_RANGE = 3;
 const KIND_TXN = 4;
 const KIND_COMPACT = 5;
 
-// Flags of operations and compares. UPDATE is one of puts, where RANGE_END has no meaning.
+// Flags of operations and compares. UPDATE shares a bit with RANGE_END, which puts do not use.
 const RETURN_PREVIOUS = 1;
 const IGNORE_VALUE = 2;
 const IGNORE_LEASE = 4;
@@ -98,7 +98,7 @@ export function operationBytesMax(operation: Operation | CompactOperation): numb
   }
 }
 
-/** The exact length: puts are most of the log, and stay in memory as they are allocated here. */
+/** Sizes a put tightly: puts make up most of the log, and their buffers stay in memory at the allocated size. */
 function putBytes({ key, value, lease, update }: PutOperation): number {
   const leaseBytes = (lease === NO_LEASE ? 0 : INT64_BYTES) + (update === undefined ? 0 : 1 + VARINT_BYTES_MAX);
   const valueBytes = lengthOf(value);
@@ -298,7 +298,7 @@ function withUpdate(reader: ByteReader, operation: PutOperation): PutOperation {
   return { ...operation, update };
 }
 
-/** Whether a put in the operation has an update, and whether one has a time to live. Each of them includes those before. */
+/** The features that an operation's puts use: none ('plain'), a PutUpdate ('updates'), or a PutUpdate with a TTL ('timed'). */
 export type Extent = 'plain' | 'updates' | 'timed';
 
 const PLAIN: Extent = 'plain';

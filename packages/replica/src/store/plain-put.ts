@@ -1,4 +1,4 @@
-/** Reads puts of a key and a value without options, the most frequent entries of most logs, in place. command-codec.ts has the format. */
+/** In-place parser for puts without options, the most common log entries. See command-codec.ts for the format. */
 import { readVarint, varintBytes } from '../codec/integers.js';
 import type { Platform } from '../seams/platform.js';
 import type { NamedAuthor } from './auth/types.js';
@@ -24,7 +24,7 @@ export class PlainPutReader {
     this.#platform = platform;
   }
 
-  /** The put for the judge, which needs no value. */
+  /** The put without its value, for the permission check. */
   get demand(): PutOperation {
     const { key } = this;
     return {
@@ -38,7 +38,7 @@ export class PlainPutReader {
     };
   }
 
-  /** False for any other command and for malformed bytes: use decodeCommand() then. */
+  /** Parses a put without options. Returns false for any other command or for malformed bytes; fall back to decodeCommand(). */
   read(bytes: Uint8Array, start: number, end: number): boolean {
     const hasAuthor = bytes[start] === THIRD_VERSION && bytes[start + 1] === AUTHOR;
     const isKnown = hasAuthor || (bytes[start] === COMMAND_FORMAT_VERSION && bytes[start + 1] === 0);
@@ -66,7 +66,7 @@ export class PlainPutReader {
     const userEnd = userStart + length;
     const revision = readVarint(bytes, userEnd, end);
     if (revision < 0 || userEnd + varintBytes(revision) !== end) return undefined;
-    // Maps find the previous author's name faster than a new string, whose hash is not known yet.
+    // Reuse the previous author if unchanged: its name is already hashed, which speeds up Map lookups.
     const last = this.author;
     if (last?.revision === revision && last.user.length === length && isAt(bytes, userStart, last.user)) return last;
     return { user: this.#platform.latin1(bytes, userStart, userEnd), revision };

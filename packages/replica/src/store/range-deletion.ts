@@ -7,16 +7,16 @@
  *  / | \   / \                               / | \   / \
  * o  o  o o   o                             o  *  * *   o     * is marked: its keys count as deleted, but have no tombstones yet
  *
- * A mark is replaced by tombstones one level at a time, by whoever first descends into the node (opened() in tree.ts). So everybody sees
- * all of the deletion or nothing, and nobody waits for it. Invariants:
+ * A mark is expanded lazily into tombstones, one level at a time, on the first descent into the node (opened() in tree.ts). The deletion is
+ * therefore atomic and blocks no reader. Invariants:
  *
  * - A marked node has no live keys, and its arrays belong to the node that it stands for, which frozen views from before may still read.
  * - Nobody reads the arrays of a marked node, and it is never copied: views that share the node also share the tombstones.
- * - Opening a node changes no answer. It only moves keys on the estimates of memory, and takes them from their leases.
- * - The index of changes has one entry for the whole deletion. DeletionWalk finds the keys of it in the tree, in their order.
+ * - Opening a node changes no answer. It only updates the memory estimates and detaches keys from their leases.
+ * - The index of changes has one entry for the whole deletion. DeletionWalk finds the deleted keys in the tree, in key order.
  *
  * expand() opens all nodes in the background, so that the estimate of the history's memory becomes exact, and compaction can free it. It also
- * lists the deleted keys: then reading them takes no longer when others have been put between them.
+ * lists the deleted keys, so that reading them stays fast when new keys are inserted between them.
  */
 import { Cursor, EVERY_KEY_FROM, isBeforeEnd } from './cursor.js';
 import { KEY_OVERHEAD_BYTES, type Keyspace, VERSION_OVERHEAD_BYTES } from './keyspace.js';
@@ -26,7 +26,10 @@ import { childIndex, lowerBound, type Mark, Node } from './tree.js';
 import { type Key, type KeyRange, NO_LEASE } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
-/** Smallest number of keys for which a deletion marks subtrees. Deleting fewer one by one takes a millisecond, and watchers get the events at once. */
+/**
+ * Minimum number of keys for a lazy deletion. Smaller ranges are deleted key by key within a millisecond, and watchers get the events
+ * immediately.
+ */
 export const MARKED_DELETION_KEYS_MIN = 1000;
 
 export class RangeDeletion implements Mark, ManyChanges {
@@ -34,7 +37,7 @@ export class RangeDeletion implements Mark, ManyChanges {
   readonly order: number;
   readonly #range: KeyRange;
   readonly #keyspace: Keyspace;
-  /** A reader of its own, because a node may be opened between two steps of another reader. */
+  /** A dedicated reader, because a node may be opened while the shared reader is in use. */
   readonly #record: RecordReader;
   /** The first key that expand() has yet to visit. */
   #position: Key;
@@ -94,7 +97,7 @@ export class RangeDeletion implements Mark, ManyChanges {
     return rangeEnd === EVERY_KEY_FROM || (end !== undefined && rangeEnd !== undefined && end <= rangeEnd);
   }
 
-  /** A node that stands for `node` without its live keys. */
+  /** Returns a replacement for `node` in which all keys are marked as deleted. */
   #marked(node: Node, edition: number): Node {
     return node.live === 0 ? node : new Node(edition, 0, node.keys, node.children, node.versions, this);
   }
@@ -106,7 +109,7 @@ export class RangeDeletion implements Mark, ManyChanges {
         isTombstone(version) ? version : this.#bury(keys[index] as Key, version),
       );
     } else {
-      // A child is as old as its parent: then a view that shares the parent also shares the child.
+      // Children inherit the parent's edition, because any view that shares the parent also shares the children.
       node.children = node.children.map((child) => this.#marked(child, node.edition));
     }
     node.keys = keys;
@@ -170,7 +173,7 @@ class DeletionWalk implements ChangesWalk {
   readonly #from: Key;
   readonly #cursor: Cursor;
   readonly #isWanted: (key: Key) => boolean;
-  /** Number of changes of the tree at the last step. */
+  /** The tree's change counter as of the previous step. */
   #treeChanges: number;
   key: Key = '';
   version: Version = NO_VERSION;

@@ -18,21 +18,21 @@ import { Selection } from './selection.js';
 import type { Key, KeyValue, RangeOperation } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
-/** Newer versions of a key that one step passes over. */
+/** Maximum number of too-new versions of a key that one step skips. */
 const VERSIONS_PER_STEP = 16;
 
 export class RangeWalk {
   readonly operation: RangeOperation;
   /** The key of the result that step() has found. */
   key: Key = '';
-  /** The other fields of that result, until anything else is read. */
+  /** The remaining fields of the current result. Valid until the next read from the store. */
   readonly record: RecordReader;
   /** As in a RangeResponse. Valid once `isDone`. */
   more = false;
   count = 0;
   /** Whether the store has ended the walk: see giveUp(). */
   isGivenUp = false;
-  /** Work of all steps so far; a usual step is 1, or half a microsecond. */
+  /** Total work so far. A typical step adds 1 and takes about half a microsecond. */
   work = 0;
   readonly #view: ReadView;
   readonly #freeze: () => () => void;
@@ -40,7 +40,7 @@ export class RangeWalk {
   readonly #limit: number;
   readonly #hasFilters: boolean;
   readonly #selection: Selection | undefined;
-  /** Number of results that the selection may be offered. */
+  /** Maximum number of candidates to pass to the Selection. */
   readonly #offersMax: number;
   #cursor: Cursor;
   #version: Version = NO_VERSION;
@@ -50,11 +50,11 @@ export class RangeWalk {
   #visited = 0;
   #passed = 0;
   #isAtEnd = false;
-  /** Whether the last result has been found, here or ahead. */
+  /** Whether the last result has been found, by step() or by readAhead(). */
   #isOver = false;
   /** Whether the walk was released before its last result. */
   #isCutShort = false;
-  /** Where the search for the present key's version at an earlier revision goes on. */
+  /** The version at which an unfinished #versionAt() search resumes. */
   #older: Version = NO_VERSION;
   /** Results that were read ahead of the reader. */
   #ahead: ResultsAhead | undefined;
@@ -64,7 +64,7 @@ export class RangeWalk {
   #returned = 0;
   #release: (() => void) | undefined;
 
-  /** The caller has checked the revision. `freeze` lets the view outlast this turn, and returns a function that ends this. */
+  /** The caller has validated the revision. `freeze` keeps the view valid beyond this event loop turn and returns a release function. */
   constructor(view: ReadView, operation: RangeOperation, freeze: () => () => void) {
     const { countOnly, limit, revision, sortOrder, sortTarget } = operation;
     this.operation = operation;
@@ -90,8 +90,8 @@ export class RangeWalk {
   }
 
   /**
-   * Lets the walk go on in later turns. Call it in the turn in which the walk began, and release() at the end. `willRewind`: the reader wants
-   * all results twice, and does not wait for anything before it calls rewind().
+   * Keeps the walk valid across event loop turns. Call this in the turn that created the walk, and call release() when done. Set
+   * `willRewind` if the reader makes two passes and does not block before it calls rewind().
    */
   keep(willRewind: boolean = false): void {
     this.#release ??= this.#freeze();
@@ -106,7 +106,7 @@ export class RangeWalk {
     this.#releaseView();
   }
 
-  /** Ends a walk whose reader is too slow for the memory that it takes. The reader looks at `isGivenUp`. */
+  /** Aborts a walk whose slow reader pins too much memory. The reader detects the abort through `isGivenUp`. */
   giveUp(): void {
     if (!this.#mayReadAhead) return;
     this.isGivenUp = true;
@@ -118,7 +118,7 @@ export class RangeWalk {
     this.#release = undefined;
   }
 
-  /** Reads results ahead of the reader, and releases the view after the last. False: that is not possible now. */
+  /** Buffers results for the reader and releases the view after the last result. Returns false if read-ahead is currently not allowed. */
   readAhead(stepsMax: number): boolean {
     if (!this.#mayReadAhead) return false;
     this.#ahead ??= new ResultsAhead(this.#view.aheadMemory ?? { bytes: 0 });
@@ -141,7 +141,7 @@ export class RangeWalk {
     this.#cursor = new Cursor(this.#view.root, this.operation.key, this.#isLatest);
   }
 
-  /** Does a short piece of work. True: it has found the next result. */
+  /** Does a small amount of work. Returns true if it found the next result. */
   step(): boolean {
     if (this.#ahead === undefined || this.#ahead.isEmpty) return this.#stepOn();
     this.work++;
@@ -168,7 +168,7 @@ export class RangeWalk {
     const hasPassed = this.#visit();
     if (this.#isAtEnd) this.#end();
     if (this.#passed <= this.#limit) return hasPassed;
-    // The other keys are only counted.
+    // The limit is reached, so the remaining keys only need to be counted.
     if (this.#canCount) this.#end();
     return false;
   }
@@ -201,7 +201,7 @@ export class RangeWalk {
     return this.#isLatest || this.#knownCount !== undefined;
   }
 
-  /** Visits one key. True: it exists at the revision and passes the filters. */
+  /** Visits one key. Returns true if the key exists at the revision and passes the filters. */
   #visit(): boolean {
     const { key, version: newest } = this.#cursor;
     if (key === undefined || !isBeforeEnd(key, this.operation)) {
@@ -222,7 +222,7 @@ export class RangeWalk {
     return true;
   }
 
-  /** The version of the present key at the earlier revision. Undefined: there are many newer ones, and the next step goes on. */
+  /** Finds the current key's version at the requested revision. Returns undefined if the search must continue in the next step. */
   #versionAt(newest: Version): Version | undefined {
     const { versions } = this.record;
     const { revision } = this.operation;

@@ -5,7 +5,7 @@ import { newestVersion } from './tree.js';
 import type { ErrorResponse, KeyValue, RangeOperation, RangeResponse } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
-/** The refusal if `revision` is in the future or below the compacted one. The compacted revision itself can be read. */
+/** Returns an error if `revision` is in the future or compacted. The compaction revision itself is still readable. */
 export function checkRevision(revision: number, current: number, compactRevision: number): ErrorResponse | undefined {
   if (revision <= 0) return undefined;
   if (revision > current) return { kind: 'error', code: 'future-revision' };
@@ -29,7 +29,7 @@ export function readRange(view: ReadView, operation: RangeOperation): RangeRespo
   return { kind: 'range', revision: view.revision, keyValues, more: walk.more, count: walk.count };
 }
 
-/** The version of a single key at the operation's revision. This path is short, because most reads take it. */
+/** Looks up a single key's version at the operation's revision. This is the fast path that most reads take. */
 function versionOf({ root, record }: ReadView, { key, revision }: RangeOperation): Version {
   const newest = newestVersion(root, key);
   const version = revision <= 0 ? newest : record.versions.at(newest, revision);
@@ -40,9 +40,9 @@ function neverKept(): never {
   throw new Error('a range is read in one turn');
 }
 
-/** Bounds of one slice, about a millisecond: steps of the walk, and bytes of keys and values returned. */
+/** Limits that keep a slice to about a millisecond: SLICE_STEPS walk steps and SLICE_BYTES of returned keys and values. */
 export const SLICE_STEPS = 1000;
-/** Steps of a walk that take no longer than an ordinary request. */
+/** A walk of up to this many steps costs no more than an ordinary request. */
 export const FEW_STEPS = 128;
 const SLICE_BYTES = 256 * 1024;
 
@@ -71,7 +71,7 @@ export interface RangeInSlices {
   release(): void;
 }
 
-/** `slices` with other functions for next() and release(). */
+/** Wraps `slices`, overriding next() and release(). */
 export function slicesThrough(
   slices: Pick<RangeInSlices, 'isDone' | 'more' | 'count'>,
   calls: Pick<RangeInSlices, 'next' | 'release'>,

@@ -1,4 +1,4 @@
-/** A state of the keys to read, and its number of keys in a range. */
+/** A read-only view of the keyspace, and counting of the keys in a range. */
 import { EVERY_KEY_FROM } from './cursor.js';
 import type { RecordReader } from './record.js';
 import type { AheadMemory } from './results-ahead.js';
@@ -12,11 +12,11 @@ export interface ReadView {
   /** Revision that the response reports. */
   readonly revision: number;
   readonly compactRevision: number;
-  /** Undefined: the state is read in one turn. */
+  /** Memory counter for read-ahead results. Absent if the view is read within a single event loop turn. */
   readonly aheadMemory?: AheadMemory;
   /** Compares two values; by default byte by byte. */
   readonly compare?: ((left: Uint8Array, right: Uint8Array) => number) | undefined;
-  /** Number of keys in the range at its earlier revision; undefined if only visiting all keys can tell. */
+  /** Counts the keys in a range at a past revision. Returns undefined if the caller must count by scanning the range. */
   readonly countAt?: (operation: RangeOperation) => number | undefined;
 }
 

@@ -60,7 +60,7 @@ export function writeRecord(
   return position + value.length;
 }
 
-/** Reads a record's fields into its own, without allocating. Each read() overwrites them. */
+/** Decodes records into the reader's own fields, without allocating. Each read() overwrites the fields. */
 export class RecordReader {
   readonly versions: Versions;
   modRevision = 0;
@@ -82,7 +82,7 @@ export class RecordReader {
     this.versions = versions;
   }
 
-  /** A tombstone has a revision, an order, and zeros. */
+  /** Reads a version's record. For a tombstone only `modRevision` and `order` are meaningful. */
   read(version: Version): void {
     const { versions } = this;
     const start = versions.offset(version);

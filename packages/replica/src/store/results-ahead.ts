@@ -1,7 +1,7 @@
 /**
- * Results of a range that were read before their reader came to them. Each takes about 30 bytes, because its record stays where it is: bytes
- * in slabs are never overwritten, and a slab that the store has given up lives until the last reader lets go of it. So their memory may be
- * that of their records, and all readers of a store count it together.
+ * Read-ahead buffer for range results. A result takes about 30 bytes, because it only points to its record: slabs are never overwritten and
+ * live as long as a reader refers to them. Since a result can keep its record alive, the record's size also counts towards the memory limit
+ * that all readers of a store share.
  */
 import type { RecordReader } from './record.js';
 import type { Key } from './types.js';
@@ -58,7 +58,7 @@ export class ResultsAhead {
     this.#memory.bytes += bytes;
   }
 
-  /** Gives up all results. */
+  /** Discards all buffered results. */
   drop(): void {
     this.#count(-this.#bytes);
     this.#chunks.length = 0;

@@ -1,6 +1,6 @@
 /**
- * Builds the index of changes of a state that was just loaded. It walks the tree and puts each change at the place of its revision, so only
- * revisions with several changes need sorting.
+ * Builds the change index for a newly loaded state. Changes are bucketed by revision during a tree walk, so only revisions with several
+ * changes need sorting.
  */
 import { Cursor } from './cursor.js';
 import type { Keyspace } from './keyspace.js';
@@ -9,18 +9,18 @@ import { CHUNK_CHANGES, Chunk, RevisionIndex } from './revision-index.js';
 import type { Key } from './types.js';
 import { NO_VERSION, type Version } from './versions.js';
 
-/** Work of one slice, in changes: about a millisecond. */
+/** Number of changes processed per slice: about a millisecond of work. */
 const SLICE_CHANGES = 8 * 1024;
-/** Making or ordering the chunk of a span costs a slice as much as this number of changes. */
+/** Creating or sorting a span's chunk costs as much as processing this many changes. */
 const CHUNK_WORK = 64;
 
-/** The changes of CHUNK_CHANGES consecutive revisions, which come in the order of keys. */
+/** Collects the changes of CHUNK_CHANGES consecutive revisions. Changes arrive in key order. */
 class RevisionSpan {
   readonly chunk: Chunk;
   changes = 0;
   /** Number of revisions with at least one change. */
   revisions = 0;
-  /** The changes of each revision that has several, by its index, in the order of their keys. */
+  /** For revisions with more than one change: maps the revision's slot to its changes, in key order. */
   readonly several: Map<number, Change[]> = new Map();
 
   constructor(firstRevision: number) {
@@ -49,7 +49,7 @@ class RevisionSpan {
     }
   }
 
-  /** All changes in order. If every revision has exactly one change, they are in their places already. */
+  /** Returns all changes in order. If every revision has exactly one change, the chunk is already sorted. */
   inOrder(record: RecordReader): Chunk {
     const { chunk, several } = this;
     if (several.size === 0 && this.revisions === chunk.length) return chunk;
@@ -74,9 +74,7 @@ interface Change {
   readonly version: Version;
 }
 
-/**
- * Sorts the changes of one revision by order, then by key. They come in the order of keys, except for a key that was both put and deleted.
- */
+/** Sorts a revision's changes by operation index, then by key. The input is in key order; a key that was put and deleted appears twice. */
 function byOrder(changes: readonly Change[], record: RecordReader): Change[] {
   const ordered = changes.map((change, slot) => {
     record.read(change.version);
@@ -91,9 +89,9 @@ export class RevisionIndexBuilder {
   readonly #compactRevision: number;
   /** The next key. */
   readonly #cursor: Cursor;
-  /** By the number of the span, counted from the compacted revision. */
+  /** Spans by number. Span 0 starts at the compacted revision. */
   readonly #spans: Map<number, RevisionSpan> = new Map();
-  /** Spans that are still to be ordered, the latest first; undefined while keys are left. */
+  /** Spans that still need sorting, newest first. Undefined until all keys have been visited. */
   #unordered: RevisionSpan[] | undefined;
   readonly #ordered: Chunk[] = [];
 
@@ -124,7 +122,7 @@ export class RevisionIndexBuilder {
     return RevisionIndex.of(this.#ordered);
   }
 
-  /** Puts the changes of the next keys at their places. */
+  /** Buckets the changes of the next batch of keys by revision. */
   #place(): void {
     const cursor = this.#cursor;
     const { versions } = this.#keyspace;

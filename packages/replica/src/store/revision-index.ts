@@ -11,9 +11,9 @@
  * The deletion of a large range has one entry, whose version is the negative number of the deletion. A cursor finds its keys in the tree
  * (range-deletion.ts).
  *
- * The sweep may have freed the versions of those others, and of no other changes in the index. So a version above the compacted revision
- * may be followed, and one at that revision is only compared. A reused row cannot be mistaken for the old version, because it has a later
- * revision.
+ * The sweep may have freed the versions of the hidden changes at the compacted revision, but no other version in the index. So a version
+ * above that revision may be dereferenced, while a version at that revision may only be compared. A reused row cannot be mistaken for the
+ * old version, because it has a later revision.
  */
 
 import { EVERY_KEY_FROM } from './cursor.js';
@@ -41,14 +41,14 @@ export interface ChangesWalk {
   readonly key: Key;
   /** The tombstone of `key`. */
   readonly version: Version;
-  /** Goes to the next key, at first to the first one. False after the last. */
+  /** Advances to the next key; the first call moves to the first key. Returns false at the end. */
   next(): boolean;
 }
 
 export class Chunk {
   /** Revision of the first change that was added, even if it has been trimmed. */
   readonly firstRevision: number;
-  // Allocated in full length, since growing costs half as much again. Copying is faster than Array.from().
+  // Preallocated, because growing the array costs 50% more. Copying a template is faster than Array.from().
   readonly keys: (Key | undefined)[] = EMPTY_CHUNK.slice();
   /**
    * Two numbers for each change: its version (NO_VERSION after the last one), and the distance of its revision from the first. The revision
@@ -72,7 +72,7 @@ export class Chunk {
     return this.firstRevision + ((this.#ints[2 * index + 1] as number) >>> 0);
   }
 
-  /** Whether there is room for a change at `revision`, the latest. */
+  /** Whether a change at `revision` can be appended to this chunk. */
   takes(revision: number): boolean {
     return this.length < CHUNK_CHANGES && revision - this.firstRevision <= DISTANCE_MAX;
   }
@@ -122,7 +122,7 @@ export class RevisionIndex {
     return this.#count * CHANGE_BYTES;
   }
 
-  /** Number of entries for the deletion of a large range. */
+  /** Number of entries that represent large range deletions. */
   get deletions(): number {
     return this.#deletions.size;
   }
@@ -146,7 +146,7 @@ export class RevisionIndex {
     this.#nextDeletion++;
   }
 
-  /** Removes the latest change, which is no deletion of a range. */
+  /** Removes the latest change, which must not be a range deletion. */
   pop(): void {
     const last = this.#last;
     if (last === undefined) throw new Error('there is no change to take back');
@@ -181,8 +181,8 @@ export class RevisionIndex {
   }
 
   /**
-   * Points to the first change at or above `revision`. Invalid after trim(). It may leave out keys that are not in `within`, but only those
-   * of large deletions.
+   * Returns a cursor at the first change at or above `revision`, valid until trim(). `within` filters only the keys of large range
+   * deletions; all other changes are returned unfiltered.
    */
   cursor(revision: number, within: KeyRange = EVERY_KEY): ChangeCursor {
     const { chunk, index } = this.#find(revision);
@@ -245,7 +245,7 @@ export class ChangeCursor {
     this.#walkOf = walkOf;
   }
 
-  /** Read `version` first: then the cursor has entered the deletion of a large range. */
+  /** Read `version` before `key`: the `version` getter is what moves the cursor into a large range deletion. */
   get key(): Key {
     return this.#walk === undefined ? (this.#chunks[this.#chunk]?.keys[this.#index] as Key) : this.#walk.key;
   }
@@ -275,7 +275,7 @@ export class ChangeCursor {
     this.#advance();
   }
 
-  /** Goes to the first key of a deletion, or past deletions without any. */
+  /** Moves to the first key of a range deletion, skipping deletions with no matching keys. */
   #enter(): void {
     for (let entry = this.#entry; entry < 0; entry = this.#entry) {
       const walk = this.#walkOf(-Number(entry));

@@ -1,6 +1,6 @@
 /**
- * The first results of a range by an order other than that of keys: a heap whose top is the last of them, so that a better result replaces
- * it. Both filling and sorting take one short step for each call, and only the results that can still be in the answer take memory.
+ * Selects the top N results of a range that is not in ascending key order. The heap's root is the worst result so far, and a better result
+ * replaces it. Each call does one short step of filling or sorting, and only the current top N take memory.
  */
 import { compareBytes, unreachable } from './bytes.js';
 import type { ReadView } from './read-view.js';
@@ -9,9 +9,9 @@ import type { Key, RangeOperation } from './types.js';
 import type { Version } from './versions.js';
 
 const FIRST_SLOTS = 64;
-/** Bytes of a value that are kept as a number, which decides most comparisons. */
+/** Length of the value prefix that is cached as a number. The prefix decides most comparisons. */
 const PREFIX_BYTES = 6;
-/** Comparing this number of bytes takes as long as another step. */
+/** Comparing this many bytes counts as one step of work. */
 const COMPARED_BYTES_PER_STEP = 512;
 
 export class Selection {
@@ -25,15 +25,15 @@ export class Selection {
   readonly #target: RangeOperation['sortTarget'];
   /** 1 for ascending order, -1 for descending. */
   readonly #sign: number;
-  /** By slot: a result, what it is sorted by, and its place among the visited keys, which decides between equals. */
+  /** Parallel arrays indexed by slot: each result's key, version, sort value, and position in key order (the tie-breaker). */
   readonly #keys: Key[] = [];
   #versions: Int32Array = new Int32Array(FIRST_SLOTS);
   #ranks: Float64Array = new Float64Array(FIRST_SLOTS);
   #places: Uint32Array = new Uint32Array(FIRST_SLOTS);
-  /** Slots: a heap of `#heapSize`, and after it the sorted results. */
+  /** Slot numbers. The first `#heapSize` form the heap; the rest are already sorted. */
   #heap: Uint32Array = new Uint32Array(FIRST_SLOTS);
   #heapSize = 0;
-  /** The slot for the next offer. */
+  /** Free slot that the next offer() will use. */
   #spare = 0;
 
   constructor(operation: RangeOperation, sizeMax: number, { record, compare }: ReadView) {
@@ -44,7 +44,7 @@ export class Selection {
     this.#compare = compare ?? compareBytes;
   }
 
-  /** Offers a result, whose record has been read. `place`: its number in the order of keys. */
+  /** Considers a candidate whose record has just been read. `place` is the candidate's position in key order. */
   offer(key: Key, version: Version, place: number): void {
     const slot = this.#spare;
     if (slot >= this.#heap.length) this.#grow();
@@ -66,7 +66,7 @@ export class Selection {
     }
   }
 
-  /** Puts one more result in its place. False: all are sorted. */
+  /** Runs one step of heapsort. Returns false if all results are already sorted. */
   sortNext(): boolean {
     if (this.#heapSize <= 1) return false;
     this.#heapSize--;

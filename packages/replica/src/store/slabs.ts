@@ -3,7 +3,7 @@
  * objects to the garbage collector.
  *
  * Written bytes are never overwritten. So responses, events and frozen views may keep views into a slab, and the collector frees its memory
- * after the last of them. Copy what is kept for long: a view keeps its whole slab.
+ * after the last of them. Copy long-lived data, because a view pins its whole slab.
  *
  * Each slab counts the bytes that the present state and its history still need. At 0 the slab is dropped; at half or less it is sparse. The
  * sweep (compaction.ts) moves the records of sparse slabs into fresh ones, a few at a time, so no command waits for a defragmentation.
@@ -12,15 +12,13 @@
 import type { Platform } from '../seams/platform.js';
 
 export const SLAB_BYTES_DEFAULT: number = 1024 * 1024;
-/**
- * Size of the first slab. Each further one is as large as all before it together, up to the full size, so that a small store stays small.
- */
+/** Size of the first slab. Each new slab doubles the total, up to the full slab size, so that a small store stays small. */
 const FIRST_SLAB_BYTES = 64 * 1024;
 /** A record larger than 1/DEDICATED_PART of a slab gets its own, so that little is wasted at the end of a slab. */
 const DEDICATED_PART = 8;
-/** Evacuation begins when the dead bytes in sparse slabs reach 1/RECLAIM_SHARE of all slab memory ... */
+/** Evacuation requires the dead bytes in sparse slabs to reach 1/RECLAIM_SHARE of all slab memory. */
 const RECLAIM_SHARE = 8;
-/** ... and the size of at least RECLAIM_SLABS_MIN slabs. */
+/** Evacuation also requires at least this many slabs' worth of dead bytes. */
 const RECLAIM_SLABS_MIN = 2;
 
 export class Slab {
@@ -40,17 +38,17 @@ export class Slab {
   }
 }
 
-/** The slab of tombstones, which have no record. It also fills the numbers of dropped slabs. */
+/** Placeholder slab for tombstones, which have no record, and for unused entries of Slabs.byNumber. */
 export const NO_SLAB: Slab = new Slab(new Uint8Array(0), 0);
 
 export class Slabs {
   readonly #platform: Platform;
   readonly slabBytes: number;
-  /** All slabs. The number of a dropped slab is used again: no version refers to it, since each record counts in its slab's liveBytes. */
+  /** All slabs, indexed by number. Reusing a number is safe, because a slab is dropped only when no version refers to it. */
   readonly byNumber: Slab[] = [NO_SLAB];
   readonly #freeNumbers: number[] = [];
   #current: Slab = NO_SLAB;
-  /** Memory for further slabs of full size: see expect(). */
+  /** Preallocated buffers for full-size slabs: see expect(). */
   #spare: Uint8Array[] = [];
   /** Memory of all slabs, in bytes. */
   allocatedBytes = 0;
@@ -64,8 +62,8 @@ export class Slabs {
   }
 
   /**
-   * Allocates memory for about `bytes` of records that are to be loaded. V8 marks the whole heap after each 64 MB of new arrays, which is quick
-   * only before the keys are there. The system provides memory when it is written to, so too much costs nothing.
+   * Preallocates slabs for loading about `bytes` of records. Every 64 MB of new arrays makes V8 mark the whole heap, which is cheap only
+   * before the keys are loaded. Overestimating is free, because the OS commits memory on first write.
    */
   expect(bytes: number): void {
     for (let left = bytes; left >= this.slabBytes; left -= this.slabBytes) {
@@ -73,7 +71,7 @@ export class Slabs {
     }
   }
 
-  /** Gives back what expect() has allocated and nobody has used. */
+  /** Releases the unused buffers that expect() preallocated. */
   endExpecting(): void {
     this.#spare = [];
   }
@@ -98,7 +96,7 @@ export class Slabs {
     this.liveBytes += bytes;
   }
 
-  /** Gives up a record of `bytes` bytes. */
+  /** Frees a record of `bytes` bytes. */
   release(slab: Slab, bytes: number): void {
     slab.liveBytes -= bytes;
     this.liveBytes -= bytes;

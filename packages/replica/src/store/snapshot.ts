@@ -13,7 +13,7 @@
  *
  * The format is 2 while the cluster version is 1, so that release 0.1.0 can read it, 3 while it is 2, and 4 afterwards.
  *
- * Equal state is equal bytes: every number has one form, and versions that compaction has dropped are left out whether the sweep has
+ * The encoding is canonical: every number has one form, and versions that compaction has dropped are left out whether the sweep has
  * removed them or not. A lease's keys are not written, because each key's newest version names its lease.
  *
  * A chunk ends between any two items (a key or a version). So neither a long history, nor a large value, nor many dropped keys make the
@@ -38,9 +38,9 @@ export const SNAPSHOT_MAGIC: readonly number[] = [0x51, 0x53, 0x54, 0x52];
 export const FIRST_SNAPSHOT_FORMAT = 2;
 /** Format of cluster version 2. */
 export const SECOND_SNAPSHOT_FORMAT = 3;
-/** Format from cluster version 3 on, with users, roles and leases of milliseconds. */
+/** Format for cluster version 3 and later. It adds users, roles and leases with millisecond TTLs. */
 export const SNAPSHOT_FORMAT = 4;
-/** The cluster version before it is raised. */
+/** The initial cluster version. */
 export const FIRST_CLUSTER_VERSION = 1;
 const THIRD_CLUSTER_VERSION = 3;
 export const CRC_BYTES = 4;
@@ -74,9 +74,9 @@ class EntryStream {
   readonly #state: FrozenState;
   readonly #record: RecordReader;
   readonly #cursor: Cursor;
-  /** The key to write next; undefined between the versions of a key, and while the next key is searched for. */
+  /** The next key to write. Undefined while writing a key's versions or searching for the next key. */
   #key: Key | undefined;
-  /** The version to write next; NO_VERSION while it is searched for, and at the end. */
+  /** The next version to write. NO_VERSION during a search and at the end of the stream. */
   #version: Version = NO_VERSION;
   /** The next version of the cursor's key that the search visits; NO_VERSION means the newest. */
   #older: Version = NO_VERSION;
@@ -253,8 +253,8 @@ export class SnapshotChunks {
   }
 
   /**
-   * The next part of the stream, at most `maxBytes` long; undefined at the end, empty if a slice of work found nothing visible. It may be
-   * written to `into`, of `maxBytes` or more, and is then valid until the caller reuses that.
+   * Returns the next chunk of at most `maxBytes`, or undefined at the end. The chunk is empty if this slice of work found nothing to write.
+   * If `into` (at least `maxBytes` long) is given, the chunk may be a view into that buffer.
    */
   next(maxBytes: number, into?: Uint8Array): Uint8Array | undefined {
     if (!(Number.isSafeInteger(maxBytes) && maxBytes > 0)) throw new Error(`a chunk of ${maxBytes} bytes`);
@@ -407,7 +407,7 @@ export function hashState(platform: Platform, state: FrozenState): number {
   return hasher.checksum;
 }
 
-/** The checksum of the whole state: that of its snapshot without the trailer's own. Linear in the data. */
+/** Checksum of the whole state: the CRC-32 of its snapshot, excluding the trailer's checksum field. Takes linear time. */
 export function hashSnapshot(platform: Platform, state: SnapshotState): number {
   const chunks = new SnapshotChunks(platform, state);
   let checksum = 0;
@@ -424,7 +424,7 @@ export class FrozenStore {
   readonly keyCount: number;
   /** Estimated memory of keys, values and history. */
   readonly bytes: number;
-  /** Number of freezes of the tree, this one included. */
+  /** This view's freeze number: how often the tree has been frozen, including for this view. */
   readonly freezes: number;
   readonly #platform: Platform;
   readonly #onRelease: (view: FrozenStore) => void;

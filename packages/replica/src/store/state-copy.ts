@@ -14,13 +14,13 @@ import type { Key, LeaseId, LeaseInfo } from './types.js';
 const EMPTY: Uint8Array = new Uint8Array(0);
 
 /**
- * Passes the bytes of entries on: all of them, or only those that a compaction at `compactRevision`, which is not below any version, would
- * leave. A key is passed on with its newest version, because that may be dropped.
+ * Forwards encoded entries. If `compactRevision` is set, which no version may exceed, only entries that survive that compaction are
+ * forwarded. A key is held back until its newest version arrives, because that version may be dropped.
  */
 class EntryFilter {
   readonly #platform: Platform;
   readonly #compactRevision: number | undefined;
-  /** A piece is valid during the call. */
+  /** Output callback. `piece` is valid only during the call. */
   readonly #take: (piece: Uint8Array) => void;
   /** Bytes to pass on: [start, end) of `source`. */
   #source: Uint8Array = EMPTY;
@@ -160,7 +160,7 @@ export class StateSummary extends EntrySink {
   }
 }
 
-/** The stream of the same state, or of the one that Store.raiseRevision() would make of it. */
+/** Copies a snapshot stream, optionally raising its revision as Store.raiseRevision() would. */
 export class StateCopy extends EntrySink {
   readonly #platform: Platform;
   readonly #raiseBy: number;
@@ -181,7 +181,7 @@ export class StateCopy extends EntrySink {
     this.revision = header.revision + this.#raiseBy;
     if (this.#raiseBy === 0) {
       this.compactRevision = header.compactRevision;
-      // An earlier release may have written other bytes for the same header.
+      // Copy the header verbatim: an earlier release may have encoded it differently.
       this.filter.pass(source, start, end);
       return;
     }
@@ -206,7 +206,7 @@ export class StateCopy extends EntrySink {
   }
 
   readonly #pass = (piece: Uint8Array): void => {
-    // An unchanged stream has the checksum that it came with.
+    // An unmodified stream keeps its original checksum.
     if (this.#raiseBy > 0) this.#checksum = this.#platform.crc32(piece, this.#checksum);
     this.#write(piece);
   };

@@ -24,7 +24,7 @@ import {
 } from './snapshot.js';
 import { type Alarm, type Key, type LeaseId, type LeaseInfo, NO_LEASE } from './types.js';
 
-/** A version of the last key. */
+/** A version of the most recently read key. */
 export interface VersionItem {
   readonly modRevision: number;
   /** Whether the key has no newer version. */
@@ -36,20 +36,20 @@ export interface VersionItem {
 
 /** Receives the items in their order. Arrays are valid during the call. */
 export interface StateSink {
-  /** `rights`: undefined if there never was a user or a role. `source` has the header in [start, end). */
+  /** Receives the header, encoded in source[start, end). `rights` is undefined if the snapshot has no auth section. */
   header(header: StateHeader, rights: LoadedRights | undefined, source: Uint8Array, start: number, end: number): void;
-  /** `source` has the lease in [start, end). */
+  /** Receives a lease, encoded in source[start, end). */
   lease(lease: LeaseInfo, source: Uint8Array, start: number, end: number): void;
   hasLease(lease: LeaseId): boolean;
   /** A key, whose versions follow. */
   key(key: Key): void;
-  /** `source` has the version in [start, end), and its record (record.ts) from `recordStart` on. */
+  /** Receives a version, encoded in source[start, end). Its record (record.ts) begins at `recordStart`. */
   version(version: VersionItem, source: Uint8Array, start: number, recordStart: number, end: number): void;
-  /** A key with one version without lease and order. `source` has the entry in [start, end), and its record from `recordStart` on. */
+  /** Fast path for a key with one version, no lease and order 0. The entry is source[start, end); its record begins at `recordStart`. */
   plain(key: Key, modRevision: number, source: Uint8Array, start: number, recordStart: number, end: number): void;
-  /** The source is about to be reused. */
+  /** Called before the source buffer is reused. */
   flush(): void;
-  /** The end of the stream. `trailer`: its last part, with the checksum of all. */
+  /** Called at the end of the stream. `trailer` contains the checksum of the whole stream. */
   end(trailer: Uint8Array): void;
 }
 
@@ -76,7 +76,7 @@ export class StateReader {
   #entries = 0;
   #live = 0;
   #checksum = 0;
-  /** An incomplete item: [0, restEnd) of `rest`. It takes at least `neededBytes`. */
+  /** Buffers an incomplete item in #rest[0, #restEnd). Parsing resumes once #neededBytes have arrived. */
   #rest: Uint8Array = EMPTY;
   #restEnd = 0;
   #neededBytes = 0;
@@ -117,7 +117,7 @@ export class StateReader {
     if (from < chunk.length) this.#appendRest(view(chunk, from, chunk.length));
   }
 
-  /** Doubles the buffer as bytes arrive, so a false length cannot make it allocate. */
+  /** Grows the buffer only as bytes arrive, so a corrupt length field cannot cause a huge allocation. */
   #appendRest(bytes: Uint8Array): void {
     const end = this.#restEnd + bytes.length;
     if (end > this.#rest.length) {
@@ -129,7 +129,7 @@ export class StateReader {
     this.#restEnd = end;
   }
 
-  /** Takes the complete items of [0, end); returns the offset of the first incomplete one. */
+  /** Parses the complete items in bytes[0, end). Returns the offset of the first incomplete item. */
   #parse(bytes: Uint8Array, end: number): number {
     const reader = new ByteReader(this.#platform, bytes, 0, end);
     let parsed = 0;
@@ -158,7 +158,7 @@ export class StateReader {
     return parsed;
   }
 
-  /** Takes one item. Throws a StoreTruncatedError before it has changed anything. */
+  /** Parses one item. If the item is incomplete, throws a StoreTruncatedError without changing any state. */
   #item(reader: ByteReader): void {
     switch (this.#expected) {
       case 'header':
@@ -252,8 +252,8 @@ export class StateReader {
   }
 
   /**
-   * Takes a key that has one version without lease and order, which is the most frequent case, in one step. Returns the offset after it, or
-   * -1 for anything else and for malformed bytes: #item() then takes it part by part.
+   * Fast path for the most common entry: a key with one version, no lease and order 0. Returns the offset after the entry, or -1 for any
+   * other or malformed entry, which #item() then parses.
    */
   #plainEntry(bytes: Uint8Array, at: number, end: number): number {
     const keyLength = readVarint(bytes, at, end);
@@ -346,8 +346,8 @@ export class StateReader {
   }
 
   /**
-   * Refuses a version that cannot come before the newer one. Within one revision, puts and deletes of a key alternate, in the order of the
-   * operations.
+   * Throws unless this version is a valid predecessor of the newer version just read. Within a revision, a key's puts and deletes alternate
+   * in operation order.
    */
   #checkOrder(modRevision: number, createRevision: number, number: number, order: number, isNewest: boolean): void {
     if (modRevision > this.#revision || createRevision < 2) {

@@ -11,7 +11,7 @@
  * It uses no clock, disk, network or promise. Equal commands in equal order give equal revisions, responses, events and hashes on every
  * member, whatever the layout of slabs and tree, the progress of the sweep, or the snapshots loaded.
  *
- * A refused command changes nothing. Nearly all refusals are decided before the first write; writer.ts undoes the writes before the others.
+ * A refused command changes nothing. Nearly all refusals are decided before the first write; for the rest, writer.ts rolls the writes back.
  */
 import type { Platform } from '../seams/platform.js';
 import type { Demand } from './auth/judge.js';
@@ -75,17 +75,17 @@ export interface StoreOptions {
   /** Size of a slab of values, in bytes; default 1 MiB. It changes no behaviour. */
   readonly slabBytes?: number;
   /**
-   * Largest number of operations in a transaction [E10]. Only tests change the default, TXN_OPERATIONS_MAX: all members must have the same.
+   * Maximum number of operations in a transaction [E10]. Only tests change the default, TXN_OPERATIONS_MAX: all members must have the same.
    */
   readonly txnOperationsMax?: number;
   /**
-   * Memory of results that slow readers have not taken; default 256 MiB. When it is used up and history of the same size waits for readers,
-   * they are given up.
+   * Memory limit for results buffered for slow readers; default 256 MiB. Slow readers are aborted when both the buffered results and the
+   * retained history exceed this limit.
    */
   readonly slowReadersBytesMax?: number;
   /** Whether apply() returns events; default true. Turn it off while there are no watchers. */
   readonly collectEvents?: boolean;
-  /** Smallest number of keys that are deleted without touching each (range-deletion.ts). It changes no response. */
+  /** Minimum number of keys for a lazy range deletion (range-deletion.ts). It does not affect responses. */
   readonly markedKeysMin?: number;
 }
 
@@ -93,21 +93,18 @@ export interface Applied {
   readonly response: Response;
   /** The changes of the command in order; empty if nothing changed or events are off. */
   readonly events: readonly StoreEvent[];
-  /** Events may be missing, but only those of keys outside of Store.watchedWithin(). */
+  /** True if `events` may omit keys outside Store.watchedWithin(). */
   readonly isPartial?: boolean | undefined;
 }
 
-/**
- * Bytes of a live key that `bytes` counts and a snapshot does not contain. A snapshot takes about 5 bytes for the key's length and
- * revision.
- */
+/** Per-key memory overhead that `bytes` includes but a snapshot does not. A snapshot needs about 5 bytes for key length and revision. */
 const OBJECT_BYTES = KEY_OVERHEAD_BYTES + VERSION_OVERHEAD_BYTES - 5;
 
 const SLOW_READERS_BYTES_MAX = 256 * 1024 * 1024;
 
 /** The revision of an empty store. */
 const FIRST_REVISION = 1;
-/** Highest revision that raise-revision accepts; more writes fit above it than a store will ever see. */
+/** Highest revision that raise-revision accepts. It leaves headroom for more writes than any store will see. */
 export const REVISION_MAX: number = 2 ** 52;
 
 export class Store {
@@ -130,13 +127,10 @@ export class Store {
   #compactRevision: number;
   /** See StoreOptions. It may change between two commands. */
   collectEvents: boolean;
-  /**
-   * The keys of a range whose events are wanted, as ranges in order that do not overlap. Only deletions of large ranges ask for it. Default:
-   * all keys.
-   */
+  /** Returns the watched parts of `range` as sorted, disjoint ranges; by default the whole range. Used only by large range deletions. */
   watchedWithin: (range: KeyRange) => readonly KeyRange[] = (range) => [range];
 
-  /** `loaded`: only for Store.loader(). */
+  /** Only Store.loader() passes `loaded`. */
   constructor(platform: Platform, options: StoreOptions = {}, loaded?: LoadedState) {
     this.#platform = platform;
     this.#plainPut = new PlainPutReader(platform);
@@ -188,7 +182,7 @@ export class Store {
     return keyBytes + leases.bytes + changes.bytes;
   }
 
-  /** The part of `bytes` that a compaction at the current revision would free, about. */
+  /** Approximate part of `bytes` that a compaction at the current revision would free. */
   get historyBytes(): number {
     return this.#keyspace.historyBytes + this.#keyspace.changes.bytes;
   }
@@ -204,7 +198,7 @@ export class Store {
     return this.#keyspace.slabs.allocatedBytes;
   }
 
-  /** Highest version of commands that the log may contain. Every member knew it when it was raised. */
+  /** Highest command version allowed in the log. It is raised only when every member supports the new version. */
   get clusterVersion(): number {
     return this.#control.clusterVersion;
   }
@@ -229,7 +223,7 @@ export class Store {
     return this.#control.rights.state;
   }
 
-  /** Why the author may not do it; undefined: the author may. Always undefined while authentication is disabled. */
+  /** Returns an error code if the request is denied, otherwise undefined. Everything is allowed while authentication is disabled. */
   refusalOf(author: Author | undefined, demand: Demand): AuthErrorCode | undefined {
     return this.#control.rights.refusalOf(author, demand);
   }
@@ -258,15 +252,16 @@ export class Store {
   }
 
   /**
-   * Leases whose deadline is not after `timeMs`, by deadline. Together with their keys they are about `max`; if more are due, these are not
-   * always the earliest.
+   * Returns leases that have expired by `timeMs`, sorted by deadline. Stops once the number of leases plus their keys reaches `max`, so the
+   * result may omit earlier leases.
    */
   leasesDue(timeMs: number, max: number): LeaseId[] {
     return this.#control.leases.due(timeMs, max);
   }
 
   /**
-   * All changes of a range from `revision` on, which must not be compacted, and perhaps changes of other keys. Check each with isCurrent().
+   * Returns a cursor over the range's changes since `revision`, which must not be compacted. The cursor may also yield other keys. Check
+   * each change with isCurrent().
    */
   changesFrom(revision: number, range: KeyRange): ChangeCursor {
     return this.#keyspace.changes.cursor(revision, range);
@@ -283,7 +278,7 @@ export class Store {
     return isCurrentAt(tree, versions, change, this.#compactRevision);
   }
 
-  /** Applies a command. A refusal is a response too. */
+  /** Applies a command. A rejected command returns an error response instead of throwing. */
   apply(command: Command): Applied {
     const { rights } = this.#control;
     this.#control.advance(command);
@@ -327,8 +322,8 @@ export class Store {
   }
 
   /**
-   * Applies the command in bytes[start, end) exactly as apply() would, if it is a put without options that is not refused; the response
-   * is the new revision. It decodes nothing else, which speeds up followers and replaying a log. False: nothing was done.
+   * Fast path of apply() for a put without options in bytes[start, end). Skipping the full decode speeds up followers and log replay. On
+   * success the put's result is the new `revision`. Returns false, with nothing changed, if the caller must use apply().
    */
   applyPlainPut(bytes: Uint8Array, start: number, end: number): boolean {
     const put = this.#plainPut;
@@ -487,7 +482,7 @@ export class Store {
     return readRange(this.#view(), operation);
   }
 
-  /** Visits the results of a range one by one: in this turn, or in later ones too after keep(). */
+  /** Returns an iterator over a range's results. Call its keep() to use it beyond the current event loop turn. */
   walkRange(operation: RangeOperation): RangeWalk | ErrorResponse {
     if (operation.key === '') return refusal('key-empty');
     const refusedRevision = checkRevision(operation.revision, this.#revision, this.#compactRevision);
@@ -511,7 +506,7 @@ export class Store {
     return slicesThrough(walk, { next: () => nextSlice(walk), release: () => walk.release() });
   }
 
-  /** The present state, to be read in this turn. */
+  /** A view of the current state, valid only during this event loop turn. */
   #view(): ReadView {
     return {
       root: this.#keyspace.tree.root,
@@ -539,7 +534,7 @@ export class Store {
     return version === NO_VERSION || isTombstone(version) ? undefined : this.#keyspace.keyValue(key, version);
   }
 
-  /** The changes of a key that history has, the newest first and at most `changesMax`. */
+  /** Returns up to `changesMax` uncompacted changes of a key, newest first. */
   changesOf(key: Key, changesMax: number): readonly KeyChange[] {
     return changesOf(this.#keyspace, this.#compactRevision, this.#control.rights.authors, key, changesMax);
   }
@@ -581,7 +576,7 @@ export class Store {
   sweep(keysMax: number): boolean {
     if (this.#deletions[0]?.expand(keysMax) === false) this.#deletions.shift();
     if (this.#deletions.length === 0) this.#keyspace.leases.expandAt = undefined;
-    // A range whose reader is slow must not keep the history that has been compacted since.
+    // A slow range reader must not pin history that was compacted after the read began.
     for (const [walk, { compactRevision }] of this.#walks) {
       if (compactRevision >= this.#compactRevision) continue;
       const hasMemory = this.#aheadMemory.bytes <= this.#slowReadersBytesMax;

@@ -17,7 +17,7 @@
 import type { Key } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
-/** Largest number of keys in a leaf or children of an inner node. The first write after a freeze copies one such node per level. */
+/** Maximum number of keys in a leaf or children of an inner node. The first write after a freeze copies one such node per level. */
 export const NODE_ITEMS_MAX = 64;
 export const NODE_ITEMS_MIN = 16;
 /** Loading leaves room in the nodes, so that the first inserts do not split every leaf. */
@@ -75,7 +75,7 @@ export class Node {
   }
 }
 
-/** `node`, after its mark has been replaced, if it had one. Every search calls it before it reads a node. */
+/** Expands the node's deletion mark, if any, and returns the node. Every search calls this before reading a node. */
 export function opened(node: Node): Node {
   if (node.mark !== undefined) node.mark.open(node);
   return node;
@@ -168,7 +168,7 @@ export function newestVersion(root: Node, key: Key): Version {
 export class Tree {
   #edition = 0;
   #top: Node;
-  /** Number of changes so far. A Cursor is valid until the next one. */
+  /** Change counter. Any change invalidates existing Cursors. */
   changes = 0;
   // Path of the last locate(): inner nodes with the index of the child taken, then a leaf with the index of the key.
   readonly #pathNodes: Node[] = [];
@@ -202,7 +202,7 @@ export class Tree {
     return this.#top;
   }
 
-  /** Replaces the root by what `change` makes of it: the root itself, or a copy if its edition is not the given one. */
+  /** Replaces the root with the result of `change`. The callback may modify nodes of the given edition, but must copy older nodes. */
   edit(change: (root: Node, edition: number) => Node): void {
     this.changes++;
     this.#top = change(opened(this.#top), this.#edition);
@@ -275,7 +275,7 @@ export class Tree {
     for (let depth = 0; depth < this.#depth; depth++) (this.#pathNodes[depth] as Node).live += delta;
   }
 
-  /** Copies all nodes of the path that are of an older edition. Above a node of the present edition all others are of it too. */
+  /** Copy on write: copies the path's nodes that belong to an older edition. If a node is current, so are all its ancestors. */
   #own(): void {
     this.changes++;
     const edition = this.#edition;
@@ -313,7 +313,7 @@ export class Tree {
   }
 
   #split(): void {
-    // Keys that arrive in ascending order leave full nodes behind, not half-full ones.
+    // For ascending inserts, split at the end, so that nodes stay full instead of half full.
     const ascending = this.#index === NODE_ITEMS_MAX && this.#isRightEdge();
     const leaf = this.#leaf;
     const at = ascending ? NODE_ITEMS_MAX : NODE_ITEMS_MAX >> 1;
@@ -435,7 +435,7 @@ export class TreeBuilder {
   #closeLeaf(): void {
     if (this.#keys.length > 0 || this.#leaves.length === 0) {
       this.#separators.push(this.#keys[0] ?? '');
-      // A copy has the exact length, while an array that has grown has room to spare.
+      // slice() drops the spare capacity of the grown arrays.
       this.#leaves.push(Node.leaf(0, countLive(this.#versions), this.#keys.slice(), this.#versions.slice()));
       this.#keys.length = 0;
       this.#versions.length = 0;

@@ -20,11 +20,11 @@ import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
 /**
  * Largest number of compares, or of operations in a branch; nested transactions share the budget of the outer one. It bounds the cost of a
- * log entry. All members must refuse the same commands, so it is no setting; the API has lower limits that are.
+ * log entry. All members must refuse the same commands, so this limit is fixed; the API has lower, configurable limits.
  */
 export const TXN_OPERATIONS_MAX = 16_384;
 
-/** The refusal that does not depend on the state, such as an empty key or a key written twice. The API calls this too, to refuse early. */
+/** Runs the checks that need no state, such as for an empty key or a key written twice. The API also calls this, to reject early. */
 export function validateOperation(operation: Operation, txnOperationsMax: number): StoreErrorCode | undefined {
   if (operation.kind !== 'txn') return validateShape(operation, txnOperationsMax);
   return validateShape(operation, txnOperationsMax) ?? validateWrites(operation);
@@ -43,7 +43,7 @@ function validateShape(operation: Operation, operationsMax: number): StoreErrorC
   return undefined;
 }
 
-/** The largest of the three lists counts, and reduces the budget of nested transactions [E10]. */
+/** A transaction's size is the longest of `compares`, `success` and `failure`. Nested transactions get the remaining budget [E10]. */
 function validateTxnShape(txn: TxnOperation, operationsMax: number): StoreErrorCode | undefined {
   const operations = Math.max(txn.compares.length, txn.success.length, txn.failure.length);
   if (operations > operationsMax) return 'too-many-operations';
@@ -73,8 +73,8 @@ interface Writes {
 }
 
 /**
- * The writes of a branch; undefined if they break the rule above. The two branches of a transaction may overlap, since only one of them
- * runs.
+ * Collects a branch's writes, or returns undefined if they conflict (see the top of this file). The two branches of a transaction may
+ * overlap, since only one runs.
  */
 function writesOf(branch: readonly Operation[]): Writes | undefined {
   const puts = new Set<Key>();

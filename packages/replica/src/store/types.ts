@@ -25,7 +25,7 @@ export interface KeyValue {
   readonly createRevision: number;
   /** Revision of the last change. */
   readonly modRevision: number;
-  /** Number of puts since the key was created, that one included. */
+  /** Number of puts since the key was created, including the put that created it. */
   readonly version: number;
   readonly lease: LeaseId;
 }
@@ -35,19 +35,19 @@ export function deletedKeyValue(key: Key, modRevision: number): KeyValue {
   return { key, value: NO_VALUE, createRevision: 0, modRevision, version: 0, lease: NO_LEASE };
 }
 
-/** Without `rangeEnd` the single key, else all keys in [key, rangeEnd). A `rangeEnd` of '\0' means every key from `key` on. */
+/** The keys in [key, rangeEnd), or just `key` if `rangeEnd` is undefined. A `rangeEnd` of '\0' means no upper bound. */
 export interface KeyRange {
   readonly key: Key;
   readonly rangeEnd: Key | undefined;
 }
 
-/** Makes a put more than an assignment. In the log from cluster version 3 on. */
+/** Extends a put with a computed value or a TTL. Requires cluster version 3. */
 export interface PutUpdate {
-  /** How the present value and the put's `value` give the new one. The key keeps its lease. Undefined: `value` is the new value. */
+  /** How to combine the current value with the put's `value`; the key keeps its lease. If undefined, `value` is stored as is. */
   readonly computation: Computation | undefined;
   /**
-   * Milliseconds until the store deletes the key, 0 for no limit. The put grants the key a lease for it, with the id `lease`. The time of a
-   * key that keeps its lease does not change.
+   * The key's TTL in milliseconds, or 0 for none. The put implements the TTL by granting a lease with the id `lease`. If the key keeps its
+   * existing lease, the deadline does not change.
    */
   readonly ttlMs: number;
 }
@@ -63,7 +63,7 @@ export interface PutOperation {
   readonly ignoreValue: boolean;
   /** Keep the present lease: `lease` must be 0n and the key must exist. */
   readonly ignoreLease: boolean;
-  /** Excludes `ignoreValue` and `ignoreLease`. */
+  /** Cannot be combined with `ignoreValue` or `ignoreLease`. */
   readonly update?: PutUpdate | undefined;
 }
 
@@ -90,7 +90,7 @@ export type SortTarget = 'key' | 'version' | 'create' | 'mod' | 'value';
 
 export interface RangeOperation extends KeyRange {
   readonly kind: 'range';
-  /** Largest number of keys; 0 is no limit. */
+  /** Maximum number of keys; 0 is no limit. */
   readonly limit: number;
   /** Revision to read at; 0 or less is the latest. */
   readonly revision: number;
@@ -148,7 +148,7 @@ export interface CompactOperation {
 
 /**
  * Raises the store's revision above `revision` and counts all earlier revisions as compacted. It is for a cluster that replaces another
- * one, whose clients know higher revisions. In the log from cluster version 2 on.
+ * one, whose clients know higher revisions. Requires cluster version 2.
  */
 export interface RaiseRevisionOperation {
   readonly kind: 'raise-revision';
@@ -158,8 +158,8 @@ export interface RaiseRevisionOperation {
 export type Operation = PutOperation | DeleteOperation | RangeOperation | TxnOperation;
 
 /**
- * Grants a lease. Leases end by cluster time, a clock in the replicated state that only the time stamps of commands move, and never back.
- * So a new leader neither prolongs nor shortens a lease.
+ * Grants a lease. Leases expire by cluster time, a replicated monotonic clock that only command timestamps advance. A leader change
+ * therefore neither extends nor shortens a lease.
  */
 export interface LeaseGrantOperation {
   readonly kind: 'lease-grant';
@@ -214,7 +214,7 @@ export interface Alarm {
 export interface WriteLimits {
   readonly keyBytesMax: number;
   readonly valueBytesMax: number;
-  /** Largest number of keys in the store: a put that would create one more is refused. */
+  /** Maximum number of keys in the store: a put that would create one more is refused. */
   readonly keysMax: number;
 }
 
@@ -229,11 +229,11 @@ export interface Command {
     | LeaseOperation
     | AlarmOperation
     | AuthOperation;
-  /** Checked before anything changes. Undefined: only the store's own limits hold. */
+  /** Limits to enforce for this command. If undefined, only the store's built-in limits apply. */
   readonly limits: WriteLimits | undefined;
-  /** The user whose rights count while authentication is enabled. Without one, the command is then refused. */
+  /** The user whose permissions are checked. While authentication is enabled, a command without an author is rejected. */
   readonly author?: Author | undefined;
-  /** Cluster time in milliseconds, like that of a LeaseGrantOperation, if a put in the operation has a time to live. */
+  /** Cluster time in milliseconds, as in LeaseGrantOperation. Present only if the operation contains a put with a TTL. */
   readonly timeMs?: number | undefined;
 }
 
@@ -306,20 +306,20 @@ export interface AuthResponse {
 export interface LeaseInfo {
   readonly lease: LeaseId;
   readonly ttlSeconds: number;
-  /** The exact time to live, if a put made the lease for its key. `ttlSeconds` is rounded up then. */
+  /** Exact TTL in milliseconds, set only on a lease created by a put with a TTL. `ttlSeconds` is this value rounded up. */
   readonly ttlMs?: number;
   /** End of the lease, in milliseconds of cluster time. */
   readonly deadlineMs: number;
 }
 
-/** A refusal. Every member computes the same one, and nothing has changed. */
+/** The response to a rejected command. Every member computes the same error, and the command has no effect. */
 export interface ErrorResponse {
   readonly kind: 'error';
   readonly code: StoreErrorCode;
 }
 
 export type StoreErrorCode =
-  /** A put with `ignoreValue` or `ignoreLease` needs a key that is missing. */
+  /** The key of a put with `ignoreValue` or `ignoreLease` does not exist. */
   | 'key-not-found'
   | 'key-empty'
   | 'value-provided'

@@ -14,7 +14,7 @@
  * A version does not change, with two exceptions: the sweep moves records to another slab, and cuts `previous` after the last version that
  * a reader can still ask for.
  *
- * **Who may free a row.** A freed row is written again, so a handle that was kept would name another version. Two callers free rows:
+ * **Freeing rows.** A freed row is written again, so a handle that was kept would name another version. Two callers free rows:
  *
  * - Keyspace.restore(), which undoes a transaction, frees a key's newest version within the command that has made it. No view can be frozen
  *   and no sweep can run in between; responses and events contain bytes, not handles.
@@ -25,7 +25,7 @@
  */
 import type { Slab, Slabs } from './slabs.js';
 
-/** Valid only in the table that it comes from. */
+/** Handle of a version, valid only in the table that issued it. */
 export type Version = number & { readonly kind: 'version' };
 
 /** Page 0 is never used, so 0 is no version. */
@@ -41,7 +41,7 @@ const PAGES_MAX: number = 1 << (31 - PAGE_SHIFT);
 /** A version's fields are next to each other, not in one array per field: most readers need most of them. */
 const ROW_INTS = 5;
 export const ROW_BYTES: number = ROW_INTS * Int32Array.BYTES_PER_ELEMENT;
-/** Offsets in a row. A free row has modRevision 0, and as `previous` the next free row. */
+/** Field offsets within a row. In a free row, modRevision is 0 and `previous` links to the next free row. */
 const REVISION_LOW = 0;
 const REVISION_HIGH = 1;
 const SLAB = 2;
@@ -82,12 +82,12 @@ class Page {
   }
 }
 
-/** Fills the numbers of dropped pages. It has no rows. */
+/** Empty placeholder for dropped pages. */
 const NO_PAGE: Page = new Page(0, 0);
 
 export class Versions {
   readonly #slabs: Slabs;
-  /** Pages by number, and their arrays by the same number, which saves readers a step. */
+  /** Pages indexed by number. #ints mirrors the pages' arrays to save readers an indirection. */
   readonly #pages: Page[] = [NO_PAGE];
   readonly #ints: Int32Array[] = [NO_PAGE.ints];
   readonly #freeNumbers: number[] = [];
@@ -172,9 +172,8 @@ export class Versions {
   }
 
   /**
-   * The version after `version` that stays visible after a compaction at `compactRevision`, or NO_VERSION. A chain is visible down to the
-   * newest version at or below that revision, which a read there returns. All readers of history call this, so the progress of the sweep
-   * makes no difference to them.
+   * Returns the next older version that survives a compaction at `compactRevision`, or NO_VERSION. A chain is visible down to its newest
+   * version at or below that revision. All history readers call this, so their results do not depend on the sweep's progress.
    */
   visibleBelow(version: Version, compactRevision: number): Version {
     return this.modRevision(version) <= compactRevision

@@ -43,7 +43,7 @@ export function refusal(code: StoreErrorCode): ErrorResponse {
   return { kind: 'error', code };
 }
 
-/** Most bytes that the store computes for one command: as many as a client can put, so that the answer is not too long for clients. */
+/** Maximum total size of the values that one command computes. It matches a client's largest put, so clients can receive the response. */
 export const COMPUTED_BYTES_MAX: number = 1.5 * 1024 * 1024;
 
 const NO_DELETIONS: readonly RangeDeletion[] = Object.freeze([]);
@@ -53,13 +53,13 @@ interface Undo {
   readonly head: Version;
 }
 
-/** A lease that the command has granted, or renewed for its key. */
+/** Undo record for a lease that the command granted or renewed. */
 interface LeaseUndo {
   readonly lease: LeaseId;
   readonly before: LeaseInfo | undefined;
 }
 
-/** A value that was computed before the first write, from a version of the key. */
+/** A value precomputed during validation, and the key version that it was computed from. */
 interface Computed {
   readonly head: Version;
   readonly value: Uint8Array;
@@ -67,7 +67,7 @@ interface Computed {
 
 export class Writer {
   readonly #keyspace: Keyspace;
-  /** See Store. Undefined: no events are wanted. */
+  /** See Store.watchedWithin. Undefined if events are not being collected. */
   readonly #watchedWithin: ((range: KeyRange) => readonly KeyRange[]) | undefined;
   readonly #limits: WriteLimits | undefined;
   /** The store's revision before the command. */
@@ -82,7 +82,7 @@ export class Writer {
   readonly #leaseUndo: LeaseUndo[] = [];
   #computed: Map<PutOperation, Computed> | undefined;
   #computedBytes = 0;
-  /** Largest number of leases that the command can grant. */
+  /** Maximum number of leases that the command can grant. */
   #grantsMax = 0;
   /** Whether a put needs its key to exist, and so may be refused in the middle of the transaction. */
   #needsKey = false;
@@ -141,8 +141,8 @@ export class Writer {
   }
 
   /**
-   * Refuses a transaction because of the state before it, so that it cannot fail halfway on one member only [B77]. Like etcd 3.4 to 3.6 it
-   * checks all puts before all ranges.
+   * Validates a transaction against the state before it runs, so that it cannot fail halfway on just one member [B77]. As in etcd 3.4 to
+   * 3.6, all puts are checked before all ranges.
    */
   checkTransaction(txn: TxnOperation, path: readonly boolean[]): ErrorResponse | undefined {
     return this.#checkBranch(txn, path.values(), 'put') ?? this.#checkBranch(txn, path.values(), 'range');
@@ -163,11 +163,11 @@ export class Writer {
 
   #checkRange(operation: RangeOperation): ErrorResponse | undefined {
     if (isBelowAll(operation.revision, this.#compactRevision)) return refusal('compacted');
-    // A read at the revision that this transaction makes is a read of the future [B81].
+    // The revision that this transaction will create counts as a future revision [B81].
     return checkRevision(operation.revision, this.#revision, this.#compactRevision);
   }
 
-  /** Checks the limits, then what [E9] asks for. A missing lease is reported before a missing key ... */
+  /** Checks the limits, then the preconditions in [E9]. A missing lease is reported before a missing key. */
   checkPut(operation: PutOperation): ErrorResponse | undefined {
     return (
       this.#checkBytes(operation) ??
@@ -177,7 +177,7 @@ export class Writer {
     );
   }
 
-  /** ... but in a transaction the key comes first, as in etcd. */
+  /** Like checkPut(), but inside a transaction a missing key is reported before a missing lease, as in etcd. */
   #checkNestedPut(operation: PutOperation): ErrorResponse | undefined {
     return (
       this.#checkBytes(operation) ??
@@ -204,7 +204,7 @@ export class Writer {
     return leases.size + this.#grantsMax > LEASES_MAX ? refusal('no-space') : undefined;
   }
 
-  /** Computes the new value. Only a deletion in the same transaction can change the present one until the put. */
+  /** Computes and caches the new value. Only a delete in the same transaction can change the key before the put runs. */
   #checkUpdate(operation: PutOperation): ErrorResponse | undefined {
     const computation = operation.update?.computation;
     if (computation === undefined) return undefined;
@@ -241,7 +241,7 @@ export class Writer {
       if (response.kind === 'error') return response;
       responses.push(response);
     }
-    // The response of a nested transaction has revision 0 in etcd, but the operations in it have theirs.
+    // As in etcd, a nested transaction reports revision 0, while its operations report their real revisions.
     const revision = depth === 0 ? this.revisionNow : 0;
     return { kind: 'txn', revision, succeeded: succeeded === true, responses };
   }
@@ -292,7 +292,7 @@ export class Writer {
     }
     if (operation.update !== undefined) {
       ({ value, lease } = this.#updated(operation, operation.update, head));
-      // Looking at the leases may have moved the tree's position.
+      // Locate the key again: the lease lookups may have invalidated the tree's saved position.
       keyspace.tree.locate(key);
     }
     this.#changes++;
@@ -324,7 +324,9 @@ export class Writer {
     return { value, lease };
   }
 
-  /** The lease of a key that lives for `ttlMs`. A lease that was made for this key alone is renewed, so that none are left over. */
+  /**
+   * Returns a lease that expires the key after `ttlMs`. If the key already has its own TTL lease, that lease is renewed to avoid a leak.
+   */
   #lasting({ key, lease }: PutOperation, present: LeaseId, ttlMs: number): LeaseId {
     const { leases } = this.#keyspace;
     const before = leases.get(present);
@@ -341,8 +343,8 @@ export class Writer {
   }
 
   /**
-   * Whether `key` is the only one of its lease. Large deletions, also one of this command, take keys from their leases late: when somebody
-   * looks for the key.
+   * Whether `key` is the only key of its lease. The other keys are looked up first, because a large range deletion, even in this command,
+   * detaches a key only on lookup.
    */
   #isSole(key: Key, lease: LeaseId): boolean {
     const { leases, tree } = this.#keyspace;
@@ -390,7 +392,7 @@ export class Writer {
     }
   }
 
-  /** Touches only the keys that somebody watches. */
+  /** Deletes a large range lazily, visiting only the watched keys. */
   #deleteMany(range: KeyRange, deleted: number): DeleteResponse {
     this.#changes++;
     for (const watched of this.#watchedWithin?.(range) ?? []) {
@@ -410,7 +412,7 @@ export class Writer {
     if (span === undefined) return;
     const live = size < this.#markedKeysMin ? Number.POSITIVE_INFINITY : countLatest(tree.root, span);
     if (live >= this.#markedKeysMin && live === size && leases.expandAt === undefined) {
-      // No other key is between them.
+      // The span contains only this lease's keys, so delete it as one range.
       this.#deleteMany(span, size);
     } else if (live <= 2 * size) {
       this.#deleteRuns(leases.keysNow(lease), span);
@@ -420,7 +422,7 @@ export class Writer {
     leases.clear(lease);
   }
 
-  /** Deletes the live keys of `own` in a range that has few others. Neighbours are deleted together. */
+  /** Deletes the live keys of `own` by scanning `range`, which has few other keys. Long runs of adjacent keys are deleted as ranges. */
   #deleteRuns(own: ReadonlySet<Key>, range: KeyRange): void {
     const runs: Key[][] = [];
     let run: Key[] = [];
@@ -454,7 +456,7 @@ export class Writer {
     if (this.#watchedWithin !== undefined) this.#addDeleteEvent(key, head);
   }
 
-  /** Deleting changes the tree below a cursor, so the keys are collected first. */
+  /** Collects the keys to delete up front, because deleting would invalidate the cursor. */
   #liveKeys(operation: DeleteOperation): readonly Key[] {
     if (operation.rangeEnd === undefined) return [operation.key];
     const keys: Key[] = [];
@@ -480,8 +482,8 @@ function taken(txn: TxnOperation, succeeded: boolean | undefined): readonly Oper
 }
 
 /**
- * Whether a revision in a transaction is below all that can be read. Outside of a transaction a negative revision means the latest, but
- * here etcd takes it literally. Before the first compaction -1 passes, and reads the latest.
+ * Whether a negative revision in a transaction counts as compacted. Elsewhere a negative revision means the latest, but here etcd takes it
+ * literally. Before the first compaction, -1 is accepted and reads the latest revision.
  */
 function isBelowAll(revision: number, compactRevision: number): boolean {
   return revision < 0 && (compactRevision > 0 || revision < -1);

@@ -1,7 +1,7 @@
 /**
  * Consecutive log entries, as arrays of their fields and positions of their data.
  *
- * A start reads a million entries, and passes nearly all of them to the state machine only. An object and a view for each would take more
+ * Startup may read a million entries, nearly all of which only the state machine needs. An object and a view for each would take more
  * memory than the state itself and would survive the young generation of the garbage collector. So at() makes an Entry only when it is
  * asked for one.
  */

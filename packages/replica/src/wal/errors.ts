@@ -1,4 +1,4 @@
-/** Errors that refuse a data folder. Nothing was changed on disk: the operator decides. */
+/** Errors for a data folder that cannot be used. Nothing is changed on disk; the repair is left to the operator. */
 
 /**
  * - `corrupt`: durable bytes have changed, or contradict each other;
@@ -9,7 +9,7 @@
  */
 export type WalErrorCode = 'corrupt' | 'version' | 'foreign' | 'gap' | 'missing';
 
-/** Refuses the start. `file` is a path in the data folder, `offset` is in bytes. */
+/** An error that prevents startup. `file` is a path in the data folder, and `offset` is in bytes. */
 export class WalError extends Error {
   readonly code: WalErrorCode;
   readonly file: string;

@@ -7,7 +7,7 @@ import { HARD_STATE_BYTES, putEntry, putHardState, putReset } from './record.js'
 import { SectorWriter } from './sectors.js';
 import { SEGMENT_HEADER_BYTES } from './segment.js';
 
-/** A frame is closed at this payload length. It bounds the memory that recovery needs besides the largest entry. */
+/** A frame is closed when its payload reaches this size. Recovery therefore needs at most this much memory plus the largest entry. */
 export const FRAME_PAYLOAD_BYTES: number = 256 * 1024;
 const FRAME_OVERHEAD_BYTES: number = FRAME_HEADER_BYTES + 1;
 /** Largest buffer that is kept for the next write. */

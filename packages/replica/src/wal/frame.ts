@@ -4,7 +4,7 @@
  *     magic 4 | payload bytes 4 | unsynced bytes 4 | chain 4 | header checksum 4 | payload ... | 0xff
  *
  * `chain` is the CRC-32 of the file's bytes after the header, sector markers included, continued from the frame before, across segments. So
- * a frame counts only directly after the frame that it was written after.
+ * a frame is valid only directly after its original predecessor.
  *
  * The header checksum covers the header, the segment's sequence and the frame's offset. So a header can be recognised on its own, but only
  * where it was written.
@@ -63,7 +63,7 @@ export function encodeFrameHeader(
   writeU32(scratch, CHECKSUM_OFFSET, headerChecksum(platform, scratch, sequence, offset));
 }
 
-/** Reads scratch[0, FRAME_HEADER_BYTES). Undefined unless this header was written at this offset. */
+/** Decodes scratch[0, FRAME_HEADER_BYTES). Returns undefined unless the header is valid for this segment and offset. */
 export function decodeFrameHeader(
   platform: Platform,
   scratch: Uint8Array,

@@ -18,7 +18,7 @@ export interface Identity {
   /** 0 before the member has joined a cluster. */
   readonly memberId: number;
   readonly name: string;
-  /** Random id of this folder. It differs from that of an earlier folder of the same member. */
+  /** Random id that distinguishes this data folder from the member's earlier data folders. */
   readonly instance: string;
 }
 
@@ -42,7 +42,7 @@ function encode(platform: Platform, text: string): Uint8Array {
   return bytes;
 }
 
-/** The fields that the checksum covers: all but itself. */
+/** All fields except the checksum, which is computed over them. */
 function fields(identity: Identity): Readonly<Record<string, unknown>> {
   const { clusterId, memberId, name, instance } = identity;
   return { formatVersion: FORMAT_VERSION, clusterId, memberId, name, instance };

@@ -25,13 +25,11 @@ import { inOrder, type Step } from './steps.js';
 
 export const SEGMENT_BYTES_MIN = 1024;
 export const SEGMENT_BYTES_DEFAULT: number = 64 * 1024 * 1024;
-/**
- * Size of the first segment. Each further one is twice as large, up to `segmentBytes`, so that a new member does not have to fill 64 MiB.
- */
+/** Size of the first segment. Sizes then double up to `segmentBytes`, so a new member does not have to zero-fill 64 MiB. */
 export const FIRST_SEGMENT_BYTES: number = 4 * 1024 * 1024;
-/** A write takes queued batches until it has this number of bytes. */
+/** Queued batches are combined into one write until the write reaches this size. */
 export const GATHERED_BYTES: number = 4 * 1024 * 1024;
-/** Largest number of bytes written without a sync (commit indexes only). */
+/** Maximum number of bytes written without a sync (commit indexes only). */
 export const UNSYNCED_BYTES_MAX: number = 64 * 1024;
 
 assert(FIRST_SEGMENT_BYTES >= SEGMENT_BYTES_MIN && SEGMENT_BYTES_DEFAULT <= SEGMENT_BYTES_MAX, 'sizes of segments fit');
@@ -40,7 +38,7 @@ assert(SEGMENT_HEADER_BYTES + FRAME_HEADER_BYTES < SEGMENT_BYTES_MIN, 'the small
 assert(ENTRY_DATA_BYTES_MAX + GATHERED_BYTES + UNSYNCED_BYTES_MAX < 2 ** 31, 'one write fits into 32 bits');
 
 export interface WalOptions {
-  /** Size of a segment file: the log grows and shrinks by this. Normally SEGMENT_BYTES_DEFAULT. */
+  /** Size of a segment file, the unit in which the log grows and shrinks. Normally SEGMENT_BYTES_DEFAULT. */
   readonly segmentBytes: number;
   readonly clusterId: number;
   readonly memberId: number;
@@ -49,7 +47,7 @@ export interface WalOptions {
   /** Called with the duration of each write, including its sync. */
   readonly onWrite?: ((durationMs: number) => void) | undefined;
   readonly clock?: Clock | undefined;
-  /** Whether this member has had a log before, as its identity says: then a missing log is an error [B35] [B66]. */
+  /** True if the identity file shows that this member had a log before, which makes a missing log an error [B35] [B66]. */
   readonly mustExist?: boolean | undefined;
 }
 
@@ -58,7 +56,7 @@ export interface WalBatch {
   readonly entries: readonly Entry[];
   /** Replaces the log: it then starts after this snapshot, whose file is already durable. */
   readonly reset: { readonly index: number; readonly term: number } | undefined;
-  /** False if losing the batch is harmless (Ready.mustSync). The log syncs anything but a commit index anyway. */
+  /** False if losing the batch is harmless (Ready.mustSync). Even then, the sync is skipped only if just the commit index changed. */
   readonly mustSync: boolean;
 }
 
@@ -71,7 +69,7 @@ export interface SegmentInfo {
   readonly sequence: number;
   /** segmentPath(sequence), kept because each write needs it. */
   readonly path: string;
-  /** Highest index that was ever in the segment, or directly before it. */
+  /** Highest index ever written to the segment. Starts at the last index before the segment. */
   maxIndex: number;
 }
 
@@ -91,7 +89,7 @@ export interface WalState {
   readonly last: LogPosition;
   readonly hardState: HardState;
   readonly marks: LogMarks;
-  /** Bytes to write again at `offset` in the last segment: those that may not be durable, then zeros over a torn write. */
+  /** Repair data to write at `offset` in the last segment: the tail that may not be durable, then zeros to erase a torn write. */
   readonly rewrite: { readonly offset: number; readonly bytes: Uint8Array };
   /** Path of a segment that was created but never used. */
   readonly unused: string | undefined;
@@ -103,7 +101,7 @@ export interface WalState {
 
 interface Pending {
   readonly batch: WalBatch;
-  /** Upper bound for the length of its records in the stream. */
+  /** Upper bound on the encoded size of the batch's records. */
   readonly recordBytes: number;
   readonly mustSync: boolean;
   readonly done: DiskDone;
@@ -118,7 +116,7 @@ export class Wal {
   readonly #marks: LogMarks;
   readonly #segments: SegmentInfo[];
   #start: WalState | undefined;
-  /** Callbacks that wait for the start; undefined after it. */
+  /** Callbacks waiting for startup to finish. Undefined afterwards. */
   #starting: DiskDone[] | undefined = [];
 
   // The last segment: offset of the next frame, length of the durable part, file size.
@@ -126,13 +124,13 @@ export class Wal {
   #syncedBytes: number;
   #capacityBytes: number;
   #chain: number;
-  /** Offset in the segment from which the next one is prepared. */
+  /** Preparation of the next segment starts when writes reach this offset. */
   #prepareAtBytes: number;
 
   /** The log's end and hard state, including all encoded batches. */
   #last: LogPosition;
   #hardState: HardState;
-  /** The same, including queued batches: the next append must continue these. */
+  /** The log's end and hard state including queued batches. The next append is validated against these. */
   #acceptedLast: LogPosition;
   #acceptedHardState: HardState;
 
@@ -147,7 +145,7 @@ export class Wal {
   #bytesWritten = 0;
   #pendingBytes = 0;
 
-  /** Only for recoverWal(). */
+  /** Only recoverWal() may call this. */
   constructor(disk: Disk, platform: Platform, options: WalOptions, state: WalState) {
     const { segmentBytes } = options;
     assert(segmentBytes >= SEGMENT_BYTES_MIN && segmentBytes <= SEGMENT_BYTES_MAX, `segments of ${segmentBytes} bytes`);
@@ -172,12 +170,12 @@ export class Wal {
     this.#acceptedHardState = state.hardState;
   }
 
-  /** Bytes written since the start, without the zeros of new segments. */
+  /** Bytes written since startup, excluding the zero fill of new segments. */
   get bytesWritten(): number {
     return this.#bytesWritten;
   }
 
-  /** Bytes appended and not yet acknowledged. Callers should limit requests by it. */
+  /** Bytes appended but not yet acknowledged. Callers should use this for backpressure. */
   get pendingBytes(): number {
     return this.#pendingBytes;
   }
@@ -188,16 +186,15 @@ export class Wal {
   }
 
   /**
-   * Calls back when everything that recovery has read is durable and the traces of a crash are removed; at once if they are. Before that
-   * this member must not send a message: recovery may have read bytes that were never synced and can still be lost [B37]. Appends wait for
-   * it.
+   * Calls back once all recovered data is durable and crash leftovers are removed, immediately if that is already so. Until then appends
+   * are queued and the member must not send messages: recovery may have read unsynced bytes that can still be lost [B37].
    */
   whenStarted(done: DiskDone): void {
     if (this.#starting !== undefined) this.#starting.push(done);
     else done(this.#failure);
   }
 
-  /** Only for recoverWal(), once. */
+  /** Called exactly once, by recoverWal(). */
   start(): void {
     const state = this.#start;
     assert(state !== undefined, 'a log is started once');
@@ -220,8 +217,8 @@ export class Wal {
   }
 
   /**
-   * Appends one Ready's worth. `done` is called in the order of the appends, never from within this call. After an error every later append
-   * is refused with it at once, and the member must stop.
+   * Appends the data of one Ready. `done` callbacks run asynchronously, in append order. After a disk error, every later append fails
+   * synchronously with the same error, and the member must stop.
    */
   append(batch: WalBatch, done: DiskDone): void {
     assert(this.#closing === undefined && !this.#closed, 'append to a closed log');
@@ -298,7 +295,7 @@ export class Wal {
     const voted = hardState !== undefined && (hardState.term !== before.term || hardState.vote !== before.vote);
     this.#acceptedLast = last;
     this.#acceptedHardState = hardState ?? before;
-    // Not only what the caller asks for: a lost vote or entry is a broken promise [B54].
+    // Sync votes, entries and resets even if the caller did not ask: losing them would break Raft's durability guarantees [B54].
     const mustSync = batch.mustSync || voted || entries.length > 0 || reset !== undefined;
     return { batch, recordBytes, mustSync, done };
   }
@@ -338,7 +335,7 @@ export class Wal {
 
   /** Switches to the prepared segment, because the queued batches do not fit into the current one. */
   #changeSegment(gathered: readonly Pending[], then: () => void): void {
-    // A segment's header states that everything before it is durable.
+    // Sync the old segment first: a new segment's header implies that everything before it is durable.
     this.#syncUnsynced((error) => {
       if (error !== undefined) {
         this.#fail(gathered, error);
@@ -364,8 +361,8 @@ export class Wal {
     const at = { sequence, offset, syncedBytes: this.#syncedBytes, chain: this.#chain };
     this.#writer.begin(at, recordBytes);
     if (offset === 0) this.#writer.segmentHeader(this.#segmentHeader());
-    // Any segment can become the oldest one, so it starts with the whole hard state, also if a crash has left only its header. A reset
-    // writes the hard state after itself: before it, the commit index would name entries that are not in the log.
+    // Any segment can become the oldest, so its first record is the full hard state, even if a crash left only its header. With a reset,
+    // the hard state is written after the reset instead; otherwise the commit index would refer to missing entries.
     const isReset = gathered[0]?.batch.reset !== undefined;
     if (offset <= SEGMENT_HEADER_BYTES && sequence > 1 && !isReset) this.#writer.hardState(this.#hardState);
     for (const { batch } of gathered) this.#encode(batch);
@@ -406,7 +403,7 @@ export class Wal {
       this.#writer.reset(reset.index, reset.term, RESET_BYTES);
       this.#last = reset;
       if (reset.index > segment.maxIndex) segment.maxIndex = reset.index;
-      // Directly after the reset: in the oldest segment nothing else gives the term of the entries.
+      // Write the hard state right after the reset: once this segment is the oldest, no other record gives the current term.
       this.#hardState = { term, vote, commit: reset.index };
       this.#writer.hardState(this.#hardState);
     }
@@ -436,8 +433,8 @@ export class Wal {
   }
 
   /**
-   * Syncs the snapshots' folder. Its member may have stopped, or a sync may have failed, directly after the renaming. A log that starts
-   * after the snapshot, and the removal of an older one, depend on the name.
+   * Syncs the snapshot directory, in case the member crashed or a sync failed right after a snapshot was renamed. The rename must be
+   * durable before the log is reset to that snapshot or an older snapshot is removed.
    */
   readonly #syncSnapshots: Step = (next) =>
     this.#disk.syncDirectory(SNAPSHOT_DIRECTORY, (error) => next(error?.code === 'not-found' ? undefined : error));
@@ -458,7 +455,7 @@ export class Wal {
 
   #succeed(gathered: readonly Pending[]): void {
     this.#prepareNext();
-    // Still busy, so that batches appended by these callbacks share the next write.
+    // #busy is still set, so batches that these callbacks append are combined into the next write.
     for (const { done, recordBytes } of gathered) {
       this.#pendingBytes -= recordBytes;
       done(undefined);
@@ -467,7 +464,7 @@ export class Wal {
     this.#pump();
   }
 
-  /** After a failed write or sync the file's content is unknown, and a later successful sync proves nothing. */
+  /** Fails the log permanently. After a failed write or sync the file's content is unknown, even if a later sync succeeds. */
   #fail(gathered: readonly Pending[], error: DiskError): void {
     this.#failure ??= error;
     this.#refuse(gathered, error);
@@ -538,8 +535,8 @@ export class Wal {
   /** Removes the oldest segment, makes that durable, and continues with the next, so that a crash leaves no gap. */
   #removeBefore(index: number, done: DiskDone): void {
     const oldest = this.#segments[0] as SegmentInfo;
-    // The last segment can replace the whole log only when its header and the hard state after it are durable. A start may have found only
-    // the header; without the earlier segments, term and vote would be lost.
+    // Keep the previous segment until the last segment's header and hard state are durable. After a crash the last segment may have only
+    // its header, and removing all earlier segments would lose the term and vote.
     const isDurable = this.#starting === undefined && this.#syncedBytes > SEGMENT_HEADER_BYTES;
     const removable = this.#segments.length - (isDurable ? 1 : 2);
     if (removable < 1 || oldest.maxIndex > index) {

@@ -1,4 +1,4 @@
-/** Remembers the position of log indexes, one for every 64 KiB, to estimate how much a restart would replay. */
+/** Maps log indexes to byte offsets, with one sample per 64 KiB, to estimate how much a restart would replay. */
 
 export const MARK_SPACING_BYTES: number = 64 * 1024;
 
@@ -9,7 +9,7 @@ interface Mark {
 }
 
 export class LogMarks {
-  /** Ascending in both fields. */
+  /** Sorted by both `index` and `bytes`. */
   #marks: Mark[] = [];
   #bytes = 0;
 
@@ -28,7 +28,7 @@ export class LogMarks {
     return this.#bytes - (this.#marks[this.#lastAt(index)]?.bytes ?? 0);
   }
 
-  /** Drops the marks that bytesAfter() needs only for an index below this one. */
+  /** Drops the marks that are needed only for lookups below `index`. */
   release(index: number): void {
     const keep = this.#lastAt(index);
     if (keep > 0) this.#marks = this.#marks.slice(keep);

@@ -1,6 +1,6 @@
 /**
- * Memory for entries that a start reads from the log. Most of them are applied at once, so their memory is reused: a log of hundreds of
- * megabytes needs only as much as the entries at its end. New memory would cost a page fault for each page.
+ * Buffer pool for entries read during recovery. Most entries are applied immediately, so even a log of hundreds of megabytes needs memory
+ * only for its tail. Reusing buffers also avoids a page fault for each new page.
  */
 import type { Platform } from '../seams/index.js';
 
@@ -9,7 +9,7 @@ const BLOCK_BYTES_MAX = 1024 * 1024;
 
 interface Block {
   readonly bytes: Uint8Array;
-  /** Highest index of the entries in it. */
+  /** Highest entry index in the block. */
   lastIndex: number;
 }
 
@@ -37,7 +37,7 @@ export class PayloadMemory {
     return block.bytes.subarray(start, start + length);
   }
 
-  /** Records that the memory taken last has entries up to this index. */
+  /** Records the highest entry index in the buffer that take() returned last. */
   setLastIndex(lastIndex: number): void {
     const block = this.#filled.at(-1);
     if (block !== undefined && lastIndex > block.lastIndex) block.lastIndex = lastIndex;
@@ -54,7 +54,7 @@ export class PayloadMemory {
 
   #next(length: number): Block {
     if (length > BLOCK_BYTES_MAX) return { bytes: this.#platform.allocate(length), lastIndex: 0 };
-    // A free block that is too small is one of the first, and is dropped.
+    // Discard free blocks that are too small. They date from before the block size grew.
     for (let free = this.#free.pop(); free !== undefined; free = this.#free.pop()) {
       if (free.bytes.length >= length) return free;
     }

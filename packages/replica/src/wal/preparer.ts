@@ -56,7 +56,7 @@ export class SegmentPreparer {
     else done();
   }
 
-  /** The disk has no room for a whole segment. Leave the room to the current one, which can then grow. */
+  /** Removes the partial segment when the disk is full, so that the current segment can grow into the remaining space. */
   #giveBack(path: string): void {
     this.#disk.remove(path, (error) => {
       if (error !== undefined && error.code !== 'not-found') this.#failed(error);

@@ -1,4 +1,4 @@
-/** Reads a file forward through a window, into the same memory each time if the disk supports that. */
+/** Buffered sequential file reader. It reuses one buffer if the disk supports that. */
 import type { Disk } from '../seams/index.js';
 
 /** Number of bytes read at once. */

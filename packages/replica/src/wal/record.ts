@@ -1,9 +1,9 @@
-/** Records, of which a frame's payload consists: hard states, entries and resets (the log restarts after a snapshot). */
+/** The records in a frame's payload: hard states, entries and resets (which restart the log after a snapshot). */
 import type { Entry, HardState } from '@quorate/raft';
 import { readU32, readU64, writeU32, writeU64 } from '../codec/integers.js';
 import type { SectorWriter } from './sectors.js';
 
-/** Largest length of an entry's data: far more than any request, and little enough for memory. */
+/** Maximum size of an entry's data: far larger than any request, but small enough to fit in memory. */
 export const ENTRY_DATA_BYTES_MAX: number = 256 * 1024 * 1024;
 
 const HARD_STATE = 1;

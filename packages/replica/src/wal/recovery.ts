@@ -38,10 +38,10 @@ import {
 import { type SearchResult, SegmentReader } from './segment-reader.js';
 import { firstNonZero } from './zeros.js';
 
-/** Final entries, contiguous from batch to batch. An empty batch lets the caller do other work. */
+/** Committed entries, contiguous across batches. An empty batch gives the caller a chance to do other work. */
 export type RecoveredBatch = EntryRun;
 
-/** The highest index whose entries the caller no longer needs: their memory is then reused. Undefined: it needs all of them. */
+/** The caller is done with all entries up to this index, so their memory can be reused. Undefined releases nothing. */
 export type ReleasedIndex = number | undefined;
 
 const NO_ENTRIES = new EntryRun();
@@ -56,7 +56,7 @@ export interface TornTail {
 export interface RecoveredWal {
   /** The hard state, with a commit index that is at least the snapshot's. */
   readonly hardState: HardState;
-  /** Entries after the final ones: they may not be committed. */
+  /** Entries after the recorded commit index, which may be uncommitted. */
   readonly entries: readonly Entry[];
   /** The last entry, or the snapshot's position. */
   readonly last: LogPosition;
@@ -95,7 +95,7 @@ class Recovery {
   #path = '';
   #unused: string | undefined;
   #chain = 0;
-  /** In the last segment: offset of the next frame, and the length that later frames prove to have been durable. */
+  /** Offset of the next frame in the last segment, and the length of the prefix that frame headers prove was synced. */
   #offset = 0;
   #syncedBytes = 0;
   #tornTail: TornTail | undefined;
@@ -168,7 +168,7 @@ class Recovery {
     return headers;
   }
 
-  /** Undefined if the segment was created and never used, or if its first write failed or was lost in a crash. */
+  /** Reads a segment's header. Returns undefined if the segment was never used, or if its first write failed or was lost in a crash. */
   #readHeader(path: string, sequence: number): SegmentHeader | undefined {
     const first = this.#disk.read(path, 0, SECTOR_BYTES);
     if (firstNonZero(first, 0, first.length) === first.length) return undefined;
@@ -179,8 +179,8 @@ class Recovery {
   }
 
   /**
-   * Refuses a segment without a header if a frame in it was written when a part of the segment was durable: then the disk has lost
-   * acknowledged data. Without such a frame the segment was never used.
+   * Checks that a segment without a header was never used. Throws if one of its frames shows that part of the segment had been synced,
+   * because the disk has then lost acknowledged data.
    */
   *#refuseIfBegun(path: string, sequence: number): Generator<RecoveredBatch, void, ReleasedIndex> {
     const reader = new SegmentReader(this.#disk, this.#platform, path, sequence, this.#memory);
@@ -288,7 +288,7 @@ class Recovery {
     if (!isWhole) throw new WalError('corrupt', path, this.#offset, 'a frame that does not consist of whole records');
   }
 
-  /** One object for all records: a start reads millions. */
+  /** Creates a single visitor for all records, because recovery may read millions of them. */
   #recordVisitor(): RecordVisitor {
     const replay = this.#replay;
     const taken = (refusal: ReplayRefusal | undefined): void => {
@@ -311,7 +311,7 @@ class Recovery {
     if (dirtyEnd > this.#offset) {
       this.#tornTail = { file: reader.path, offset: this.#offset, bytes: dirtyEnd - this.#offset };
     }
-    // A frame proves only that earlier bytes were durable, so the last write may never have been synced.
+    // Rewrite the tail: a frame proves only that earlier bytes were synced, so the last write may not be durable.
     const bytes = new Uint8Array(dirtyEnd - this.#syncedBytes);
     bytes.set(reader.bytes(this.#syncedBytes, this.#offset - this.#syncedBytes));
     this.#rewrite = { offset: this.#syncedBytes, bytes };

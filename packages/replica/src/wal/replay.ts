@@ -19,7 +19,7 @@ export interface ReplayRefusal {
 export class Replay {
   readonly #snapshot: LogPosition;
   #hardState: HardState = { term: 0, vote: 0, commit: 0 };
-  /** False until the oldest segment has given a hard state. Some logs have entries before it: see begin(). */
+  /** False until a hard state has been read from the oldest segment. Entries may precede that hard state: see begin(). */
   #isHardStateKnown = true;
   #lastIndex = 0;
   #lastTerm = 0;
@@ -55,8 +55,8 @@ export class Replay {
   }
 
   /**
-   * Begins with the oldest segment. The snapshot must cover everything before it [B41] [B65]. `isFirst`: it is the first segment of the
-   * log. Any other begins with the hard state, or with a reset and its entries: release 0.1.0 wrote the hard state after those.
+   * Starts replay at the oldest remaining segment. The snapshot must cover everything before that segment [B41] [B65]. `isFirst` is true
+   * for segment 1. Later segments begin with the hard state, except that release 0.1.0 may have written a reset and its entries first.
    */
   begin(position: LogPosition, isFirst: boolean): ReplayRefusal | undefined {
     this.#isHardStateKnown = isFirst;
@@ -89,7 +89,7 @@ export class Replay {
   finish(): { readonly hardState: HardState; readonly reset: LogPosition | undefined } {
     const { index, term } = this.#snapshot;
     const { term: oldTerm, vote, commit } = this.#hardState;
-    // The snapshot became durable before the log could record its term. This member has given no vote in a term that the log does not have.
+    // If the snapshot has a newer term, it became durable before the log recorded that term, so this member cannot have voted in it.
     const raised = term > oldTerm ? { term, vote: 0 } : { term: oldTerm, vote };
     const hardState = { ...raised, commit: Math.max(commit, index) };
     if (this.#termAtSnapshot === term) return { hardState, reset: undefined };
@@ -100,7 +100,7 @@ export class Replay {
     return { hardState, reset: this.#snapshot };
   }
 
-  /** Takes the next record. Returns a refusal if it contradicts earlier ones. */
+  /** Replays a hard state record. Returns an error if it contradicts earlier records. */
   takeHardState(state: HardState): ReplayRefusal | undefined {
     const before = this.#hardState;
     if (state.term < before.term) return corrupt(`term ${state.term} after term ${before.term}`);

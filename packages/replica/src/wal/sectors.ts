@@ -13,7 +13,7 @@
  * A frame's last byte is not zero either. So each portion of a frame, its part in one sector, ends with a byte that is not zero. A portion
  * that ends with zero was not written, or not completely.
  */
-/** The unit that every disk writes atomically. Sectors of 4 KiB consist of eight. */
+/** The unit that every disk writes atomically. A 4 KiB physical sector counts as eight such units. */
 export const SECTOR_BYTES = 512;
 export const SECTOR_DATA_BYTES: number = SECTOR_BYTES - 1;
 /** Five bits are set, so that a single flipped bit cannot make a written sector look unwritten. */
@@ -25,7 +25,7 @@ export function advance(position: number, count: number): number {
   return Math.floor(stream / SECTOR_DATA_BYTES) * SECTOR_BYTES + (stream % SECTOR_DATA_BYTES);
 }
 
-/** Largest number of file bytes that `count` stream bytes take. */
+/** Maximum number of file bytes that `count` stream bytes take. */
 export function fileBytesMax(count: number): number {
   return count + Math.ceil(count / SECTOR_DATA_BYTES) + 1;
 }
@@ -63,14 +63,14 @@ export function hasUnwrittenPortion(bytes: Uint8Array, base: number, start: numb
   return false;
 }
 
-/** A loop copies fewer bytes than this faster than set(). */
+/** Below this size, a loop copies faster than set(). */
 const LOOP_COPY_BYTES = 32;
 
 /**
  * Writes stream bytes into sectors, in one buffer for the file from `base` on.
  *
  * put() first joins the pieces without markers, with one copy each. lay() then moves them to their sectors, within the buffer. The pieces
- * are far enough back that they only move forward:
+ * are staged after a gap, so they only ever move towards the start of the buffer:
  *
  *     | sectors, with markers | free: one byte for each marker that may follow | pieces that are not in sectors yet |
  */
@@ -78,13 +78,13 @@ export class SectorWriter {
   /** After lay(), [0, position - base) is filled. Valid until the next begin(). */
   bytes: Uint8Array = new Uint8Array(0);
   base = 0;
-  /** File offset after the bytes in sectors. */
+  /** File offset just past the bytes that lay() has moved into sectors. */
   position = 0;
-  /** Start and end of the waiting pieces, in the buffer. */
+  /** Buffer range of the bytes that put() has staged and lay() has not moved yet. */
   #from = 0;
   #to = 0;
 
-  /** `streamBytes`: an upper bound for all that put() will add. */
+  /** Starts a write at file offset `base`. `streamBytes` is an upper bound on the total passed to put(). */
   begin(base: number, streamBytes: number, allocate: (bytes: number) => Uint8Array): void {
     const capacityBytes = fileBytesMax(streamBytes);
     if (this.bytes.length < capacityBytes) this.bytes = allocate(Math.max(capacityBytes, 2 * this.bytes.length));

@@ -1,4 +1,4 @@
-/** Reads one segment file. After its end it reads zeros, as in a preallocated file. */
+/** Reads one segment file. Reads past the end return zeros, as if the file were preallocated. */
 import type { Disk, Platform } from '../seams/index.js';
 import { decodeFrameHeader, FRAME_HEADER_BYTES, type FrameHeader, frameScratch, mayBeginFrame } from './frame.js';
 import { FRAME_PAYLOAD_BYTES } from './frame-writer.js';
@@ -15,14 +15,14 @@ const PAYLOAD_BYTES_MAX: number =
 /** The result of reading a frame. */
 export type FrameReading =
   | { readonly kind: 'frame'; readonly header: FrameHeader; readonly payload: Uint8Array; readonly end: number }
-  /** A part was never written: the log ends here, unless later bytes prove that more was durable. */
+  /** Part of the frame was never written. The log ends here, unless a later frame proves that more data was durable. */
   | { readonly kind: 'unwritten' }
-  /** Everything was written, but has changed. */
+  /** The frame was written completely, but is corrupt. */
   | { readonly kind: 'damaged'; readonly detail: string };
 
-/** The bytes after the log's end in a segment. */
+/** Result of scanning a segment past the end of the log. */
 export interface SearchResult {
-  /** Offset of a frame header that was written when bytes after the log's end were durable; undefined if there is none. */
+  /** Offset of a frame that proves data loss, if any: its header shows that bytes past the log's end had been synced. */
   readonly proof: number | undefined;
   /** Offset after the last byte that is not zero. */
   readonly dirtyEnd: number;
@@ -37,7 +37,7 @@ export class SegmentReader {
   readonly #window: ReadWindow;
   readonly #memory: PayloadMemory;
 
-  /** `memory`: for payloads. */
+  /** Frame payloads are allocated from `memory`. */
   constructor(disk: Disk, platform: Platform, path: string, sequence: number, memory: PayloadMemory) {
     this.#window = new ReadWindow(disk, path);
     this.#platform = platform;
@@ -111,8 +111,8 @@ export class SegmentReader {
   }
 
   /**
-   * Whether the header's sectors were not written to their ends. In a written frame each of them continues after the header to the marker
-   * or the frame's end, and neither is zero.
+   * Whether a sector containing the frame header was not fully written. In a complete frame, each such sector has a nonzero byte after the
+   * header bytes: the sector marker or FRAME_END.
    */
   #isHeaderUnwritten(position: number, payloadStart: number): boolean {
     const sectorEnd = Math.ceil(payloadStart / SECTOR_BYTES) * SECTOR_BYTES;

@@ -64,7 +64,7 @@ function temporaryName(disk: Disk, name: string): string {
   return `${name}.${attempt}${TEMPORARY_SUFFIX}`;
 }
 
-/** Number of bytes between two syncs. One large sync at the end would delay the syncs of the log. */
+/** Sync after this many bytes. A single large sync at the end would delay the log's syncs. */
 const SYNC_BYTES: number = 4 * 1024 * 1024;
 
 /** Writes one snapshot. After an error only abort() is allowed. */
@@ -105,8 +105,8 @@ export class SnapshotWriter {
   }
 
   /**
-   * Writes the next bytes of the stream, which must not change until `done`. Several writes may run; their `done` are called in order.
-   * After an error every later write fails with it at once.
+   * Appends `chunk`, which must not change until `done` is called. Several writes may be in flight; their callbacks run in order. After an
+   * error, every later write fails immediately with the same error.
    */
   write(chunk: Uint8Array, done: DiskDone): void {
     assert(this.#state === 'writing', 'write to a snapshot that is over');
@@ -205,8 +205,8 @@ export class SnapshotWriter {
 }
 
 /**
- * Reads and checks a snapshot's stream block by block, and returns the metadata at the end. Use nothing of the stream before that. A block
- * is valid until the next one. Throws a WalError if the file is damaged, of another format, or of another member.
+ * Yields a snapshot's verified blocks, each valid until the next, and finally returns the metadata. Do not trust the data until then.
+ * Throws a WalError if the file is corrupt, has another format or belongs to another member.
  */
 export function* readSnapshot(
   disk: Disk,

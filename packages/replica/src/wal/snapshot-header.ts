@@ -70,7 +70,7 @@ export function snapshotHeaderBytes(file: string, prefix: Uint8Array): number {
   return length;
 }
 
-/** Decodes the header of a snapshot, which must be of the folder `ids`. */
+/** Decodes a snapshot header and verifies that its cluster and member match `ids`. */
 export function decodeSnapshotHeader(
   platform: Platform,
   ids: FolderIds,

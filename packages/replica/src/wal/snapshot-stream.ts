@@ -63,17 +63,17 @@ export class SnapshotFramer {
 /**
  * Decodes the output of a SnapshotFramer. After a WalError (`corrupt` or `version`, with `name` and the offset) it cannot be used any more.
  *
- * It takes the stream part by part, and knows the length of each from the one before. A part that arrives whole is read in place, and only
- * the others are copied together: allocating gigabytes of copies would keep the garbage collector busy for longer than all other work.
+ * Each part of the stream gives the length of the next. Parts that arrive whole are parsed in place, and only split parts are buffered:
+ * garbage-collecting gigabytes of copies would take longer than all the other work.
  */
 export class SnapshotUnframer {
   readonly #platform: Platform;
   readonly #name: string;
   readonly #take: (block: Uint8Array) => void;
-  /** Reads the next part, which has #wantedBytes. */
+  /** Parser for the next part, which is #wantedBytes long. */
   #read: (part: Uint8Array) => void = (part) => this.#readPrefix(part);
   #wantedBytes: number = SNAPSHOT_PREFIX_BYTES;
-  /** The beginning of the next part: the first #gatheredBytes of #gathered. */
+  /** Buffer for a partly received part. The first #gatheredBytes are filled. */
   #gathered: Uint8Array = new Uint8Array(0);
   #gatheredBytes = 0;
   /** Offset of the next part in the stream. */
@@ -83,7 +83,7 @@ export class SnapshotUnframer {
   #totalBytes = 0;
   #isOver = false;
 
-  /** `take` receives the state's stream block by block. A block is valid during the call. Use nothing of it before finish(). */
+  /** `take` receives each block of the state; a block is valid only during the call. Do not trust the data until finish() succeeds. */
   constructor(platform: Platform, name: string, take: (block: Uint8Array) => void) {
     this.#platform = platform;
     this.#name = name;
@@ -112,7 +112,7 @@ export class SnapshotUnframer {
     this.#gather(chunk.subarray(at));
   }
 
-  /** Undefined until it has arrived. */
+  /** The snapshot header, or undefined until it has arrived. */
   get header(): SnapshotHeader | undefined {
     return this.#header;
   }
@@ -126,7 +126,7 @@ export class SnapshotUnframer {
   #gather(bytes: Uint8Array): void {
     const end = this.#gatheredBytes + bytes.length;
     if (end > this.#gathered.length) {
-      // Twice the length, so that a false length in the stream cannot make it allocate.
+      // Grow only as bytes arrive, so that a corrupt length field cannot cause a huge allocation.
       const grown = new Uint8Array(Math.max(end, 2 * this.#gathered.length));
       grown.set(this.#gathered.subarray(0, this.#gatheredBytes));
       this.#gathered = grown;

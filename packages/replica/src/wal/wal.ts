@@ -1,4 +1,4 @@
-/** Everything that other rooms use of the log, the snapshot files and the identity of a data folder. */
+/** Public interface of the log, the snapshot files and the data folder's identity. */
 export { WalError, type WalErrorCode } from './errors.js';
 export { IDENTITY_FILE, type Identity, readIdentity, writeIdentity } from './identity.js';
 export {

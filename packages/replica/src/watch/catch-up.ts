@@ -40,24 +40,24 @@ interface Reading {
   readonly events: readonly WatchEvent[];
   /** The last revision that was read. */
   readonly through: number;
-  /** Number of events that all watchers concerned have received. */
+  /** Number of events already delivered to all matching watchers. */
   handed: number;
   call: Call | undefined;
 }
 
-/** A part of a reading, for one call to each watcher concerned. */
+/** A batch of a Reading's events, delivered in one sink call per matching watcher. */
 interface Call {
   readonly matches: readonly Match[];
-  /** Last revision of the part. */
+  /** Last revision in the batch. */
   readonly through: number;
-  /** Number of events in this part and all parts of the reading before it. */
+  /** Index in Reading.events just past this batch. */
   readonly end: number;
   match: number;
   watchers: IterableIterator<HubWatcher> | undefined;
 }
 
 interface Cohort {
-  /** Age of the cohort, lowest first. Of two at the same revision, the younger one joins the older. */
+  /** Creation order. When two cohorts are at the same revision, the newer cohort joins the older. */
   readonly number: number;
   readonly set: WatcherSet;
   reading: Reading | undefined;
@@ -65,10 +65,10 @@ interface Cohort {
 
 export class CatchUp {
   readonly #owner: CatchUpOwner;
-  /** In the order of their turns. */
+  /** Round-robin queue of cohorts. */
   readonly #cohorts: Cohort[] = [];
   #nextNumber = 0;
-  /** Watchers whose next revision is compacted and who do not know it yet. */
+  /** Watchers whose next revision was compacted and that have not been notified yet. */
   readonly #lost: Set<HubWatcher> = new Set();
 
   constructor(owner: CatchUpOwner) {
@@ -111,8 +111,8 @@ export class CatchUp {
       joined.set.add(watcher);
       return;
     }
-    // Start at a multiple of cohortRevisions, so that watchers with nearby starts share the cohort, whatever their order. Later starts
-    // receive nothing before their own revision.
+    // Round the start down to a multiple of cohortRevisions, so that watchers with similar start revisions share a cohort regardless of
+    // arrival order. Each watcher still skips events before its own start.
     const aligned = watcher.next - (watcher.next % this.#owner.limits.cohortRevisions);
     const set = new WatcherSet(Math.max(aligned, compactRevision, 1), false);
     set.add(watcher);
@@ -129,7 +129,7 @@ export class CatchUp {
     this.#lost.delete(watcher);
   }
 
-  /** Works for about `steps`, at least one whole turn. */
+  /** Does about `steps` of work, but always at least one full cohort turn. */
   run(steps: number): void {
     const { sliceSteps } = this.#owner.limits;
     let left = steps;
@@ -174,8 +174,8 @@ export class CatchUp {
   }
 
   /**
-   * The cohort that a watcher at `position`, or the cohort `joining`, can join. It must not be ahead, and behind by less than
-   * `cohortRevisions` or half of what is missing to the frontier. During a delivery it cannot be joined at a revision of that reading.
+   * Finds a cohort for a watcher at `position`, or for the cohort `joining`. The result must not be ahead of `position`, and must trail it
+   * by less than the larger of `cohortRevisions` and half the distance to the frontier. Revisions being delivered count as already passed.
    */
   #joinable(position: number, joining: Cohort | undefined): Cohort | undefined {
     const oldest = joining?.number ?? Number.POSITIVE_INFINITY;
@@ -196,7 +196,7 @@ export class CatchUp {
       into.add(watcher);
       moved.push(watcher);
     }
-    // Only now, because sinks may open and close watchers of either set.
+    // Notify the sinks only after the move, because they may open or close watchers in either set.
     if (into.isSynced) {
       for (const watcher of moved) this.#owner.caughtUp(watcher);
     }
@@ -204,8 +204,8 @@ export class CatchUp {
   }
 
   /**
-   * Removes the watchers that compaction has passed. A watcher at the compacted revision or later has lost nothing: the events of that very
-   * revision remain [B76]. Events that were read before the compaction are still delivered.
+   * Removes watchers whose next revision was compacted. A watcher exactly at the compacted revision stays, because that revision's events
+   * are kept [B76]. Events read before the compaction are still delivered.
    */
   #dropCompacted({ set }: Cohort): number {
     const { compactRevision } = this.#owner.store();
@@ -259,7 +259,7 @@ export class CatchUp {
   }
 }
 
-/** The next whole revisions of a reading, of about `bytesMax`. The last call extends to the reading's end. */
+/** Builds the next batch: whole revisions totalling about `bytesMax`. The last batch covers all revisions up to `reading.through`. */
 function nextCall(set: WatcherSet, reading: Reading, bytesMax: number): Call {
   const { events, handed } = reading;
   let bytes = 0;

@@ -23,7 +23,7 @@ export class EventSelection {
     const events = this.#byFilter[filter] ?? this.#filtered(filter);
     const [first] = events;
     if (first === undefined || first.keyValue.modRevision >= from) return events;
-    // Only for a watcher that starts in the middle of these events, which happens once.
+    // Slow path for a watcher that starts in the middle of these events. It runs at most once per watcher.
     return events.filter((event) => event.keyValue.modRevision >= from);
   }
 

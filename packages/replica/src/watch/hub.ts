@@ -27,7 +27,7 @@ import {
 } from './types.js';
 import { HubWatcher, type Match, type WatcherOwner, WatcherSet } from './watcher-set.js';
 
-/** Most bytes of joined events, as a server encodes them: a message of more than one HTTP/2 frame takes longer than two messages. */
+/** Maximum encoded size of a batch of events. A message that spans several HTTP/2 frames is slower than two separate messages. */
 const JOINED_BYTES_MAX = 14 * 1024;
 /** Bytes of an encoded event besides key and value. */
 const EVENT_BYTES = 48;
@@ -47,16 +47,16 @@ export class WatchHub {
   #synced: WatcherSet;
   #frontier: number;
   #watchers = 0;
-  /** Watchers whose sinks want no more for now. */
+  /** Watchers paused by backpressure from their sinks. */
   readonly #paused = new Set<HubWatcher>();
   #eventsDelivered = 0;
-  /** Publications in order. There are several if a sink has applied a command: its events follow after the current ones. */
+  /** Queue of undelivered publications. It grows after gather(), or when a sink applies a command during a delivery. */
   readonly #publications: Publication[] = [];
   #isPublishing = false;
   #isGathering = false;
   /**
-   * Watchers that were synced between a command and its publication, and the store's revision then. Partial publications up to there may
-   * lack events for them.
+   * Watchers that joined the synced set after a command was applied but before it was published, each with the store's revision at that
+   * time. Partial publications up to that revision may lack these watchers' events.
    */
   readonly #early = new Map<HubWatcher, number>();
   #isPolling = false;
@@ -125,8 +125,8 @@ export class WatchHub {
   }
 
   /**
-   * The earliest revision that watchers which catch up still need, or up to WatchLimits.cohortRevisions less. Undefined if there are none.
-   * Paused watchers do not count.
+   * The oldest revision still needed by a watcher that is catching up, or undefined if there is no such watcher. The result may be up to
+   * WatchLimits.cohortRevisions too low. Paused watchers are ignored.
    */
   get lowestRevisionNeeded(): number | undefined {
     return this.#catchUp.lowestRevision;
@@ -167,15 +167,15 @@ export class WatchHub {
   }
 
   /**
-   * Publishes the events of one command in order. `isPartial`: see Applied. `revision` is the store's revision after it. Call it for every command that
-   * has changed something, in order, and before the next one is applied.
+   * Publishes one command's events. `revision` is the store's revision after the command; for `isPartial` see Applied. Call this for every
+   * command that changed something, before applying the next command.
    */
   publish(events: readonly StoreEvent[], revision: number, isPartial = false): void {
     this.#publications.push({ events, revision, isPartial });
     if (!this.#isGathering) this.deliver();
   }
 
-  /** Lets published events wait for deliver(). Commands that are applied in one turn are answered in one, too. */
+  /** Buffers published events until deliver(), so that the events of commands applied in one turn are delivered together. */
   gather(): void {
     this.#isGathering = true;
   }
@@ -238,7 +238,7 @@ export class WatchHub {
     store.watchedWithin = (range) => this.#synced.within(range);
   }
 
-  /** Joins waiting publications, up to JOINED_BYTES_MAX and the limits of a call from history. A partial one stays alone. */
+  /** Merges queued publications, up to JOINED_BYTES_MAX and the catch-up batch limits. Partial publications are never merged. */
   #nextPublication(): Publication | undefined {
     const waiting = this.#publications;
     while (waiting[0] !== undefined && waiting[0].revision <= this.#frontier) waiting.shift();
@@ -259,7 +259,7 @@ export class WatchHub {
       const isFull =
         changes > changesPerReadMax || bytes > bytesPerCallMax || bytes + EVENT_BYTES * changes > JOINED_BYTES_MAX;
       if (joined > 0 && (isFull || publication.isPartial)) break;
-      // A loop, because a deletion may have more events than a call may have arguments.
+      // Avoid push(...events): a large deletion could exceed the limit on the number of arguments.
       for (const event of publication.events) events.push(event);
       revision = publication.revision;
       joined += 1;
@@ -268,14 +268,14 @@ export class WatchHub {
     return { events, revision, isPartial: false };
   }
 
-  /** Delivers the events of one or several commands. Only then their revisions count as received. */
+  /** Delivers the events of one or more commands, then marks their revisions as received. */
   #handOut({ events, revision, isPartial }: Publication): void {
     if (this.#watchers === 0) {
       this.#skipTo(revision);
       return;
     }
     const first = events[0]?.keyValue.modRevision;
-    // Every other revision has events: a gap here would be a gap for every watcher.
+    // Unless the publication is partial, every revision has events. A gap here would make all watchers miss events.
     assert(isPartial || first === this.#frontier + 1, () => `published ${first} after ${this.#frontier}`);
     assert(isPartial || events.at(-1)?.keyValue.modRevision === revision, () => `events end before ${revision}`);
     const late = this.#early.size === 0 ? [] : this.#takeLate(revision, isPartial);
@@ -288,7 +288,7 @@ export class WatchHub {
     for (const watcher of late) if (!watcher.isClosed) this.#enter(watcher);
   }
 
-  /** Takes the watchers that a partial publication may lack events for out of the synced set. They read them from history. */
+  /** Removes watchers from the synced set if a partial publication may lack their events. These watchers catch up from history. */
   #takeLate(revision: number, isPartial: boolean): readonly HubWatcher[] {
     const late: HubWatcher[] = [];
     for (const [watcher, through] of this.#early) {
@@ -324,8 +324,8 @@ export class WatchHub {
   }
 
   /**
-   * Calls a sink with the events that pass the watcher's filter and are new to it. `next` moves first, so these events never come again,
-   * whatever the sink does. No batch is kept for a slow watcher, where it could be lost [B74].
+   * Calls a sink with the undelivered events that pass the watcher's filter. `next` advances before the call, so no event is repeated,
+   * whatever the sink does. Batches are never buffered for a slow watcher, so none can be lost in a buffer [B74].
    */
   #hand(watcher: HubWatcher, { selection }: Match, through: number): void {
     if (watcher.next > through) return;
@@ -355,7 +355,7 @@ export class WatchHub {
     }
   }
 
-  /** Keeps the watcher's position until it is resumed, unless its sink has closed it. */
+  /** Pauses the watcher at its current position. Does nothing if its sink has already closed it. */
   #pause(watcher: HubWatcher): void {
     if (watcher.set !== undefined) {
       watcher.set.remove(watcher);

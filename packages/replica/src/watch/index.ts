@@ -1,4 +1,4 @@
-/** Everything that other rooms and the simulator use of the watch hub. */
+/** The watch hub's public interface, for other modules and the simulator. */
 export { WatchHub } from './hub.js';
 export {
   WATCH_LIMITS,

@@ -3,9 +3,9 @@ import type { KeyRange, StoreEvent } from '../store/index.js';
 
 /** The range must not be empty. */
 export interface WatchOptions extends KeyRange {
-  /** First revision to report, past or future; 0 is the next one. */
+  /** First revision to report, past or future. 0 starts at the store's next revision. */
   readonly startRevision: number;
-  /** Whether events must have `previous`. They may have it anyway, because watchers share them. */
+  /** Whether events must include `previous`. Events are shared between watchers, so they may include it even if this is false. */
   readonly previous: boolean;
   readonly noPut: boolean;
   readonly noDelete: boolean;
@@ -33,8 +33,8 @@ export interface WatchSink {
    */
   events(events: readonly WatchEvent[], revision: number): boolean;
   /**
-   * Called before each events(). True pauses the watcher before it receives them. Sinks that share one queue need this: a thousand of them
-   * would each add to a full queue.
+   * Backpressure check before each events() call. Returning true pauses the watcher without delivering the events. Sinks that share a queue
+   * need this check; otherwise each of them would add a batch to a queue that is already full.
    */
   isFull?(): boolean;
   /**
@@ -48,15 +48,15 @@ export interface WatchSink {
 
 export interface Watcher {
   /**
-   * Whether the watcher is past its start and gets each revision as it happens. Only then a progress reply is due. It must name the least
-   * `revision` of the stream's watchers, not the store's.
+   * Whether the watcher has reached its start revision and receives events live. Send a progress notification only if this is true, and
+   * report the lowest `revision` among the stream's watchers, not the store's revision.
    */
   readonly isSynced: boolean;
-  /** Whether the watcher still has to catch up, or is paused. WatchSink.caughtUp() reports the end of that. */
+  /** Whether the watcher is catching up or paused. WatchSink.caughtUp() is called once it has caught up. */
   readonly isBehind: boolean;
   /** The last revision whose events have all been delivered. It is right at any time, also during a delivery. */
   readonly revision: number;
-  /** Continues a paused watcher. Otherwise it does nothing. */
+  /** Resumes the watcher if it is paused. */
   resume(): void;
   /** Ends the watcher. A second call does nothing. */
   close(): void;
@@ -71,15 +71,15 @@ export interface WatchHubOwner {
 }
 
 export interface WatchLimits {
-  /** Largest number of watchers. One takes 0.2 KB if others have its range, otherwise 0.6 KB. */
+  /** Maximum number of watchers. Each takes 0.6 KB, or 0.2 KB if it shares its key range with other watchers. */
   readonly watchersMax: number;
-  /** Number of changes read from history at once; more only if a single revision has more. */
+  /** Target number of changes per history read. It is exceeded only to finish a revision. */
   readonly changesPerReadMax: number;
-  /** Bytes of keys and values in one call of a sink from history; more only if a single revision has more. */
+  /** Target bytes of keys and values per sink call during catch-up. It is exceeded only to finish a revision. */
   readonly bytesPerCallMax: number;
-  /** Steps of a cohort's turn: changes read, sinks called, watchers moved. */
+  /** Work budget for one cohort's turn. Each change read, sink call or moved watcher is one step. */
   readonly sliceSteps: number;
-  /** Distance in revisions within which watchers share a cohort. It is larger for those that are far behind: see catch-up.ts. */
+  /** Watchers within this many revisions of each other share a cohort. The window widens for watchers far behind: see catch-up.ts. */
   readonly cohortRevisions: number;
 }
 

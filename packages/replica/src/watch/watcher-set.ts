@@ -1,6 +1,6 @@
 /**
- * Watchers with a common position in the history. To deliver a revision costs only the changes and the watchers that they concern; all
- * others move on with the set's position.
+ * Watchers with a common position in the history. Delivering a revision touches only its changes and the matching watchers; all other
+ * watchers advance implicitly with the set's position.
  *
  *     WatcherSet    position: the first revision that not all its watchers have received
  *       WatchGroup  a range of keys and its watchers
@@ -15,7 +15,7 @@ import { EventSelection, filterOf } from './event-selection.js';
 import { RangeIndex } from './range-index.js';
 import type { WatchEvent, Watcher, WatchOptions, WatchSink } from './types.js';
 
-/** The watchers of one range in a set. A Set may be changed during an iteration. */
+/** The watchers in a WatcherSet that share a key range. They are kept in a Set, which is safe to modify during iteration. */
 export class WatchGroup implements KeyRange {
   readonly key: Key;
   readonly rangeEnd: Key | undefined;
@@ -46,7 +46,7 @@ export class HubWatcher implements Watcher, KeyRange {
   /** The events to drop: see filterOf(). */
   readonly filter: number;
   readonly wantsPrevious: boolean;
-  /** First revision that it may receive. It never decreases. */
+  /** Lowest revision that the watcher may still receive. It never decreases. */
   next: number;
   /** Undefined if the watcher is paused or closed, or is about to end because its next revision is compacted. */
   set: WatcherSet | undefined;
@@ -82,7 +82,7 @@ export class HubWatcher implements Watcher, KeyRange {
     return Math.min(this.position - 1, this.#owner.frontier());
   }
 
-  /** First revision that it has not received and wants. */
+  /** The next revision that the watcher needs. */
   get position(): number {
     return this.set === undefined ? this.next : Math.max(this.next, this.set.position);
   }
@@ -113,9 +113,9 @@ export interface Match {
 }
 
 export class WatcherSet {
-  /** The first revision that not all its watchers have received. */
+  /** The first revision that has not been delivered to all watchers in the set. */
   position: number;
-  /** Whether its watchers get each revision as it happens. */
+  /** Whether the set's watchers receive events live. */
   isSynced: boolean;
   /** Number of watchers. */
   size = 0;
@@ -131,13 +131,13 @@ export class WatcherSet {
     return this.#wantingPrevious > 0;
   }
 
-  /** A range that covers all its watchers: the only one there is, or every key. */
+  /** A key range that covers all watchers: their common range if they all watch the same keys, otherwise the whole keyspace. */
   get range(): KeyRange {
     const [only] = this.#groups.size === 1 ? this.#groups.all() : [];
     return only ?? { key: '', rangeEnd: EVERY_KEY_FROM };
   }
 
-  /** The keys of `range` that the watchers see, as ranges in order that do not overlap. Linear in the groups. */
+  /** Returns the watched parts of `range` as sorted, disjoint ranges. Visits every group. */
   within(range: KeyRange): readonly KeyRange[] {
     const parts: { key: Key; rangeEnd: Key }[] = [];
     for (const group of this.#groups.all()) {
@@ -186,7 +186,7 @@ export class WatcherSet {
     for (const group of this.#groups.all()) yield* group.watchers;
   }
 
-  /** The groups that the events concern, each with its events in order. Groups that all events concern share one selection. */
+  /** Returns each matching group with its events, in order. Groups that match all the events share one EventSelection. */
   match(events: readonly WatchEvent[]): Match[] {
     const touched: WatchGroup[] = [];
     for (const event of events) {

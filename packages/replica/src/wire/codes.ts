@@ -28,6 +28,6 @@ export const FORWARD_STATUSES: readonly ForwardReply['status'][] = ['ok', 'refus
 
 export const ACK_STATUSES: readonly SnapshotAck['status'][] = ['receiving', 'installed', 'rejected'];
 
-/** Bits of an entry's header: it is a configuration change; its term follows, because it differs from the entry before. */
+/** Entry header flags. CONFIG marks a configuration change. TERM means that the term differs from the previous entry's and follows. */
 export const ENTRY_CONFIG_BIT = 1;
 export const ENTRY_TERM_BIT = 2;

@@ -15,7 +15,7 @@ import { ByteReader } from './reader.js';
 const RAFT_TYPES: ReadonlyMap<number, WireMessage['type']> = new Map(
   Object.entries(RAFT_CODES).map(([type, code]) => [code, type as WireMessage['type']]),
 );
-/** A byte of bits and a byte of length. */
+/** The smallest entry header: one byte of flags and one byte of length. */
 const ENTRY_HEADER_BYTES_MIN = 2;
 const MEMBER_BYTES_MIN = 1;
 const NO_BYTES: Uint8Array = new Uint8Array(0);

@@ -14,9 +14,9 @@ import { ACK_STATUSES, ENTRY_CONFIG_BIT, ENTRY_TERM_BIT, FORWARD_STATUSES, PEER_
 import { type PeerMessage, REASON_CHARS_MAX, type WireMessage } from './messages.js';
 import { ByteWriter } from './writer.js';
 
-/** Smallest data that is sent as a chunk of its own instead of being copied. */
+/** Entry data of at least this size is sent as a separate chunk instead of being copied. */
 const VIEW_BYTES_MIN = 2048;
-/** Number of blocks that an encoder keeps: followers at different positions need different ones. */
+/** Number of encoded entry blocks to cache. Followers at different log positions need different blocks. */
 const BLOCKS_KEPT = 4;
 
 interface EntriesBlock {
@@ -118,7 +118,7 @@ export class PeerEncoder {
   }
 }
 
-/** Encodes one message without a lasting encoder. */
+/** Encodes a single message with a temporary encoder. */
 export function encodePeerMessage(platform: Platform, message: PeerMessage): readonly Uint8Array[] {
   return new PeerEncoder(platform).encode(message);
 }

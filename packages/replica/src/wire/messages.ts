@@ -5,7 +5,7 @@
  */
 import type { InstallSnapshotMessage, Message, SnapshotMetadata } from '@quorate/raft';
 
-/** Longest reason code of a refused forward. */
+/** Maximum length of ForwardReply.reason. */
 export const REASON_CHARS_MAX = 64;
 
 /**
@@ -59,7 +59,7 @@ export interface SnapshotChunk {
 export interface SnapshotAck {
   readonly kind: 'snapshot-ack';
   readonly transferId: number;
-  /** Number of bytes received without a gap, where the transfer continues. */
+  /** Number of contiguous bytes received. The transfer resumes at this offset. */
   readonly offset: number;
   readonly status: 'receiving' | 'installed' | 'rejected';
 }

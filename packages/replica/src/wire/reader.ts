@@ -2,7 +2,7 @@
  * Reads the fields of one frame. Reading is strict, so that damage and version skew are noticed where they arrive: an integer has one
  * accepted form, a flag is 0 or 1, and end() refuses trailing bytes.
  *
- * Nothing here allocates by a number that was read: byte ranges are views into the frame, and counts are checked against the bytes left.
+ * No allocation is sized by the input: byte ranges are views into the frame, and counts are checked against the bytes left.
  */
 import { readU32, readVarint, VARINT_TRUNCATED, varintBytes } from '../codec/integers.js';
 import type { Platform } from '../seams/platform.js';
@@ -48,7 +48,7 @@ export class ByteReader {
     return value;
   }
 
-  /** The number of items that follow. Refuses a number for which too few bytes are left, so that callers may allocate by it. */
+  /** Reads an item count. Throws if the remaining bytes cannot hold that many items, so the count is safe to use as an allocation size. */
   count(itemBytesMin: number, what: string): number {
     const count = this.varint();
     if (count * itemBytesMin > this.remainingBytes) {
@@ -68,7 +68,7 @@ export class ByteReader {
     return this.view(this.remainingBytes);
   }
 
-  /** A latin1 string after its length; `what` names it in errors. */
+  /** Reads a length-prefixed latin1 string. `what` names the field in error messages. */
   shortString(platform: Platform, bytesMax: number, what: string): string {
     const length = this.varint();
     if (length > bytesMax) throw new WireError(`length of ${what} is ${length}, at most ${bytesMax} is allowed`);

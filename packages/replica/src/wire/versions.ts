@@ -1,5 +1,5 @@
 /**
- * Versions of the messages between members and of the commands in their log. One number counts both.
+ * Versions of the messages between members and of the commands in their log. Both share one version number.
  *
  * A release that changes either of them raises `highest` and still supports the version before, so that a cluster can be upgraded one
  * member at a time. Two members use the highest version that both know. Commands are of versions that all members know
@@ -17,12 +17,12 @@ export interface Versions {
 /** Versions that this program supports. */
 export const VERSIONS: Versions = { lowest: 1, highest: 3 };
 
-/** The only version of release 0.1.0, which reads no other hello and answers all others with this version. */
+/** The only version that release 0.1.0 supports. That release cannot parse newer hello messages and answers them with this version. */
 export const FIRST_VERSION: Versions = { lowest: 1, highest: 1 };
 
 /**
- * The next offer to a member that has refused `offer` and supports `theirs`: release 0.1.0 could not read the first one. Undefined if the
- * two have no version in common.
+ * Returns the versions to retry with after a peer that supports `theirs` rejected `offer`. A retry helps only with release 0.1.0, which
+ * cannot parse newer offers. Returns undefined if there is no common version.
  */
 export function nextOffer(offer: Versions, theirs: Versions): Versions | undefined {
   const isFirst = theirs.highest === FIRST_VERSION.highest && offer.highest > FIRST_VERSION.highest;

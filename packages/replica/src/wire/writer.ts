@@ -51,7 +51,7 @@ export class ByteWriter {
     this.#offset += bytes.length;
   }
 
-  /** A latin1 string after its length. */
+  /** Writes a length-prefixed latin1 string. */
   shortString(text: string, bytesMax: number): void {
     if (text.length > bytesMax)
       throw new RangeError(`a string of ${text.length} chars, at most ${bytesMax} are allowed`);

@@ -1,8 +1,8 @@
 /**
  * Remembers who made the changes of each revision, from the first time that authentication is enabled.
  *
- * Changes in a row by one user take one entry. Entries are kept as bytes in blocks, the oldest of which is dropped when there are
- * BLOCKS_MAX: that leaves about 700,000 entries. Compactions drop none, so the last author of an old key is usually known.
+ * Consecutive changes by one user share an entry. Entries are kept as bytes in blocks, the oldest of which is dropped when there are
+ * BLOCKS_MAX (about 700,000 entries). Compaction drops no entries, so the last author of an old key is usually known.
  *
  *     block   entries, each: first revision, minus that of the entry before it in the block, varint | number of the user varint
  *                            | with a new number: name as length varint and bytes
@@ -14,7 +14,7 @@ import type { Platform } from '../../seams/platform.js';
 import { ByteReader, ByteWriter, StoreCodecError } from '../bytes.js';
 import { type Author, SYSTEM } from './types.js';
 
-/** A block with this many bytes takes no further entry. */
+/** A block is full once it reaches this size. */
 const BLOCK_BYTES = 4096;
 const BLOCKS_MAX = 512;
 const NOBODY = '';
@@ -22,7 +22,7 @@ const NOBODY = '';
 interface Block {
   /** First revision of the first entry. */
   readonly revision: number;
-  /** Never changed: a new entry makes a new view. */
+  /** Immutable: appending an entry creates a longer view. */
   readonly bytes: Uint8Array;
 }
 
@@ -30,7 +30,7 @@ export class Authors {
   readonly #platform: Platform;
   /** Never changed in place: frozen views share it. */
   #full: readonly Block[] = [];
-  /** The newest block, at the beginning of `#room`. */
+  /** The newest block. Its bytes are at the start of the `#room` buffer. */
   #newest: Block | undefined;
   #room: Uint8Array;
   /** First revision and user of the last entry. */
@@ -44,7 +44,7 @@ export class Authors {
     this.#room = platform.allocate(0);
   }
 
-  /** Names the author of all changes from `revision` on, until the next call. */
+  /** Records the author of all changes from `revision` until the next call. */
   note(revision: number, author: Author | undefined): void {
     const user = author === undefined || author === SYSTEM ? NOBODY : author.user;
     if (user === this.#user) return;
@@ -83,8 +83,8 @@ export class Authors {
   }
 
   /**
-   * The users who made the changes of these revisions. Undefined: no user did, or it is not known. Each block is read once for all revisions
-   * in a row that it has.
+   * Returns the user who wrote each revision, or undefined where there was no user or the user is unknown. Consecutive lookups in the same
+   * block decode the block only once.
    */
   of(revisions: readonly number[]): readonly (string | undefined)[] {
     const blocks = this.blocks();
@@ -97,7 +97,7 @@ export class Authors {
       block = holding;
       const { starts, numbers, users } = entries;
       const last = countUpTo(starts.length, revision, (at) => starts[at] as number) - 1;
-      // An empty name.
+      // An empty name means no user.
       return users[numbers[last] as number] || undefined;
     });
   }
@@ -107,7 +107,7 @@ export class Authors {
     return this.#newest === undefined ? this.#full : [...this.#full, this.#newest];
   }
 
-  /** Throws a StoreCodecError for blocks that no store has written. `revision`: that of the store. */
+  /** Loads the blocks from a snapshot of a store at `revision`. Throws a StoreCodecError for invalid blocks. */
   static load(platform: Platform, blocks: readonly Uint8Array[], revision: number): Authors {
     const authors = new Authors(platform);
     if (blocks.length > BLOCKS_MAX) throw new StoreCodecError(`${blocks.length} blocks of authors`);
@@ -116,7 +116,7 @@ export class Authors {
         throw new StoreCodecError('a block of authors is too short');
       }
       if (index > 0) authors.#begin();
-      // With BLOCKS_MAX blocks, older ones have been dropped.
+      // If the block count is at its limit, older blocks may have been dropped, so the first entry may have no user.
       authors.#take(block, revision + 1, blocks.length === BLOCKS_MAX);
     }
     return authors;
@@ -145,11 +145,11 @@ export class Authors {
 
 /** The entries of a block in order. */
 interface Entries {
-  /** First revision of each. */
+  /** First revision of each entry. */
   readonly starts: readonly number[];
-  /** Number of the user of each. */
+  /** User number of each entry. */
   readonly numbers: readonly number[];
-  /** Names by number. */
+  /** User names, indexed by user number. */
   readonly users: readonly string[];
 }
 
@@ -169,7 +169,7 @@ function entriesOf(platform: Platform, bytes: Uint8Array): Entries {
   return { starts, numbers, users };
 }
 
-/** How many of `count` ascending revisions are not after `revision`. */
+/** Counts the revisions that are at most `revision` in a sorted list of length `count`. */
 function countUpTo(count: number, revision: number, revisionAt: (index: number) => number): number {
   let low = 0;
   let high = count;

@@ -1,4 +1,4 @@
-/** Changes of users and roles: from one state to the next, with etcd's refusals in etcd's order. */
+/** Applies changes to users and roles. Validation errors and their precedence match etcd's. */
 import { unreachable } from '../bytes.js';
 import {
   type AuthChange,
@@ -10,7 +10,7 @@ import {
   type User,
 } from './types.js';
 
-/** The state after a change, or the refusal. The same state: there was nothing to change. */
+/** Returns the state after the change, or an error code. Returns the same object if the change has no effect. */
 export function changed(state: AuthState, change: AuthChange): AuthState | AuthErrorCode {
   switch (change.change) {
     case 'enable':
@@ -100,7 +100,7 @@ function roleRevoked(state: AuthState, name: string, role: string): AuthState | 
   );
 }
 
-/** Deletes a role, and takes it from all users. */
+/** Deletes a role and revokes it from all users. */
 function roleDeleted(state: AuthState, name: string): AuthState | AuthErrorCode {
   if (state.isEnabled && name === ROOT) return 'auth-invalid';
   if (!state.roles.has(name)) return 'role-not-found';

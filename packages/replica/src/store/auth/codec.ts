@@ -26,7 +26,7 @@ import type {
 } from './types.js';
 
 const TYPES: readonly PermissionType[] = ['read', 'write', 'readwrite'];
-/** Never change the place of a name; a new one goes to the end. */
+/** A name's index is its code in the format. Never reorder the list; append new names. */
 const CHANGES: readonly AuthChange['change'][] = [
   'enable',
   'disable',
@@ -189,7 +189,7 @@ function byName<Named extends { readonly name: string }>(all: ReadonlyMap<string
   return [...all.values()].toSorted((one, other) => (one.name < other.name ? -1 : 1));
 }
 
-/** Reads the part of a snapshot about users. `revision`: that of the store. */
+/** Reads the auth section of a snapshot of a store at `revision`. */
 export function readRights(reader: ByteReader, revision: number): LoadedRights {
   const stateBytes = reader.bytes();
   const blocks: Uint8Array[] = [];
@@ -198,7 +198,7 @@ export function readRights(reader: ByteReader, revision: number): LoadedRights {
   try {
     return { state: decodeAuthState(platform, stateBytes), authors: Authors.load(platform, blocks, revision) };
   } catch (error) {
-    // The stream has all bytes, so waiting for more would not help.
+    // The whole section has arrived, so report truncation as corruption: waiting for more bytes would not help.
     throw error instanceof StoreTruncatedError ? new StoreCodecError('users are incomplete', { cause: error }) : error;
   }
 }

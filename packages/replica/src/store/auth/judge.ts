@@ -1,23 +1,23 @@
 /**
- * Decides whether a user may do something: the only place that does.
+ * Authorization. All permission checks are in this file.
  *
- * The member that is asked judges a request to refuse it early. The state machine judges each command again when it applies it, so all
- * members decide alike, also when a right was taken away in between.
+ * The member that receives a request checks it in order to reject it early. The state machine checks each command again on apply, so all
+ * members reach the same decision even if a permission was revoked in between.
  *
- * A request is judged as it was parsed, with all branches and depths of its transactions. docs/users.md lists the rights for each call.
+ * The check covers the parsed request, including all branches of nested transactions. docs/users.md lists the permissions for each call.
  */
 import { unreachable } from '../bytes.js';
 import type { Command, Key, KeyRange, LeaseId, Operation, RangeOperation } from '../types.js';
 import { PermittedRanges } from './permitted-ranges.js';
 import { type AuthErrorCode, type Author, type AuthState, ROOT, SYSTEM, type User } from './types.js';
 
-/** Requests that are no operation of the store. */
+/** Requests that need authorization but are not store operations. */
 export type OtherDemand =
-  /** Needs a user, and no right. */
+  /** Requires an authenticated user, but no particular permission. */
   | { readonly kind: 'user' }
   | { readonly kind: 'root' }
   | ({ readonly kind: 'watch' } & KeyRange)
-  /** Names the keys of a lease. */
+  /** Lists the keys attached to a lease. */
   | { readonly kind: 'lease-keys'; readonly lease: LeaseId }
   | { readonly kind: 'list-leases' }
   | { readonly kind: 'show-user'; readonly user: string }
@@ -25,7 +25,7 @@ export type OtherDemand =
 
 export type Demand = Command['operation'] | RangeOperation | OtherDemand;
 
-/** The keys that a lease will delete: to renew or revoke it needs the right to write them. */
+/** Looks up the keys attached to leases. Renewing or revoking a lease requires write permission on all its keys. */
 export interface LeaseKeys {
   keysOf(lease: LeaseId): Iterable<Key>;
   /** A range with all keys of the lease, and perhaps others; undefined if there are none. */
@@ -38,7 +38,7 @@ interface Ranges {
   readonly write: PermittedRanges;
 }
 
-/** Demands that need the role `root`. The ranges of other roles do not matter for them. */
+/** Requests that require the `root` role, regardless of the user's key permissions. */
 const FOR_ROOT: ReadonlySet<Demand['kind']> = new Set([
   'compact',
   'raise-revision',
@@ -57,7 +57,7 @@ function refusalOfRoot(user: User | undefined): AuthErrorCode | undefined {
 export class Judge {
   readonly #state: AuthState;
   readonly #leases: LeaseKeys;
-  /** What each user may read and write, found at the user's first request. */
+  /** Cache of each user's readable and writable ranges, filled on the user's first request. */
   readonly #ranges = new Map<string, Ranges>();
 
   constructor(state: AuthState, leases: LeaseKeys) {
@@ -65,10 +65,10 @@ export class Judge {
     this.#leases = leases;
   }
 
-  /** Returns why the author may not do what `demand` says; undefined: the author may. `author` is undefined for a caller without a name. */
+  /** Returns an error code if the request is denied, or undefined if it is allowed. `author` is undefined for an anonymous caller. */
   refusalOf(author: Author | undefined, demand: Demand): AuthErrorCode | undefined {
     const state = this.#state;
-    // Only a member's own clock ends leases, and it may do so while authentication is being enabled.
+    // Lease expiry is always allowed: only members propose it, and it may be in flight while authentication is being enabled.
     if (!state.isEnabled || author === SYSTEM || demand.kind === 'lease-expire') return undefined;
     if (author === undefined || author.user === '') return 'user-empty';
     const user = state.users.get(author.user);
@@ -122,7 +122,7 @@ export class Judge {
       case 'put': {
         const { key, lease, returnPrevious, update } = operation;
         const at = { key, rangeEnd: undefined };
-        // The answer to a computed value shows it.
+        // A computed put needs read permission too, because the response contains the new value.
         const reads = returnPrevious || update?.computation !== undefined;
         return (
           ranges.write.covers(at) &&
@@ -145,7 +145,7 @@ export class Judge {
   }
 
   #coversLease(ranges: PermittedRanges, lease: LeaseId): boolean {
-    // A user's permissions usually cover everything between the keys too, and then no key need be visited.
+    // Fast path: permissions usually cover the lease's whole key span, so the keys need not be checked one by one.
     const span = this.#leases.span(lease);
     if (span === undefined || ranges.covers(span)) return true;
     for (const key of this.#leases.keysOf(lease)) if (!ranges.covers({ key, rangeEnd: undefined })) return false;

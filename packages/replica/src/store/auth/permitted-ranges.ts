@@ -3,10 +3,10 @@ import type { Permission } from './types.js';
 
 type Bounds = Pick<Permission, 'key' | 'rangeEnd'>;
 
-/** End of a range that has none. */
+/** Marks a range with no upper bound. */
 const NO_END = undefined;
 
-/** The end of a range as the first key after it. */
+/** Returns the exclusive upper bound of a range. */
 function endOf({ key, rangeEnd }: Bounds): string | typeof NO_END {
   if (rangeEnd === undefined) return `${key}\0`;
   return rangeEnd === '\0' ? NO_END : rangeEnd;

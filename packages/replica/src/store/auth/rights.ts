@@ -1,4 +1,4 @@
-/** Users and roles of a store, with the judge of their present state, and the authors of its changes. */
+/** A store's auth data: users and roles, the permission checker for them, and the author of each change. */
 import type { Platform } from '../../seams/platform.js';
 import { Authors } from './authors.js';
 import { changed } from './changes.js';
@@ -32,12 +32,12 @@ export class Rights {
     return this.#judge.refusalOf(author, demand);
   }
 
-  /** Returns the refusal, if any. `revision`: that of the store. */
+  /** Applies an auth change at the store's current `revision`. Returns an error code if the change is rejected. */
   change(change: AuthChange, revision: number): AuthErrorCode | undefined {
     const next = changed(this.#state, change);
     if (typeof next === 'string') return next;
     if (next === this.#state) return undefined;
-    // Without authentication nobody notes who makes the changes that follow.
+    // Authors are not recorded while authentication is disabled, so attribute the following changes to no user.
     if (!next.isEnabled) this.authors.note(revision + 1, undefined);
     this.#state = next;
     this.#judge = new Judge(next, this.#leases);

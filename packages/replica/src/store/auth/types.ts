@@ -6,7 +6,7 @@
 
 export type PermissionType = 'read' | 'write' | 'readwrite';
 
-/** A right on one key, or on a range: see KeyRange. */
+/** A permission on a single key or a key range (see KeyRange). */
 export interface Permission {
   readonly type: PermissionType;
   readonly key: string;
@@ -17,7 +17,7 @@ export interface User {
   readonly name: string;
   /** Hash of the password as text; empty: the user has no password and cannot log in with one. */
   readonly passwordHash: string;
-  /** Auth revision of the last password. Tokens name it, so a new password ends those from before. */
+  /** Auth revision at which the password was last set. Tokens include this revision, so changing the password invalidates them. */
   readonly passwordRevision: number;
   /** Sorted. */
   readonly roles: readonly string[];
@@ -25,16 +25,16 @@ export interface User {
 
 export interface Role {
   readonly name: string;
-  /** By key, then by rangeEnd. */
+  /** Sorted by key, then by rangeEnd. */
   readonly permissions: readonly Permission[];
 }
 
 /** Never changed in place: frozen views share it. */
 export interface AuthState {
   readonly isEnabled: boolean;
-  /** Number of changes, beginning at 1. Enabling does not count. */
+  /** Auth revision: starts at 1 and increases with every change except enabling authentication. */
   readonly revision: number;
-  /** Key that signs tokens. Made anew each time authentication is enabled; empty before. */
+  /** Token signing key, regenerated each time authentication is enabled. Empty until the first time. */
   readonly tokenKey: Uint8Array;
   readonly users: ReadonlyMap<string, User>;
   readonly roles: ReadonlyMap<string, Role>;
@@ -54,21 +54,18 @@ export const NO_AUTH: AuthState = {
 /** Holders of this role may do everything. The role itself need not exist. */
 export const ROOT = 'root';
 
-/** The user who asked for a command, and the auth revision at which that was established. */
+/** The user who requested a command, and the auth revision at which the user was authenticated. */
 export interface NamedAuthor {
   readonly user: string;
   readonly revision: number;
 }
 
-/** Author of the commands that a member itself proposes, and of calls by the process that it runs in. It has every right, and no name. */
+/** Author of a member's own commands and of in-process calls. It has all permissions and no user name. */
 export const SYSTEM = 'system';
 
 export type Author = NamedAuthor | typeof SYSTEM;
 
-/**
- * Names SYSTEM as the author of a command without one. While authentication is disabled, nobody asks for the author, and the command stays
- * shorter.
- */
+/** Defaults a command's author to SYSTEM. While authentication is disabled the author is omitted, which keeps the command shorter. */
 export function bySystem<Command extends { readonly author?: Author | undefined }>(
   { isEnabled }: AuthState,
   command: Command,
@@ -79,7 +76,7 @@ export function bySystem<Command extends { readonly author?: Author | undefined 
 export type AuthChange =
   | { readonly change: 'enable'; readonly tokenKey: Uint8Array }
   | { readonly change: 'disable' }
-  /** An empty hash: the user has no password. */
+  /** An empty hash creates a user without a password. */
   | { readonly change: 'add-user'; readonly user: string; readonly passwordHash: string }
   | { readonly change: 'delete-user'; readonly user: string }
   | { readonly change: 'change-password'; readonly user: string; readonly passwordHash: string }
@@ -95,10 +92,10 @@ export type AuthChange =
       readonly rangeEnd: string | undefined;
     };
 
-/** Changes users, roles, or whether they count. In the log from cluster version 3 on. */
+/** Changes users or roles, or turns authentication on or off. Requires cluster version 3. */
 export type AuthOperation = { readonly kind: 'auth' } & AuthChange;
 
-/** Refusals of changes of users and roles, and of calls without the right. */
+/** Error codes for rejected changes to users and roles, and for unauthorized calls. */
 export type AuthErrorCode =
   | 'user-empty'
   | 'role-empty'
