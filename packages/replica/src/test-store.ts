@@ -44,7 +44,7 @@ export class TestStore extends Store {
     this.#process = process;
   }
 
-  /** Returns the same store as another process sees it, by default over the same network. */
+  /** Returns a new simulated process that shares this store's data and, by default, its network settings. */
   another(network: TestNetwork = this.#shared.network): TestStore {
     return new TestStore(this.#shared, network);
   }
@@ -63,19 +63,19 @@ export class TestStore extends Store {
     this.#process.crash();
   }
 
-  /** Ends this process in order. The data stays for the others. */
+  /** Shuts this simulated process down gracefully. The data remains available to the other processes. */
   override async close(): Promise<void> {
     await this.leave(STORE_CLOSED, LEAVING_MS);
     this.#process.end();
   }
 }
 
-/** Longest time that close() waits for work. It passes by itself, so a test need not move the clock. */
+/** Maximum time that close() waits for background work. Short enough for the test clock to advance automatically. */
 const LEAVING_MS = 100;
 const START_DATE_MS = Date.UTC(2030, 0, 1);
 
 export function testStore({ seed = 1, startDate, ...network }: TestStoreOptions = {}): TestStore {
-  // Schedules load this when they begin. The clock must not move before.
+  // Schedules import this module lazily. Keep the clock from advancing until it has loaded.
   const loaded = import('@quorate/recipes/times');
   const clock: TestClock = new TestClock(startDate?.getTime() ?? START_DATE_MS, loaded, {
     nextMs: () => member.store().nextLeaseDeadline() ?? Infinity,
@@ -89,7 +89,7 @@ function rethrow(error: unknown): never {
   throw error;
 }
 
-/** Returns a generator of numbers from 0 to below 1: a linear congruential one with Knuth's constants. */
+/** Returns a seeded generator of numbers in [0, 1): a linear congruential generator with Knuth's constants. */
 function randomFrom(seed: number): () => number {
   let state = BigInt.asUintN(64, BigInt(Math.trunc(seed)) * 0x9e3779b97f4a7c15n + 1n);
   return () => {

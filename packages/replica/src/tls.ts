@@ -1,4 +1,4 @@
-/** TLS for this repository's own packages. It is apart from internal.ts because its types need those of Node.js. */
+/** TLS exports for this repository's own packages. Separate from internal.ts because they depend on @types/node. */
 
 export { type CertificateRequest, type KeyPair, makeCertificate } from './adapters/make-certificate.js';
 export { type Certified, TlsAcceptor, type TlsAcceptorOptions } from './adapters/tls-acceptor.js';

@@ -42,7 +42,7 @@ export function element(tag: number, ...parts: readonly Uint8Array[]): Buffer {
   return Buffer.concat([Buffer.from(head), body]);
 }
 
-/** `2.5.29.17`, for example. */
+/** Encodes an object identifier such as `2.5.29.17`. */
 export function objectId(text: string): Buffer {
   const [first = 0, second = 0, ...rest] = text.split('.').map(Number);
   const bytes = rest.flatMap((number) => {

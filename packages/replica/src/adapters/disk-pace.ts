@@ -4,9 +4,9 @@
  * A failing disk is usually slow before it hangs, so the main thread has stopped waiting by then.
  */
 
-/** Longest average in milliseconds of a quick disk. */
+/** A disk counts as quick if its average write takes less than this many milliseconds. */
 const QUICK_WRITE_MS = 1;
-/** Writes that show whether a disk is quick. */
+/** Minimum number of measured writes before a disk can count as quick. */
 const WRITES_MIN = 3;
 const WRITES_AVERAGED = 16;
 

@@ -1,4 +1,4 @@
-/** The seam EventLoop over the timers of Node.js. */
+/** Implements EventLoop with Node.js timers. */
 import type { EventLoop, Timer } from '../seams/index.js';
 import { forget, later, next, soon } from './timers.js';
 

@@ -37,7 +37,7 @@ import { toDiskError } from './to-disk-error.js';
 const OPEN_FILES_MAX = 32;
 /** Longest write that the main thread does itself. */
 const BRIEF_WRITE_BYTES_MAX: number = 16 * 1024;
-/** The disk's share of a short write in the thread pool. The rest is waiting for both threads, which must not make the disk look slow. */
+/** Fraction of a short thread-pool write's latency attributed to the disk. The rest is the overhead of switching threads. */
 const DISK_SHARE = 0.5;
 
 interface OpenFile {
@@ -70,7 +70,7 @@ export class FileDisk implements Disk {
   readonly #order = new PathOrder();
   readonly #removal = new GradualRemoval();
   readonly #pace: Pace;
-  /** Receives errors thrown by completions. By default they reach Node.js, as uncaught exceptions. */
+  /** Receives errors thrown by completion callbacks. By default they are rethrown as uncaught exceptions. */
   escaped: (error: unknown) => void = rethrow;
   #lock: Pick<FolderLock, 'isDoubtful' | 'confirm'> | undefined;
   #waiting: DiskWaiting = { mayWait: () => false, waited: () => {} };
@@ -98,8 +98,8 @@ export class FileDisk implements Disk {
   }
 
   /**
-   * Closes the files after all operations, including those that completions start: finishing a snapshot takes several steps. After `done`, no
-   * more operations are allowed.
+   * Closes the files after all operations, including those started by completion callbacks: finishing a snapshot takes several steps. After
+   * `done`, no more operations are allowed.
    */
   close(done: () => void = () => {}): void {
     this.#closing = done;
@@ -128,7 +128,7 @@ export class FileDisk implements Disk {
     let fd: number | undefined;
     try {
       fd = openSync(this.#path(path), 'r');
-      // A plain Uint8Array instead of a Buffer: its slice() copies.
+      // Use a plain Uint8Array: callers expect slice() to copy, and Buffer's slice() does not.
       const bytes =
         into !== undefined && into.length >= length ? into : new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
       let filled = 0;
@@ -360,9 +360,7 @@ export class FileDisk implements Disk {
     }
   }
 
-  /**
-   * Closes the descriptors of a path that is about to name another file or none. Errors do not matter: all data that counts has been synced.
-   */
+  /** Closes a path's descriptors before the file is replaced, renamed or removed. Ignores errors: all needed data is already synced. */
   #forget(path: string): void {
     const file = this.#files.get(path);
     if (file === undefined) return;
@@ -383,7 +381,7 @@ function syncFile(file: OpenFile, finished: FileCallback): void {
   });
 }
 
-/** Opens a file, and tries again after errors that pass. `fd` is undefined after an error. */
+/** Opens a file, retrying on transient errors. `fd` is undefined on failure. */
 function openPatiently(
   path: string,
   flags: string | number,

@@ -5,11 +5,11 @@ import { later, soon } from './timers.js';
 /** Callback of the functions of node:fs. Node.js passes null for no error, Deno undefined. */
 export type FileCallback = (error?: Error | null) => void;
 
-/** Most buffers in one writev() that POSIX guarantees. */
+/** Maximum number of buffers per writev() call: IOV_MAX on Linux and macOS. */
 const CHUNKS_MAX = 1024;
 /**
- * Bytes of zeros that are written and synced at a time, so that a sync of the log never waits for more. After each piece, the disk is free for
- * as long as the piece took.
+ * Preallocation writes and syncs this many zero bytes at a time, so that a log sync never queues behind more. After each chunk it pauses
+ * for as long as the chunk took.
  */
 const ZEROS_BYTES: number = 1024 * 1024;
 

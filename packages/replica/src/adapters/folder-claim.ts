@@ -53,7 +53,7 @@ export function claimsIn(folder: string): readonly string[] {
   return readdirSync(folder).filter((name) => CLAIM_NAME.test(name));
 }
 
-/** Names of the claims that were taken away. */
+/** File names of the revoked claims. */
 export function takenIn(folder: string): readonly string[] {
   return readdirSync(folder).filter((name) => name.endsWith(TAKEN_SUFFIX) && isClaim(name));
 }
@@ -70,7 +70,7 @@ export function readClaim(folder: string, name: string, own: Claim): Claim {
       return { ...found, pid, startTime, boot };
     }
   } catch {
-    // Use the name.
+    // The content is unreadable: fall back to the file name.
   }
   const [, pid, startTime = ''] = CLAIM_NAME.exec(name) ?? [];
   const named = { pid: Number(pid), startTime, boot: '' };
@@ -94,22 +94,22 @@ export async function stateOf(folder: string, name: string, own: Claim): Promise
   };
 }
 
-/** State of a claim whose lock no process of this machine holds. */
+/** State of a claim whose kernel lock is not held on this machine. */
 function stateByLock(claim: Claim, own: Claim): ClaimState {
   const isSameKernel = claim.boot === own.boot && (own.boot !== '' || claim.host === own.host);
   const isLocalToBoth = claim.isLocal === true && own.isLocal === true;
   return claim.isHeld === true && (isSameKernel || isLocalToBoth) ? 'dead' : 'unknown';
 }
 
-/** State of a claim of version 0.1.0, which had no locks in the kernel. */
+/** State of a claim written by version 0.1.0, which did not use kernel locks. */
 function stateByProcess(claim: Claim, own: Claim): ClaimState {
   if (claim.boot !== '' && claim.boot !== own.boot) return own.isLocal === true ? 'dead' : 'unknown';
   if (isRunning(claim)) return 'alive';
-  // Without /proc there are no containers, so a process that this one does not see has ended.
+  // Systems without /proc have no containers that could hide the process, so it must have exited.
   return own.boot === '' ? 'dead' : 'unknown';
 }
 
-/** Removes a claim, taken or not, and its lock. */
+/** Deletes a claim file, revoked or not, and its lock file. */
 export function removeClaim(folder: string, name: string): void {
   for (const file of [name, `${name}${HELD_SUFFIX}`]) {
     try {

@@ -119,7 +119,7 @@ class ClaimedFolder implements FolderLock {
     try {
       removeClaim(this.#folder, this.#name);
     } catch {
-      // The claim stays, on a file system that became read-only for example. It counts as dead without the kernel's lock.
+      // Removal can fail, for example on a read-only file system. The leftover claim counts as dead once its kernel lock is released.
     }
     this.#lock?.release();
   }
@@ -153,7 +153,7 @@ class ClaimedFolder implements FolderLock {
     });
   }
 
-  /** Takes claims that are not renewed for `stillMs`. Throws as soon as one of them is renewed. */
+  /** Revokes the claims if they are not renewed within `stillMs`. Throws as soon as one is renewed. */
   async #takeFrom(former: FormerHolders, names: readonly string[], stillMs: number): Promise<void> {
     const vigil = new Vigil(former, names, stillMs, performance.now());
     for (;;) {
@@ -176,8 +176,8 @@ class ClaimedFolder implements FolderLock {
 }
 
 /**
- * Calls `changed` when the claim is removed or renamed, which the next renewal would notice later. Version 0.1.0 removes the claims of other
- * containers, so this is needed only on Linux.
+ * Calls `changed` as soon as the claim file is removed or renamed, without waiting for the next renewal. Only needed on Linux, where
+ * version 0.1.0 deletes the claims of other containers.
  */
 function watchFor(folder: string, name: string, changed: () => void): FSWatcher | undefined {
   if (process.platform !== 'linux') return undefined;
@@ -185,7 +185,7 @@ function watchFor(folder: string, name: string, changed: () => void): FSWatcher 
     const watcher = watch(folder, { persistent: false }, (event, file) => {
       if (event === 'rename' && file === name) changed();
     });
-    // Without a watcher the next renewal notices the loss: systems limit their number, and some file systems have none.
+    // Watching is best effort, since watchers may be exhausted or unsupported. The next renewal still detects a lost claim.
     return watcher.on('error', () => watcher.close());
   } catch {
     return undefined;

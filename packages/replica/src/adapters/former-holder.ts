@@ -1,6 +1,6 @@
 /**
- * Takes a data folder from holders of which the kernel cannot tell whether they still run: on another machine, or of version 0.1.0 in another
- * container. Any of them may be alive and silent, with a write on its way to the disk.
+ * Takes over a data folder from processes that kernel locks cannot detect: those on another machine, or version 0.1.0 in another container.
+ * Such a process may be merely paused, with a disk write still in flight.
  */
 import { constants, readdirSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { copyFile, open, rename, rm } from 'node:fs/promises';
@@ -22,7 +22,7 @@ export class FormerHolders implements ForeignClaims {
     this.#ownClaim = ownClaim;
   }
 
-  /** A holder renews its claim. One of version 0.1.0 does not, but it writes to its log. */
+  /** Fingerprints a claim by its mtime and those of the log files, because version 0.1.0 writes its log but never renews its claim. */
   signOf(claim: string): string | undefined {
     const renewed = modifiedMs(join(this.#folder, claim));
     if (renewed === undefined) return undefined;
@@ -46,23 +46,23 @@ export class FormerHolders implements ForeignClaims {
   }
 
   /**
-   * Replaces the log files that former holders may have open by copies. Their later writes go to the old files and damage nothing. That
-   * includes holders whose claims were taken by a process that ended before it replaced the files.
+   * Fences off former owners by replacing the log files that they may have open with copies. Their late writes then go to the unlinked
+   * originals. Also completes the fencing if an earlier process revoked the claims and then crashed.
    *
-   * `confirm` rejects if another process has taken the folder from this one meanwhile: an old copy would replace that process's log.
+   * `confirm` rejects if this process has itself lost the folder meanwhile, so that a stale copy cannot replace the new owner's log.
    */
   async shutOut(confirm: () => Promise<void>): Promise<void> {
     const taken = takenIn(this.#folder);
     if (taken.length === 0) return;
-    // A machine that has cached a claim's file, as NFS clients do, could still renew it under its new name. So the files go now, and a new
-    // one shows until the end that log files are to be replaced.
+    // Delete the revoked claims now: an NFS client with a cached handle could still renew a renamed file. A marker file records that the
+    // log files still need replacing.
     const mark = `${this.#ownClaim}${TAKEN_SUFFIX}`;
     writeFileSync(join(this.#folder, mark), '');
     for (const name of taken) removeClaim(this.#folder, name);
     const log = join(this.#folder, LOG_FOLDER);
     for (const path of logFiles(this.#folder).slice(-FILES_IN_USE)) {
       const copy = `${path}.copy`;
-      // A process that stood still may yet write to its own copy: never use that file.
+      // Never reuse a leftover copy: the process that made it may only be paused, and could still write to it.
       await rm(copy, { force: true });
       await copyFile(path, copy, constants.COPYFILE_FICLONE | constants.COPYFILE_EXCL);
       await sync(copy, 'r+');

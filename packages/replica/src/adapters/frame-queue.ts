@@ -1,8 +1,8 @@
 /**
  * Frames that wait to be sent to one member on one channel, limited in bytes and number.
  *
- * A new frame always enters, and the oldest ones are dropped to make room: in Raft the newest message is worth most, and lost ones are
- * repeated. The simulated network uses this queue, too.
+ * A new frame is always accepted, and the oldest ones are dropped to make room: in Raft the newest message is worth most, and lost ones are
+ * resent. The simulated network uses this queue, too.
  */
 
 /** Limits of one queue. The newest frame stays even if it alone exceeds `bytes`. */
@@ -16,7 +16,7 @@ export interface QueuedFrame {
   readonly bytes: number;
 }
 
-/** Number of taken frames at which the array is shortened, if they are also at least half of it. */
+/** The array is compacted once this many frames, and at least half of its slots, have been dequeued. */
 const COMPACT_FRAMES = 1024;
 
 export class FrameQueue {

@@ -1,10 +1,10 @@
 /**
- * Removes large files without delaying the disk: the name goes at once, the space piece by piece.
+ * Removes large files without stalling the disk: unlinks them immediately, then frees their space incrementally.
  *
  * A file system frees a file in one transaction, and discards each of its ranges on the disk. With a few hundred megabytes, every sync of the
  * log may wait for 50 to 300 ms. So the file is kept open, unlinked, and truncated step by step.
  *
- * Only files without a name are truncated, so no reader sees a shortened file. After a crash the file system frees the rest. When the disk is
+ * Only unlinked files are truncated, so no reader sees a shortened file. After a crash the file system frees the rest. When the disk is
  * full, files are removed at once: the log needs the space for its next segment.
  */
 import { close, fstat, ftruncate, open, unlink } from 'node:fs';
@@ -36,7 +36,7 @@ export class GradualRemoval {
     });
   }
 
-  /** Removes everything at once from now on. A truncation in progress ends first, because it uses the descriptor. */
+  /** Switches to immediate removal. A truncation in flight finishes first, because it is using the descriptor. */
   hasten(): void {
     this.#isHasty = true;
     for (const fd of this.#nameless.splice(1)) close(fd, () => {});
@@ -52,7 +52,7 @@ export class GradualRemoval {
   }
 
   #measure(fd: number): void {
-    // A hard link, for example in a backup, still needs the data.
+    // Do not truncate a file that still has a hard link, for example in a backup.
     fstat(fd, (error, stats) => this.#cut(fd, error || stats.nlink > 0 ? 0 : stats.size));
   }
 

@@ -38,7 +38,7 @@ async function holdSocket(folder: string, name: string): Promise<KernelLock | un
     (path) =>
       new Promise<boolean>((resolve) => {
         server.once('error', () => resolve(false));
-        // Otherwise all workers of node:cluster would share one socket.
+        // Without `exclusive`, all workers of node:cluster would share one socket.
         server.listen({ path, exclusive: true }, () => resolve(true));
       }),
   );
@@ -65,14 +65,14 @@ async function isSocketHeld(folder: string, name: string): Promise<boolean> {
           connection.destroy();
           resolve(true);
         });
-        // Other errors come from a socket that exists: its queue is full, or this process may not connect.
+        // Any other error, such as a full backlog or a denied permission, counts as locked.
         connection.once('error', ({ code }: NodeJS.ErrnoException) => resolve(!FREE.has(code ?? '')));
       }),
   );
   return isHeld === true;
 }
 
-/** Errors which show that no process listens, or that the file is no socket. */
+/** Connection errors meaning that the lock is free: nothing is listening, or the file is not a socket. */
 const FREE: ReadonlySet<string> = new Set(['ECONNREFUSED', 'EINVAL', 'ENOENT', 'ENOTSOCK', 'ENOTSUP', 'EOPNOTSUPP']);
 
 /** Calls `use` with a path of the file that fits into a socket's address; undefined if there is none. */
@@ -123,7 +123,7 @@ function openToAll(path: string): void {
   try {
     chmodSync(path, 0o666);
   } catch {
-    // Processes of other users then see the lock as taken.
+    // Safe to ignore: other users' processes will then assume that the lock is held.
   }
 }
 

@@ -9,11 +9,11 @@ import { createServer, isIP, type Server } from 'node:net';
 export interface ListenAddress {
   /** Host name, or address without brackets; '' means all interfaces. */
   readonly host: string;
-  /** 0 takes a free port. */
+  /** Port number; 0 picks a free port. */
   readonly port: number;
 }
 
-/** The part of a node:net server that is needed here. This type spares users of the package the types of Node.js. */
+/** The subset of net.Server used here, declared separately so that users of this package do not need @types/node. */
 export interface Listener {
   listen(at: { readonly host?: string; readonly port: number }): unknown;
   close(): unknown;
@@ -27,7 +27,7 @@ export interface Listening<AnyListener extends Listener> {
 
 /** Errors for an address that this machine does not have, or of a family that it does not support. A host name may include such addresses. */
 const NOT_HERE: ReadonlySet<string | undefined> = new Set(['EADDRNOTAVAIL', 'EAFNOSUPPORT', 'EINVAL']);
-/** Most free ports to try until one is free on all addresses. */
+/** Maximum number of attempts to find a port that is free on all of the host's addresses. */
 const PORTS_TRIED_MAX = 20;
 
 /**

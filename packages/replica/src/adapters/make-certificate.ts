@@ -27,7 +27,7 @@ export interface KeyPair {
 
 export interface CertificateRequest {
   readonly commonName: string;
-  /** `ca` signs others; `server` serves and also connects to others; `client` only connects. */
+  /** `ca` signs certificates; `server` allows server and client authentication; `client` allows client authentication only. */
   readonly use: 'ca' | 'server' | 'client';
   /** Host names and addresses at which a server is reached. */
   readonly hosts?: readonly string[];
@@ -35,7 +35,7 @@ export interface CertificateRequest {
 }
 
 const DAY_MS = 86_400_000;
-/** Clocks of other machines may be behind. */
+/** Certificates are backdated by this much to allow for clock skew. */
 const EARLIER_MS = 3_600_000;
 
 const COMMON_NAME = objectId('2.5.4.3');
@@ -83,7 +83,7 @@ function extensionsOf(
 ): readonly Buffer[] {
   const isCa = use === 'ca';
   const purposes = use === 'server' ? [SERVER_AUTH, CLIENT_AUTH] : [CLIENT_AUTH];
-  // Bits of the key's use: certificates and revocation lists for a CA, else signatures.
+  // KeyUsage bits: keyCertSign and cRLSign for a CA, otherwise digitalSignature.
   const keyUse = Buffer.from(isCa ? [1, 0x06] : [7, 0x80]);
   return [
     extension('2.5.29.19', true, element(SEQUENCE, ...(isCa ? [TRUE] : []))),
@@ -107,7 +107,7 @@ function alternativeName(host: string): Buffer {
 
 function addressBytes(address: string): Buffer {
   if (isIPv4(address)) return Buffer.from(address.split('.').map(Number));
-  // URL writes addresses without dots, so only `::` is left to expand.
+  // The URL parser normalises embedded IPv4 notation to hex groups, so only `::` is left to expand.
   const [head = '', tail] = new URL(`http://[${address.replace(/%.*$/, '')}]`).hostname.slice(1, -1).split('::');
   const [before, after] = [groupsOf(head), groupsOf(tail ?? '')];
   const zeros = Array.from({ length: 8 - before.length - after.length }, () => '0');
@@ -135,7 +135,7 @@ function text(value: string): Buffer {
   return element(UTF8_STRING, Buffer.from(value));
 }
 
-/** Random, as RFC 5280 asks for, and positive. */
+/** A random serial number. RFC 5280 requires it to be positive. */
 function serialNumber(): Buffer {
   const bytes = randomBytes(16);
   bytes[0] = 0x40 | ((bytes[0] ?? 0) & 0x3f);

@@ -11,7 +11,7 @@ import { dirname } from 'node:path';
 export async function makeFolder(folder: string): Promise<void> {
   const missing = await missingFolders(folder, isFolder);
   for (const one of missing) await makeOne(one);
-  // Sync existing folders, too: the process that made them may not have synced their names.
+  // Sync even if the folder already existed: its creator may not have synced the directory entry.
   for (const one of new Set([...missing, folder])) await syncNameOf(one);
 }
 

@@ -1,4 +1,4 @@
-/** Ids that follow from a list of members: each member computes the same ids, as in etcd. */
+/** Derives cluster and member ids from the member list, so that every member computes the same ids, as in etcd. */
 import { createHash } from 'node:crypto';
 import type { FoundingMember } from '../replica/boot/bootstrap.js';
 
@@ -17,7 +17,7 @@ export function idsOf(token: string, members: readonly Omit<FoundingMember, 'id'
   return { clusterId: hash53(['cluster', token, described]), members: sorted };
 }
 
-/** A saved state, and how it is changed before a cluster continues it. */
+/** Identifies the snapshot being restored and the revision bump applied to it. */
 export interface Restored {
   readonly clusterId: number;
   readonly memberId: number;
@@ -27,8 +27,8 @@ export interface Restored {
 }
 
 /**
- * The token of a cluster that is restored from a saved state. Its ids differ from the saved cluster's ids, and members whose state or options
- * differ get the ids of different clusters: otherwise they would answer differently for ever.
+ * The token for a restored cluster, which gives it different ids from the original. Members restored from different snapshots or options
+ * get different cluster ids, so that diverged states can never form one cluster.
  */
 export function restoredToken(token: string, restored: Restored): string {
   const { clusterId, memberId, term, index, bumpRevision } = restored;

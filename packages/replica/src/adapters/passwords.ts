@@ -2,7 +2,7 @@
  * Hashes passwords, one at a time.
  *
  * A hash takes about 100 ms of a thread in Node's pool, whose four threads also sync the log. With several at once, the log would wait for
- * seconds, and a leader would lose its place.
+ * seconds, and a leader would lose its leadership.
  *
  *     scrypt$LOG2_N$R$P$SALT$HASH, with salt and hash in base64
  */
@@ -13,9 +13,9 @@ const R = 8;
 const P = 1;
 const SALT_BYTES = 16;
 const HASH_BYTES = 32;
-/** Memory that scrypt needs, 128 * N * r bytes, and some more. */
+/** Memory limit for scrypt: the 128 * N * r bytes that it needs, plus headroom. */
 const MEMORY_BYTES_MAX = 64 * 1024 * 1024;
-/** Most hashes that wait. The last one waits about 13 s. */
+/** Maximum length of the hashing queue. A full queue takes about 13 s to drain. */
 const WAITING_MAX = 128;
 
 /** Too many passwords wait to be hashed. */
@@ -39,7 +39,7 @@ function derive(password: string, salt: Uint8Array, { log2N, r, p }: Cost): Prom
 let waiting = 0;
 let last: Promise<unknown> = Promise.resolve();
 
-/** All members of a process share the queue, because they share the threads. `isWanted`: asked when the work's turn has come. */
+/** Queues `work`. The queue is process-wide, like the thread pool. The work is skipped if `isWanted` returns false when it is dequeued. */
 function inTurn<Value>(work: () => Promise<Value>, isWanted: () => boolean = () => true): Promise<Value> {
   if (waiting >= WAITING_MAX) {
     return Promise.reject(new PasswordsBusyError('too many passwords wait to be checked, try again in a few seconds'));
@@ -62,12 +62,12 @@ export async function hashPassword(password: string): Promise<string> {
   return ['scrypt', LOG2_N, R, P, salt.toString('base64'), hash.toString('base64')].join('$');
 }
 
-/** A hash that no password has, to take as long for an unknown user as for a known one. */
+/** A dummy hash that matches no password, so that verification takes as long for an unknown user as for a known one. */
 const NO_HASH = `scrypt$${LOG2_N}$${R}$${P}$${Buffer.alloc(SALT_BYTES).toString('base64')}$${Buffer.alloc(HASH_BYTES).toString('base64')}`;
 
 /**
- * `passwordHash`: undefined or empty for a user who does not exist or has no password. `isWanted`: whether the caller still waits; otherwise
- * this rejects without work.
+ * Verifies a password. `passwordHash` is undefined or empty for an unknown user or one without a password. Rejects without hashing if
+ * `isWanted` reports that the caller has given up.
  */
 export async function isPassword(
   password: string,

@@ -11,7 +11,7 @@ interface Operation {
 const PATHS_KEPT = 64;
 
 export class PathOrder {
-  /** Last unfinished operation of each path. Entries stay afterwards, because a log is written to all the time. */
+  /** The last unfinished operation on each path. Idle entries are kept for reuse, because the log's path is written constantly. */
   readonly #last = new Map<string, { operation: Operation | undefined }>();
   #unfinished = 0;
 

@@ -1,5 +1,5 @@
 /**
- * Retries file system calls after errors that usually pass within moments.
+ * Retries file system calls after transient errors.
  *
  * A process or machine may be out of file handles. Windows also refuses to open, rename or remove a file while another program has it open, as
  * virus scanners do with every new file.
@@ -10,7 +10,7 @@ import { later } from './timers.js';
 const OUT_OF_HANDLES: readonly string[] = ['EMFILE', 'ENFILE'];
 const IN_USE: readonly string[] = ['EACCES', 'EBUSY', 'EPERM'];
 const PATIENCE_MS = 10_000;
-/** Milliseconds added to each pause, up to PAUSE_MS_MAX. */
+/** The retry delay grows by this many milliseconds per attempt, up to PAUSE_MS_MAX. */
 const PAUSE_STEP_MS = 10;
 const PAUSE_MS_MAX = 100;
 

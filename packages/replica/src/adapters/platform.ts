@@ -1,8 +1,8 @@
-/** The seam Platform on Node.js. */
+/** Implements Platform for Node.js. */
 import { crc32 } from 'node:zlib';
 import type { Platform } from '../seams/index.js';
 
-/** Longest strings that a loop writes or reads. Longer ones are quicker with a native call. */
+/** Strings up to these lengths are converted in a JavaScript loop. For longer strings a native call is faster. */
 const LOOP_WRITE_CHARS_MAX = 48;
 const LOOP_READ_CHARS_MAX = 6;
 
@@ -41,7 +41,7 @@ function latin1(bytes: Uint8Array, start: number, end: number): string {
   return text;
 }
 
-/** Size of the blocks that small arrays are cut from. Neighbours, such as entries of the log, usually die together. */
+/** Size of the shared blocks from which small arrays are allocated. Neighbours, such as log entries, usually have similar lifetimes. */
 const BLOCK_BYTES = 64 * 1024;
 const SMALL_BYTES_MAX = 4 * 1024;
 let block = new ArrayBuffer(BLOCK_BYTES);
@@ -49,7 +49,7 @@ let blockUsed = 0;
 
 /** Returns a plain Uint8Array: slice() of a Buffer would not copy. */
 function allocate(bytes: number): Uint8Array {
-  // Other values would make later arrays overlap.
+  // A negative or fractional size would make later allocations overlap.
   if (!Number.isSafeInteger(bytes) || bytes < 0) throw new RangeError(`${String(bytes)} is not a number of bytes`);
   if (bytes > SMALL_BYTES_MAX) return new Uint8Array(Buffer.allocUnsafeSlow(bytes).buffer);
   if (blockUsed + bytes > BLOCK_BYTES) {

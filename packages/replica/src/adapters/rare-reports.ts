@@ -1,7 +1,7 @@
-/** Keeps strangers who try again and again from filling the log: each report passes once a minute. */
+/** Rate-limits each distinct log message to once a minute, so that repeated bad connections cannot flood the log. */
 
 const AGAIN_MS = 60_000;
-/** Reports to remember. With more, all may pass again. */
+/** Maximum number of distinct messages tracked. At this limit, the rate limiter forgets them all. */
 const REMEMBERED_MAX = 1000;
 
 export class RareReports {

@@ -7,13 +7,13 @@ import { type Element, elementsOf, GENERALIZED_TIME, INTEGER, SEQUENCE, UTC_TIME
 export interface Revocations {
   /** Serial numbers in the form of serialOf(). */
   readonly serials: ReadonlySet<string>;
-  /** Time of the next list. Undefined: the list does not say. */
+  /** When the next revocation list is due; undefined if not specified. */
   readonly nextUpdateMs: number | undefined;
 }
 
 const PEM = /-----BEGIN X509 CRL-----([^-]+)-----END X509 CRL-----/g;
 
-/** Throws a RangeError if the file is no revocation list. */
+/** Parses a revocation list. Throws a RangeError if the file is malformed. */
 export function readRevocations(file: Uint8Array): Revocations {
   const bytes = Buffer.from(file.buffer, file.byteOffset, file.length);
   const texts = [...bytes.toString('latin1').matchAll(PEM)].map(([, body = '']) => Buffer.from(body, 'base64'));
@@ -48,7 +48,7 @@ function readList(der: Buffer): Revocations {
   return { serials: new Set(serials), nextUpdateMs: nextUpdate && timeOf(nextUpdate) };
 }
 
-/** Years of two digits begin with 1950. */
+/** Parses an ASN.1 time. Two-digit years range from 1950 to 2049. */
 function timeOf({ tag, body }: Element): number {
   const digits = body.toString('latin1');
   const full = tag === GENERALIZED_TIME ? digits : `${Number(digits.slice(0, 2)) < 50 ? '20' : '19'}${digits}`;

@@ -1,8 +1,8 @@
-/** The seams Clock and Random on Node.js. */
+/** Implements Clock and Random for Node.js. */
 import { randomInt } from 'node:crypto';
 import type { Clock, Random, RandomStream } from '../seams/index.js';
 
-/** Taken when the module loads, because test tools later replace the global clock. */
+/** Captured at module load, because test tools may later replace the global clock. */
 const now = performance.now.bind(performance);
 
 export const systemClock: Clock = { nowMs: () => now() };
@@ -12,7 +12,7 @@ const RANDOM_INT_MAX = 2 ** 48 - 1;
 
 const stream: RandomStream = {
   integer: (bound) => {
-    // randomInt() also refuses invalid bounds.
+    // Invalid bounds also go to randomInt(), which throws for them.
     if (!Number.isSafeInteger(bound) || bound <= RANDOM_INT_MAX) return randomInt(bound);
     // Draw 53 bits until the number is below the bound.
     for (;;) {

@@ -14,7 +14,7 @@ export const FRAME_HEADER_BYTES = 8;
 /** Chunks below this size are copied into one buffer. Larger ones go to the socket uncopied. */
 const COPY_BYTES_MAX = 4096;
 
-/** Longest split frame that is put together in memory that the next one reuses: a chunk of a snapshot fits. */
+/** Maximum size of the reusable buffer for reassembling split frames. Large enough for a snapshot chunk. */
 const REUSED_BYTES_MAX: number = 320 * 1024;
 
 /** `length`: longer than allowed; `checksum`: damaged. */
@@ -118,7 +118,7 @@ export class FrameParser {
     return this.#deliver(payload, readU32(this.#header, 4), deliver) ? offset + taken : -1;
   }
 
-  /** Starts a frame of which the chunk contains only a part. */
+  /** Buffers the beginning of an incomplete frame. */
   #keep(rest: Uint8Array): void {
     this.#headerBytes = Math.min(rest.length, FRAME_HEADER_BYTES);
     this.#header.set(rest.subarray(0, this.#headerBytes));

@@ -138,7 +138,7 @@ function readVersions(reader: ByteReader): Versions {
   return { lowest, highest };
 }
 
-/** Accepts fields that later versions add. */
+/** Rejects trailing bytes, unless the sender has a later protocol version, which may add fields. */
 function endOf(reader: ByteReader, { highest }: Versions): void {
   if (highest <= FIRST_VERSION.highest) reader.end();
 }
@@ -177,7 +177,7 @@ export function decodeView(body: Uint8Array): Uint8Array | undefined {
 /** Gathers the first bytes of a connection until a handshake message is complete. */
 export class HandshakeReader {
   readonly #platform: Platform;
-  /** Kinds of message that the bytes so far may belong to. */
+  /** Message kinds whose magic still matches the bytes received so far. */
   #sides: readonly HandshakeSide[];
   #gathered: Uint8Array = new Uint8Array(0);
 

@@ -118,7 +118,7 @@ export class TcpInbound {
     forget(this.#timer);
     if (complete.side === 'query') {
       const about = decodeQuery(complete.body);
-      // An empty view with this member's version answers a query of another version.
+      // If the query's version is unsupported, reply with an empty view that carries this member's version.
       const view = about === undefined ? new Uint8Array(0) : this.#options.view(about);
       this.#socket.write(encodeView(platform, view));
       this.#finish('answered a query');

@@ -9,22 +9,22 @@ export interface TcpLimits {
   readonly frameBytesMax: number;
   /** Size of the queue of each peer and channel; beyond it the oldest frames are dropped. */
   readonly queues: Readonly<Record<Channel, QueueLimits>>;
-  /** Most bytes in a socket that the system has not taken yet. More frames wait in the queue, where they can still be dropped. */
+  /** Maximum bytes buffered in a socket and not yet accepted by the kernel. Further frames stay queued, where they can be dropped. */
   readonly handoverBytes: number;
-  /** Longest time from dialling to the answer, and from accepting to the hello. */
+  /** Handshake timeout: from dialling until the answer arrives, or from accepting until the hello arrives. */
   readonly handshakeTimeoutMs: number;
-  /** Interval of keepalives on idle connections, and of receipts. */
+  /** Interval between keepalives on idle connections, and between the receiver's acknowledgements. */
   readonly keepaliveMs: number;
   /** Time without any byte after which a connection counts as dead, in either direction. */
   readonly silenceMs: number;
-  /** First pause before dialling again. It doubles with each failure up to backoffMaxMs, and half of it is random. */
+  /** Initial reconnect backoff. Doubles with each failure up to backoffMaxMs, with 50% jitter. */
   readonly backoffFirstMs: number;
   readonly backoffMaxMs: number;
   /** Idle time after which the connection for snapshots is closed. */
   readonly snapshotIdleMs: number;
-  /** Time that written frames have to leave when a connection is closed. */
+  /** Time allowed for flushing written frames when a connection is closed. */
   readonly closeGraceMs: number;
-  /** Most accepted connections, including those not introduced yet. */
+  /** Maximum number of inbound connections, including those still in the handshake. */
   readonly connectionsMax: number;
 }
 

@@ -2,11 +2,12 @@
  * One outgoing connection: to one member, for one channel, used in one direction only.
  *   resting --(something to send)--> dialling --(accepted)--> open --(lost)--> waiting --(pause over)--> dialling
  *
- * The channels `control` and `append` dial at once and for ever. `snapshot` dials when there is something to send, and rests after it was idle.
+ * The channels `control` and `append` connect immediately and always reconnect. `snapshot` dials when there is something to send, and
+ * disconnects when idle.
  *
- * Frames wait in a bounded queue and go to the socket in batches, once it has sent most of the batches before. Frames in the queue can still be
- * dropped, those in the socket cannot. When a dial fails, the waiting frames are dropped: Raft repeats what matters, and a command must not
- * arrive minutes after its client gave up.
+ * Frames wait in a bounded queue and go to the socket in batches, once it has sent most of the batches before. Frames in the queue can
+ * still be dropped, those in the socket cannot. When a dial fails, the waiting frames are dropped: Raft resends what matters, and a command
+ * must not arrive minutes after its client gave up.
  *
  * A connection that only sends cannot notice that the other end is gone, because the kernel takes small frames for hours. So the receiver
  * confirms with a receipt: one byte, at most once per sweep. Idle links send keepalives to get receipts, and a link without any for several
@@ -45,7 +46,7 @@ export interface TcpLinkOptions {
   readonly trace: Tracer;
 }
 
-/** Limits the exponent only: the pause reaches backoffMaxMs long before. */
+/** Caps the backoff exponent to prevent overflow. The delay reaches backoffMaxMs much earlier. */
 const DOUBLINGS_MAX = 30;
 
 type LinkState = 'resting' | 'dialling' | 'open' | 'waiting' | 'closed';
@@ -90,7 +91,7 @@ export class TcpLink {
     if (this.#state === 'resting') this.dial();
   }
 
-  /** Connects unless that is in progress. Also ends the pause after a failure, for callers that know the member is back. */
+  /** Connects unless already connected or connecting. Skips any remaining backoff, for callers that know the peer is back. */
   dial(): void {
     if (this.#state !== 'resting' && this.#state !== 'waiting') return;
     this.#dial(this.#options.versions);
@@ -104,7 +105,7 @@ export class TcpLink {
     try {
       socket = this.#options.dial(this.#options.peer.address);
     } catch (error) {
-      // Fail later, because the caller of send() or setPeers() may not expect callbacks within the call.
+      // Report the failure asynchronously: callers of send() and setPeers() do not expect reentrant callbacks.
       this.#timer = later(() => this.#fail((error as Error).message), 0).unref();
       return;
     }
@@ -123,7 +124,7 @@ export class TcpLink {
     const handshake = new HandshakeReader(this.#options.platform, 'answer');
     socket.on('data', (chunk: Uint8Array) => {
       if (socket !== this.#socket) return;
-      // A receipt.
+      // After the handshake, any incoming byte is an acknowledgement that the peer is receiving.
       if (this.#state === 'open') this.#sweepsSilent = 0;
       else this.#answered(socket, handshake, chunk);
     });
@@ -143,7 +144,7 @@ export class TcpLink {
     const { limits, channel } = this.#options;
     const socket = this.#socket;
     if (this.#state !== 'open' || socket === undefined) return;
-    // Only a receipt shows that the connection works. A member that accepts and closes at once does not reset the pauses.
+    // Reset the backoff only after the peer acknowledges data, not when it merely accepts the connection.
     if (this.#sweepsSilent === 0) this.#failures = 0;
     this.#sweepsSilent += 1;
     this.#sweepsIdle += 1;
@@ -216,7 +217,7 @@ export class TcpLink {
     const reason = refusal ?? 'other-member';
     this.#socket = undefined;
     socket.destroy();
-    // Use the longest pause: a refusal rarely passes soon, but an address may change its member, or a member its version.
+    // Retry with the maximum backoff. Refusals usually persist, but the peer may be upgraded or the address reassigned.
     this.#failures = DOUBLINGS_MAX;
     this.#fail(`refused: ${reason}`);
     const why = reason === 'version' ? describeMismatch(this.#options.versions, speaks) : undefined;
@@ -231,7 +232,7 @@ export class TcpLink {
       this.#fail(reason);
       return;
     }
-    // Queued frames stay for the next dial, after the shortest pause: most lost connections come from a member that restarts.
+    // Keep the queued frames and reconnect soon: a lost connection usually means that the peer is restarting.
     this.#options.counters.disconnects += 1;
     const { trace, peer, channel } = this.#options;
     trace.event('network.disconnected', { peer: peer.id, channel, reason });
@@ -251,12 +252,12 @@ export class TcpLink {
     this.#options.onUnreachable();
   }
 
-  /** Waits before the next dial. A snapshot link without frames rests instead. */
+  /** Backs off, then reconnects. A snapshot link with nothing to send stays disconnected. */
   #pause(): void {
     const { limits, jitter, channel } = this.#options;
     const longestMs = Math.min(limits.backoffMaxMs, limits.backoffFirstMs * 2 ** this.#failures);
     this.#failures = Math.min(this.#failures + 1, DOUBLINGS_MAX);
-    // Half of the pause is random, so that members that lost the same peer do not all return at the same moment.
+    // Add jitter, so that members that lost the same peer do not all reconnect at once.
     const halfMs = Math.ceil(longestMs / 2);
     this.#state = 'waiting';
     this.#timer = later(

@@ -25,7 +25,7 @@ import { forget, next, repeatedly } from './timers.js';
 
 export interface TcpNetworkOptions {
   readonly listenHost: string;
-  /** 0 takes a free port. */
+  /** Port number; 0 picks a free port. */
   readonly listenPort: number;
   /** host:port at which other members reach this one; default: where it listens. */
   readonly advertisedAddress?: string | undefined;
@@ -42,7 +42,7 @@ export interface TcpNetworkOptions {
   /** True for members that were removed from the cluster. Their connections are refused with that reason. */
   readonly isRemoved: (id: number) => boolean;
   readonly platform: Platform;
-  /** The stream `network` randomizes the pauses before dialling again. */
+  /** Source of jitter for the reconnect backoff (stream `network`). */
   readonly random: Random;
   readonly trace?: Tracer | undefined;
   readonly limits?: Partial<TcpLimits> | undefined;
@@ -65,7 +65,7 @@ export interface TcpNetworkStats {
   readonly inboundConnections: number;
   /** Accepted connections closed for what they sent: a refused or missing hello, or a damaged, overlong or malformed frame. */
   readonly badConnections: number;
-  /** Frames to members that are not peers, and frames longer than frameBytesMax. */
+  /** Number of frames dropped before queueing, for example because the recipient is unknown or the frame exceeds frameBytesMax. */
   readonly undeliverableFrames: number;
 }
 
@@ -138,7 +138,7 @@ export class TcpNetwork implements Network {
       throw failed === undefined ? new Error('closed while starting') : (failed.reason as Error);
     }
     const [{ port } = { port: 0 }] = listening;
-    // Announce the host name as given: another machine may need its own resolver's answer for it.
+    // Advertise the host name unresolved: it may resolve differently on other machines.
     if (this.#address === '') this.#address = formatAddress({ host: listenHost, port });
     this.#sweeper = repeatedly(() => this.#sweep(), this.#limits.keepaliveMs).unref();
     for (const peer of this.#peers.values()) for (const link of peer.links.values()) dialUnlessOnDemand(link);
@@ -171,7 +171,7 @@ export class TcpNetwork implements Network {
   send(to: number, channel: Channel, chunks: readonly Uint8Array[]): void {
     const peer = this.#peers.get(to);
     const bytes = frameBytes(chunks);
-    // An empty frame would be a keepalive.
+    // Empty frames are dropped too, because they are reserved for keepalives.
     if (peer === undefined || bytes > this.#limits.frameBytesMax || bytes === 0 || this.#sweeper === undefined) {
       this.#undeliverableFrames += 1;
       if (peer !== undefined) this.#trace.event('network.undeliverable', { peer: to, channel, bytes });
@@ -241,7 +241,7 @@ export class TcpNetwork implements Network {
       },
       onUnreachable: () => this.#input?.unreachable(id),
       onRefused: (reason, why) => {
-        // Another member at that address says nothing about this peer, which is just unreachable.
+        // If a different member answered at this address, the peer has not refused anything: it is just unreachable.
         if (reason !== 'other-member') this.#input?.refused(id, reason, why);
       },
       trace: this.#trace,
@@ -278,14 +278,14 @@ export class TcpNetwork implements Network {
   }
 
   /**
-   * Refuses members of other clusters, removed members, and those that look for another member.
+   * Refuses members of other clusters, removed members, and connections meant for another member.
    *
    * Unknown ids are accepted, because this member's configuration may be old. A leader that joined later must be able to send the very entries
    * that add it, so Raft decides about its messages.
    */
   #judge(hello: Hello): RefusalReason | undefined {
     if (hello.clusterId !== this.#options.clusterId) return 'other-cluster';
-    // A member with this member's own id runs on a copy of its data folder.
+    // A peer that claims this member's own id must be running on a copy of its data folder.
     if (hello.to !== this.#options.memberId || hello.from === hello.to) return 'other-member';
     return this.#options.isRemoved(hello.from) ? 'removed' : undefined;
   }
@@ -298,7 +298,7 @@ export class TcpNetwork implements Network {
     }
     const counters = this.#countersOf(hello.from);
     this.#input?.introduced({ id: hello.from, address: hello.address }, hello.speaks.highest);
-    // The peer is running, so dial it without waiting for the pause to end.
+    // The peer is evidently up, so skip the backoff and dial it now.
     const peer = this.#peers.get(hello.from);
     if (peer !== undefined) for (const link of peer.links.values()) dialUnlessOnDemand(link);
     return counters;

@@ -15,7 +15,7 @@ export interface Transport {
   server(onSocket: (socket: Socket) => void, connectionsMax: number): Server;
   /** Round trips until a dialled connection can be used. */
   readonly connectRoundTrips: number;
-  /** Closes accepted connections that no `onSocket` has got yet. */
+  /** Closes accepted connections that have not been passed to `onSocket` yet. */
   closeGreeting(): void;
 }
 

@@ -1,7 +1,8 @@
 /**
  * Connections between members over TLS. Each side presents its certificate and checks that of the other.
  *
- * While a cluster changes over (`plain: 'allowed'`), members also accept plain connections, and dial plainly where TLS has just failed.
+ * While a cluster migrates to TLS (`plain: 'allowed'`), members also accept plain connections, and fall back to plain TCP after a failed
+ * handshake.
  */
 import { isIP, type Server, type Socket } from 'node:net';
 import { connect } from 'node:tls';
@@ -14,15 +15,15 @@ import type { TlsCredentials } from './tls-credentials.js';
 import { tlsReason } from './tls-errors.js';
 import { REVOKED, serialsOf } from './tls-rules.js';
 
-/** Handshakes at a time. Members come in small numbers, but strangers may not. */
+/** Maximum number of concurrent handshakes. There are few peers, but anyone can connect to the port. */
 const HANDSHAKES_MAX = 32;
-/** Type of the first record of TLS. */
+/** First byte of a TLS connection: the record type of a handshake. */
 const TLS_HANDSHAKE = 0x16;
 
 export interface TlsTransportEvents {
-  /** A connection from this host:port was closed. */
+  /** An inbound connection from `remote` (host:port) was rejected. */
   refused(remote: string, reason: string): void;
-  /** No connection could be made to this host:port because of its certificate, or because of this member's. */
+  /** An outbound connection to `address` failed because either side's certificate was rejected. */
   failed(address: string, reason: string): void;
 }
 
@@ -73,7 +74,7 @@ export class TlsTransport implements Transport {
     socket.once('error', (error) => {
       if (!isConnected || (socket.authorized && error.message !== REVOKED)) return;
       if (options.plain === 'allowed' && error.message !== REVOKED) this.#plain.add(address);
-      // Reported while the cluster changes over, too: afterwards such a connection would fail.
+      // Report the error even when falling back to plain TCP: once TLS is required, this connection will fail.
       const reason = tlsReason(error);
       if (isAboutTls(error) && this.#reports.passes(`${address} ${reason}`)) this.#events.failed(address, reason);
     });

@@ -1,4 +1,4 @@
-/** Timers of Node.js. They are taken when this module loads, because test tools later replace the global ones. */
+/** Node.js timer functions, captured at module load because test tools may later replace the globals. */
 import { nextTick } from 'node:process';
 import { clearTimeout, setImmediate, setInterval, setTimeout } from 'node:timers';
 
@@ -6,5 +6,5 @@ export const later: typeof setTimeout = setTimeout;
 export const repeatedly: typeof setInterval = setInterval;
 export const soon: typeof setImmediate = setImmediate;
 export const next: typeof nextTick = nextTick;
-/** Ends a timer of either kind. */
+/** Cancels a timeout or an interval. */
 export const forget: typeof clearTimeout = clearTimeout;

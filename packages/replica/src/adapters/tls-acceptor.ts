@@ -1,8 +1,8 @@
 /**
  * Turns accepted sockets into TLS connections, and closes those whose certificate is refused.
  *
- * A handshake takes about two milliseconds of the main thread. After a restart all clients come at once, so only some handshakes are under way
- * at a time, and the others wait in their order. A client that stops in the middle keeps its place for a second only.
+ * A handshake takes about two milliseconds of the main thread. After a restart all clients come at once, so concurrent handshakes are
+ * limited and the rest are queued. A stalled handshake gives up its slot after one second.
  */
 import type { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
@@ -15,28 +15,28 @@ import { commonNameOf, isIssuedFor, mayComeFrom, REVOKED, refusalOf, serialsOf }
 
 /** The verified certificate of a client or another member. */
 export interface Certified {
-  /** Its common name. Undefined: there is no certificate, or it has no name. */
+  /** The certificate's common name; undefined without a certificate or a name. */
   readonly name: string | undefined;
-  /** Whether it would also be accepted at the port for members. */
+  /** Whether the certificate would also be accepted on the peer port. */
   readonly isMember: boolean;
 }
 
 export interface TlsAcceptorOptions {
   readonly credentials: TlsCredentials;
-  /** Credentials of the port for members, whose certificates are accepted here too. */
+  /** The peer port's credentials. Certificates valid for that port are accepted on this one too. */
   readonly members?: TlsCredentials | undefined;
   /** Milliseconds from accepting a connection to the end of its handshake. */
   readonly handshakeTimeoutMs: number;
-  /** Handshakes under way at a time. */
+  /** Maximum number of concurrent handshakes. */
   readonly handshakesMax: number;
-  /** Chooses one of the protocols that a client offers (ALPN). Undefined: it offers none that is served. */
+  /** Selects one of the client's ALPN protocols. Returns undefined if none is supported. */
   readonly chooseProtocol?: (offered: readonly string[]) => string | undefined;
   readonly onSecure: (socket: TLSSocket, who: Certified) => void;
-  /** Called once a minute for each address and reason. */
+  /** Reports a rejected connection, at most once a minute per address and reason. */
   readonly onRefused: (reason: string, remote: string) => void;
 }
 
-/** Time after which an unfinished handshake no longer keeps others waiting. */
+/** Time after which an unfinished handshake releases its concurrency slot. */
 const PLACE_MS = 1000;
 
 interface Waiting {
@@ -48,10 +48,10 @@ export class TlsAcceptor {
   readonly #options: TlsAcceptorOptions;
   readonly #server: Server;
   readonly #stopListening: (() => void)[];
-  /** Ends the place of a handshake, by the address of its client. */
+  /** Handshakes in progress, by client address. Each value is a function that releases the handshake's slot. */
   readonly #underWay = new Map<string, () => void>();
   readonly #waiting = new Set<Waiting>();
-  /** Open connections, where there is a revocation list. */
+  /** Open connections to check again when the revocation list changes. */
   readonly #revocable = new Map<TLSSocket, () => boolean>();
   readonly #reports = new RareReports(() => performance.now());
 
@@ -70,7 +70,7 @@ export class TlsAcceptor {
     });
     this.#server.on('secureConnection', (socket) => this.#secured(socket));
     this.#server.on('tlsClientError', (error, socket) => {
-      // A client that hangs up was not refused.
+      // Do not report a client's disconnect as a rejection.
       if ((error as NodeJS.ErrnoException).code !== 'ECONNRESET') this.#report(tlsReason(error), acceptedFrom(socket));
       socket.destroy();
     });
@@ -88,7 +88,7 @@ export class TlsAcceptor {
     return { ...credentials.server, ca: [...own, ...members.authorities] };
   }
 
-  /** Takes a socket from which nothing has been read, or to which everything was put back. */
+  /** Starts or queues the handshake. Any bytes already read from the socket must have been put back with unshift(). */
   accept(socket: Socket): void {
     const { handshakesMax, handshakeTimeoutMs } = this.#options;
     if (this.#underWay.size < handshakesMax) {
@@ -175,7 +175,7 @@ export class TlsAcceptor {
   }
 }
 
-/** Returns the reason of a refusal as text. */
+/** Verifies the remote certificate. Returns its identity, or a string with the reason for rejecting it. */
 function judge(
   socket: TLSSocket,
   certificate: X509Certificate | undefined,
@@ -183,7 +183,7 @@ function judge(
 ): Certified | string {
   const ofMembers = members !== undefined && socket.authorized && isIssuedFor(socket, members);
   const isMember = ofMembers && mayServe(certificate) && refusalOf(socket, certificate, members) === undefined;
-  // A CA may sign the certificates of members and clients alike.
+  // The same CA may sign for members and clients, so a certificate is peer-only when no client CA covers it.
   const isForeign = ofMembers && !isIssuedFor(socket, credentials);
   if (isForeign) return isMember || !credentials.requiresCertificate ? { name: undefined, isMember } : ONLY_CLIENTS;
   return (
@@ -194,7 +194,7 @@ function judge(
   );
 }
 
-/** Members also serve. Where one CA signs everything, this tells their certificates from those of clients. */
+/** Whether the certificate allows server authentication. This distinguishes members from clients when one CA signs both. */
 function mayServe(certificate: X509Certificate | undefined): boolean {
   // `keyUsage` is Node.js's name for the extended key usage. A certificate without it may be used for everything.
   const purposes = certificate?.keyUsage as readonly string[] | undefined;

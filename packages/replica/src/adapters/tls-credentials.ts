@@ -11,7 +11,7 @@ import type { TlsOptions } from './tls-options.js';
 import { WatchedFiles } from './watched-files.js';
 
 interface Loaded {
-  /** Contents of all files, to see whether they have changed. */
+  /** Contents of all files, kept to detect changes. */
   readonly files: readonly Buffer[];
   readonly server: SecureContextOptions;
   readonly dialling: SecureContext;
@@ -22,9 +22,9 @@ interface Loaded {
 }
 
 export interface TlsListener {
-  /** New files are in use. */
+  /** Called after changed files have been reloaded. */
   changed?(): void;
-  /** New files cannot be used. The old ones stay. */
+  /** Called when a reload fails. The previous credentials stay in use. */
   refused?(error: Error): void;
 }
 
@@ -39,7 +39,7 @@ export class TlsCredentials {
   readonly #watched: WatchedFiles;
   #loaded: Loaded;
   #reloading: Promise<void> = Promise.resolve();
-  /** Last problem, which is reported once. */
+  /** Message of the last reload error, kept to avoid reporting it twice. */
   #problem = '';
 
   #users = 0;
@@ -72,17 +72,17 @@ export class TlsCredentials {
     return this.#loaded.server;
   }
 
-  /** Options of a context for connections to others. */
+  /** Secure context options for outbound connections. */
   get client(): SecureContextOptions {
     return this.#loaded.client;
   }
 
-  /** The context for connections to others. It is made once, since that takes time. */
+  /** The secure context for outbound connections, cached because creating one is slow. */
   get dialling(): SecureContext {
     return this.#loaded.dialling;
   }
 
-  /** The accepted CAs, each in PEM. Empty: those of the system. */
+  /** The trusted CAs in PEM. If empty, the system's CAs are used. */
   get authorities(): readonly string[] {
     return this.#loaded.authorities;
   }
@@ -197,7 +197,7 @@ function expiryOf(file: string, content: Buffer | undefined): Loaded['expiry'] {
   return { file, atMs: Math.min(...times) };
 }
 
-/** Node.js refuses a key that does not belong to the certificate. */
+/** Creates a secure context. Throws if the key does not match the certificate. */
 function pairOf(certFile: string, keyFile: string, material: SecureContextOptions): SecureContext {
   return named(`${certFile} with ${keyFile}`, () => {
     try {
@@ -209,7 +209,7 @@ function pairOf(certFile: string, keyFile: string, material: SecureContextOption
   });
 }
 
-/** Node.js itself would silently skip what is not a certificate. */
+/** Splits a PEM file into certificates and validates each, because Node.js would silently skip malformed ones. */
 function certificatesIn(file: string, content: Buffer | undefined): readonly string[] {
   const text = content?.toString('latin1') ?? '';
   const certificates = text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];

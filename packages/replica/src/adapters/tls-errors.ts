@@ -1,4 +1,4 @@
-/** Says in plain words why a handshake failed. OpenSSL's own texts name its files and addresses in memory. */
+/** Translates handshake errors into plain words. OpenSSL's messages are cluttered with source file names and memory addresses. */
 
 const NOT_TLS = 'it does not speak TLS';
 const REFUSED = 'it refuses the certificate of this side';

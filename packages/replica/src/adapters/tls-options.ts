@@ -1,7 +1,7 @@
-/** Files and rules for connections over TLS. This type needs no types of Node.js, so that programs compile without them. */
+/** TLS settings. Uses no Node.js types, so that applications compile without @types/node. */
 
 export interface TlsOptions {
-  /** PEM file with the certificate, followed by the certificates between it and its CA. */
+  /** PEM file with the certificate, followed by any intermediate certificates. */
   readonly certFile: string;
   /** PEM file with the certificate's private key. */
   readonly keyFile: string;
@@ -9,9 +9,9 @@ export interface TlsOptions {
   readonly clientCertFile?: string;
   /** Private key of `clientCertFile`. */
   readonly clientKeyFile?: string;
-  /** PEM file with the CAs whose certificates are accepted. With it, whoever connects needs a certificate. Default: the system's CAs. */
+  /** PEM file with the trusted CAs. Setting it makes client certificates required. Default: the system's CAs. */
   readonly caFile?: string;
-  /** Whether whoever connects needs a certificate. Default: true with `caFile`. */
+  /** Whether inbound connections must present a certificate. Default: true if `caFile` is set. */
   readonly requireCertificate?: boolean;
   /** File with revoked certificates, in PEM or DER. */
   readonly crlFile?: string;
@@ -19,7 +19,7 @@ export interface TlsOptions {
   readonly allowedNames?: readonly string[];
   /** Host names, one of which a certificate must be valid for. Default: any. */
   readonly allowedHosts?: readonly string[];
-  /** Whether a certificate with addresses or host names is accepted only from one of them. Default: false. */
+  /** Whether a connection's source address must match its certificate's addresses or host names, if it lists any. Default: false. */
   readonly checkSource?: boolean;
   /** Whether to check the certificates of others when connecting to them. Default: true. */
   readonly verifyServers?: boolean;
@@ -29,6 +29,6 @@ export interface TlsOptions {
   readonly maxVersion?: 'TLSv1.2' | 'TLSv1.3';
   /** Names such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256. Default: those of Node.js. */
   readonly cipherSuites?: readonly string[];
-  /** `allowed`: connections without TLS are served too, so that a running cluster can change over. Default: `refused`. */
+  /** `allowed`: connections without TLS are served too, so that a running cluster can migrate to TLS. Default: `refused`. */
   readonly plain?: 'refused' | 'allowed';
 }

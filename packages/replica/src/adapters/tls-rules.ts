@@ -47,7 +47,7 @@ export function commonNameOf(socket: TLSSocket): string | undefined {
 function chainOf(socket: TLSSocket): readonly DetailedPeerCertificate[] {
   const chain: DetailedPeerCertificate[] = [];
   let next: DetailedPeerCertificate | undefined = socket.getPeerCertificate(true);
-  // The CA's own issuer is itself.
+  // Stop at the root CA, which is its own issuer.
   while (next?.raw !== undefined && !chain.includes(next)) {
     chain.push(next);
     next = next.issuerCertificate;
@@ -66,8 +66,8 @@ function isFor(certificate: X509Certificate, host: string): boolean {
 }
 
 /**
- * Whether a certificate may come from an address, as etcd decides: one without addresses and names may come from anywhere; the others only from
- * an address in them, or one that their names lead to. So a stolen certificate is useless on other machines.
+ * Checks a connection's source address against its certificate, as etcd does, so that a stolen certificate is useless elsewhere. The
+ * address must match a listed IP address or DNS name. A certificate that lists neither is accepted from anywhere.
  */
 export async function mayComeFrom(certificate: X509Certificate, address: string): Promise<boolean> {
   const entries = (certificate.subjectAltName ?? '').split(', ');

@@ -2,7 +2,7 @@
 import type { Clock } from '../seams/index.js';
 import { systemClock } from './system.js';
 
-/** The wall clock may be set at any time, and is a little off: only a leap beyond this many milliseconds counts as sleep. */
+/** Only a wall clock jump of more than this many milliseconds counts as sleep. Smaller ones may be drift or adjustments. */
 const LEAP_MS = 1_000;
 const wallMs = Date.now.bind(Date);
 

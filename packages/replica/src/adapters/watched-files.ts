@@ -31,7 +31,7 @@ export class WatchedFiles {
       watcher.on('error', () => watcher.close());
       this.#watchers.push(watcher);
     } catch {
-      // The system may allow no more watchers: the look every minute is left.
+      // The system may have run out of watchers. Polling once a minute still detects changes.
     }
   }
 

@@ -65,7 +65,7 @@ type Field = 'prefix' | 'from' | 'to';
 /** Names of the properties of a type; none for `any` and for types with an index signature. */
 type Known<Given> = string extends keyof Given ? never : keyof Given;
 
-/** Bounds that a type requires. Those that it calls optional are checked at run time. */
+/** The range bounds that are required properties of `Given`. Optional ones are checked at run time. */
 type Present<Given> = {
   [Name in Known<Given> & Field]-?: object extends Pick<Given, Name> ? never : Name;
 }[Known<Given> & Field];
@@ -149,8 +149,8 @@ export interface AddByUrls {
 
 export interface RemoveOptions {
   /**
-   * Applies etcd's safety rules. The change is refused as `not-enough-started` or `unhealthy` if the members that remain have no quorum that
-   * has been started, and connected for five seconds.
+   * Applies etcd's safety checks: a quorum of the remaining members must have started and been connected for five seconds. Otherwise the
+   * change fails with `not-enough-started` or `unhealthy`.
    */
   readonly isStrict?: boolean;
 }
@@ -160,8 +160,8 @@ export interface JoinRequest {
   readonly peerAddress: string;
   readonly clientAddress?: string;
   /**
-   * Random value that the joining data folder keeps. A known name with another instance is a member that lost its folder: one configuration
-   * change removes its old id and adds a new one. Without an instance, the same name and address count as the same member.
+   * Random id of the joining member's data folder. A known name with a new instance id means that the member lost its folder: one
+   * configuration change then replaces its member id. If omitted, members are matched by name and address.
    */
   readonly instance?: string;
 }
@@ -210,7 +210,7 @@ export interface MemberStatus {
   readonly logBytes: number;
   readonly snapshotIndex: number;
   readonly members: readonly MemberInfo[];
-  /** Version of the commands that may be in the log: no member needs to know a later one. Members of release 0.1.0 do not send it. */
+  /** The highest command version allowed in the log. Release 0.1.0 does not send this field. */
   readonly clusterVersion?: number;
   /** host:port at which this member currently reaches each member, by member id. Members of early releases do not send it. */
   readonly reachedAt?: Readonly<Record<number, string>>;
@@ -238,8 +238,8 @@ export interface Cluster {
   promote(id: number, options?: { readonly learnerOnly?: boolean }): Promise<void>;
   remove(id: number, options?: RemoveOptions): Promise<void>;
   /**
-   * Hands leadership to `target`, by default to the voter with the longest log. Resolves once another member leads; refused as `bad-transferee`
-   * if the target is no voter.
+   * Hands leadership to `target`, by default to the voter with the longest log. Resolves once another member leads; refused as
+   * `bad-transferee` if the target is not a voter.
    */
   transferLeadership(target?: number): Promise<void>;
 }
@@ -299,11 +299,11 @@ export interface StateSnapshot {
   release(): void;
 }
 
-/** Callbacks for a put of which only the revision matters. One of the two is called, once. */
+/** Callbacks for a put whose caller needs only the revision. Exactly one of them is called, once. */
 export interface PutWaiter {
   /** The put was applied at this revision. */
   put(revision: number): void;
-  /** The put failed, or another member proposed it and has sent the full response. */
+  /** Called with the failure or the full response, if the result is not reported through put(). */
   done(result: Result<StoreResponse>): void;
 }
 
@@ -318,11 +318,11 @@ export interface MemberDoor {
   execute(command: Command, done: (result: Result<StoreResponse>) => void): void;
   /** Like execute(), for a put that encodeCommand() has encoded already. */
   put(command: Uint8Array, waiter: PutWaiter): void;
-  /** Calls `done` as soon as store() is as consistent as asked. Read it within that callback: later it may have changed. */
+  /** Calls `done` once store() satisfies the requested consistency. Read the store inside the callback, since it may change afterwards. */
   read(consistency: Consistency, done: (result: Result<undefined>) => void): void;
   /** The current state of this member. */
   store(): StoreReader;
-  /** Users and roles, and who may do what. The other functions of the door have every right, except for commands that name an author. */
+  /** Users, roles and permissions. The other methods here check no permissions, except for commands that specify an `author`. */
   rights(): StoreRights;
   /**
    * Watches a range of keys. The sink is first called after this call has returned, and no more once the member stops: see onStop(). Throws
@@ -335,15 +335,15 @@ export interface MemberDoor {
   hash(revision: number, done: (result: Result<StoreHash | ErrorResponse>) => void): void;
   /** Estimate of the cluster's time in milliseconds. The remaining seconds of a lease are floor((deadlineMs - timeMs()) / 1000). */
   timeMs(): number;
-  /** Bytes that the store may need and does need. `bytesMax` is negative without a quota. */
+  /** The store's quota and current usage in bytes. `bytesMax` is negative if there is no quota. */
   quota(): { readonly bytesMax: number; readonly bytesUsed: number };
   hasLeader(): boolean;
   /**
-   * True if this member leads, as far as it knows, and its store has everything that any member may have answered. Another member may have
-   * just been elected.
+   * True if this member believes that it is the leader and has applied every committed entry. Not confirmed with a quorum: another member
+   * may just have been elected.
    */
   isCurrentLeader(): boolean;
-  /** Counts a renewal of a lease that was answered without a command, for `MemberMetrics.leasesRenewed`. */
+  /** Adds a lease renewal that bypassed the log to `MemberMetrics.leasesRenewed`. */
   countRenewal(): void;
   /** True if this member has no vote. */
   isLearner(): boolean;
@@ -385,10 +385,10 @@ export interface MemberMetrics {
   readonly deletes: number;
   readonly ranges: number;
   readonly txns: number;
-  /** Compactions applied since the start, by whatever client or rule. */
+  /** Compactions applied since the start, both manual and automatic. */
   readonly compactions: number;
   readonly leasesGranted: number;
-  /** Renewals that this member has answered without the log or, as the leader, has logged for any member. */
+  /** Lease renewals that this member served without a log entry, plus those that it committed as the leader. */
   readonly leasesRenewed: number;
   readonly leasesRevoked: number;
   readonly leasesExpired: number;
@@ -424,7 +424,7 @@ export interface WorkMetrics {
   readonly slowApplies: number;
   /** Seconds to apply all commands of one turn. */
   readonly batchSeconds: HistogramSnapshot;
-  /** Seconds to hand one command's events to watchers; `watchEventSeconds` is the same per event. */
+  /** Seconds to deliver one turn's events to watchers; `watchEventSeconds` is the average per event. */
   readonly watchSeconds: HistogramSnapshot;
   readonly watchEventSeconds: HistogramSnapshot;
   readonly walWriteSeconds: HistogramSnapshot;
@@ -438,14 +438,14 @@ export interface WorkMetrics {
   readonly versionsFreed: number;
   /** Time of the last compaction in milliseconds since 1970; undefined: none since the start. */
   readonly lastCompactionMs: number | undefined;
-  /** Seconds to free memory after a compaction: one slice of the work, and all of it. */
+  /** Seconds spent freeing memory after a compaction: per slice, and per complete sweep. */
   readonly sweepSliceSeconds: HistogramSnapshot;
   readonly sweepSeconds: HistogramSnapshot;
   /** Frozen states that are being read: snapshots, backups, hashes. */
   readonly openViews: number;
   /** Revisions that slow watchers have yet to see, summed over the watchers. */
   readonly watchRevisionsPending: number;
-  /** Snapshots of this member's own state: seconds to encode, for the last sync, and in total. */
+  /** Seconds spent taking local snapshots: encoding, the final sync, and the total. */
   readonly snapshotEncodeSeconds: HistogramSnapshot;
   readonly snapshotSyncSeconds: HistogramSnapshot;
   readonly snapshotSeconds: HistogramSnapshot;
@@ -477,14 +477,14 @@ export interface PeerMetrics {
 
 export interface HistogramSnapshot {
   readonly bounds: readonly number[];
-  /** Number of observations up to each bound, and at the end of all. */
+  /** Cumulative count for each bucket bound, followed by the total count. */
   readonly cumulative: readonly number[];
   readonly sum: number;
 }
 
 export type Outcome = FailureOutcome;
 
-/** The code of a QuorateError: that of a failed request, or one of these. */
+/** The code of a QuorateError: a FailureCode or one of the following. */
 export type ErrorCode =
   | FailureCode
   | 'key-empty'

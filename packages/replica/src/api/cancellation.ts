@@ -1,10 +1,10 @@
-/** Ends calls when the caller's AbortSignal does. */
+/** Cancellation of calls through an AbortSignal. */
 import { setMaxListeners } from 'node:events';
 import { type Outcome, QuorateError } from './api.js';
 
 /**
- * Runs `work` and returns its outcome, or rejects as soon as the signal is aborted. `outcomeOnAbort` is what is known of the work then: it goes
- * on. Nothing starts if the signal has been aborted already.
+ * Runs `work`, but rejects with the outcome `outcomeOnAbort` as soon as the signal is aborted. The work itself is not stopped. If the
+ * signal is already aborted, the work never starts.
  */
 export function until<T>(signal: AbortSignal | undefined, outcomeOnAbort: Outcome, work: () => Promise<T>): Promise<T> {
   if (signal === undefined) return work();

@@ -19,7 +19,7 @@ const READ: Shape<ReadOptions> = { ...CALL, consistency: optional(oneOf('lineari
 
 const GET: Shape<GetOptions> = { ...READ, revision: optional(integer(0)) };
 
-/** All three fields are required, so a misspelt name is noticed even though other fields are allowed (a program may pass its own settings). */
+/** Extra fields are allowed, so that callers can pass their own settings object. Typos are still caught: all three fields are required. */
 export const LIMITS: Shape<Limits> = { keyBytesMax: integer(0), valueBytesMax: integer(0), keysMax: integer(0) };
 
 const WRITE: Shape<WriteOptions> = { ...CALL, limits: optional(foreignRecord(LIMITS)) };

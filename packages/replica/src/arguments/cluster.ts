@@ -104,7 +104,7 @@ function copyOfResult(result: JoinResult): JoinResult {
   return { ...result, members: result.members.map(copyOfMember) };
 }
 
-/** Copies the lists as well, which belong to the directory of members. */
+/** Also copies the URL arrays, so that callers cannot modify the member directory. */
 function copyOfMember(member: MemberInfo): MemberInfo {
   return { ...member, peerUrls: [...member.peerUrls], clientUrls: [...member.clientUrls] };
 }

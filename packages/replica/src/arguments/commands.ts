@@ -158,7 +158,7 @@ const command: Check<Command> = record<Omit<Command, 'author'>>({
     'alarm',
   ),
   limits: optional(foreignRecord(LIMITS)),
-  // The leader writes its own time.
+  // Accepted but ignored: the leader sets the timestamp.
   timeMs: optional(integer(0)),
 });
 
@@ -166,12 +166,12 @@ const command: Check<Command> = record<Omit<Command, 'author'>>({
 export function commandOf(given: unknown): Command {
   try {
     const { operation, limits } = command('', given);
-    // The codec decides last: no member could read from the log what it refuses.
+    // Encode the command as a final check: anything that the codec rejects could not be read back from the log.
     encodeCommand(nodePlatform, { operation, limits });
     return { operation, limits };
   } catch (error) {
     if (error instanceof QuorateError) throw error;
-    // For example, a transaction that contains itself, or limits for an operation without any.
+    // The command cannot be encoded: for example a cyclic transaction, or `limits` on an operation that takes none.
     throw invalidArgument(`this is no command: ${error instanceof Error ? error.message : String(error)}`, error);
   }
 }

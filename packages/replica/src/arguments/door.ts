@@ -47,7 +47,7 @@ export class CheckedDoor implements MemberDoor {
   readonly header: DoorHeader;
   readonly #door: MemberDoor;
   readonly #store: StoreReader;
-  /** Last copy of an array of events: watchers of the same range get the same array one after the other. */
+  /** Caches the last copied event array, because watchers of the same range receive the same array in succession. */
   #copied: { readonly from: readonly WatchEvent[]; readonly events: readonly WatchEvent[] } | undefined;
 
   constructor(door: MemberDoor) {
@@ -184,10 +184,10 @@ export class CheckedDoor implements MemberDoor {
 }
 
 /**
- * Returns `member.door` without checks and copies, for servers that count each microsecond.
+ * Returns `member.door` without checks and copies, for latency-critical servers.
  *
- * The caller must pass arguments of the right types and leave passed bytes unchanged. Answers contain the store's memory: neither write to it
- * nor keep it.
+ * The caller must pass arguments of the right types and leave passed bytes unchanged. Responses point into the store's memory and must not
+ * be modified or retained.
  */
 export function directDoor(door: MemberDoor): MemberDoor {
   return CheckedDoor.direct(door);

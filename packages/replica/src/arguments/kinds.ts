@@ -34,7 +34,7 @@ function shown(value: unknown): string {
   }
 }
 
-/** Returns the value itself if `isOf` accepts it. */
+/** Builds a check from the predicate `isOf`. `allowed` describes the valid values in the error message. */
 export function kind<T>(allowed: string, isOf: (value: unknown) => boolean): Check<T> {
   return (name, value) => {
     if (!isOf(value)) throw invalid(name, value, allowed);
@@ -122,7 +122,7 @@ export function optionsOf<T extends object>(shape: Shape<T>): (given: T | undefi
 
 const NO_OPTIONS = Object.freeze({});
 
-/** Reads each field once, so that a getter cannot show the check one value and its user another. */
+/** Reads each field only once, so that a getter cannot return a different value after validation. */
 function fieldsOf<T extends object>(
   shape: Shape<T>,
   names: readonly (keyof T & string)[],
@@ -147,13 +147,13 @@ export function isObject(value: unknown): value is object {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** Accepts keys and values. */
+/** Validates a key or a value: a string or a Uint8Array. */
 export const bytes: Check<Bytes> = (name, value) => {
   if (typeof value === 'string' || isBytes(value)) return value;
   throw invalidArgument(`${name} is ${kindOf(value)}; allowed: a string or a Uint8Array, such as a Buffer`);
 };
 
-/** Accepts values in commands. */
+/** Validates a value in a command, which must be a Uint8Array. */
 export const bytesOnly: Check<Uint8Array> = (name, value) => {
   if (isBytes(value)) return value;
   throw invalidArgument(`${name} is ${kindOf(value)}; allowed: a Uint8Array`);
@@ -172,7 +172,7 @@ function isDetached(memory: ArrayBufferLike): boolean {
   }
 }
 
-/** The type of a value that is not bytes. The value itself could be long or secret. */
+/** Describes a value's type for an error message. Omits the value itself, which could be long or secret. */
 function kindOf(value: unknown): string {
   if (value === null || value === undefined) return String(value);
   if (types.isUint8Array(value)) return 'a Uint8Array whose memory was transferred';

@@ -1,4 +1,4 @@
-/** The member that programs get: it checks their arguments. */
+/** The Member wrapper returned to applications, which validates their arguments. */
 import type { Cluster, Kv, Member, MemberDoor, MemberMetrics } from '../api/api.js';
 import { CheckedCluster } from './cluster.js';
 import { CheckedDoor } from './door.js';

@@ -21,8 +21,8 @@ const HEAP_RESERVE_BYTES: number = 64 * MiB;
 const HEAP_BYTES_MIN: number = 8 * MiB;
 const HEAP_SHARE = 0.45;
 /**
- * Share for a store that is larger than its quota. It is higher than SHARE, because such a store seldom takes a snapshot and has many gaps
- * at the same time.
+ * Fraction of memory up to which the quota may grow for a store that already exceeds it. Can be higher than SHARE, because a snapshot
+ * transfer rarely coincides with heavy fragmentation.
  */
 const GROWN_SHARE = 0.75;
 

@@ -51,8 +51,8 @@ export interface Tuning {
   /** Milliseconds between the leader's heartbeats. Default 100. */
   readonly heartbeatMs: number;
   /**
-   * Shortest election timeout in milliseconds. A follower starts an election when it has heard nothing from a leader for a random time
-   * between one and two times this. Default 500; at least 5 heartbeats, so that one lost heartbeat costs no election.
+   * Election timeout in milliseconds. A follower starts an election after hearing nothing from a leader for this long, plus a jitter of up
+   * to about a third. Default 500; must be at least 5 heartbeats, so that one lost heartbeat does not trigger an election.
    */
   readonly electionMs: number;
   /** Milliseconds after which a request without an answer fails. Default 20,000. */
@@ -73,7 +73,7 @@ export interface Tuning {
    */
   readonly quotaBytes: number;
   /**
-   * History that is kept without a client's compaction: `periodic` (default) keeps `historyRetentionMs`, `revision` keeps the last
+   * Automatic compaction mode: `periodic` (default) keeps `historyRetentionMs`, `revision` keeps the last
    * `historyRetentionRevisions`, `off` keeps everything.
    *
    * `historyBytesMax` limits all three. History that a slow watch still needs may take four times that.
@@ -83,11 +83,11 @@ export interface Tuning {
   readonly historyRetentionMs: number;
   /** Number of revisions that `revision` keeps. Default 1,000. */
   readonly historyRetentionRevisions: number;
-  /** Bytes of memory that history may take, in every mode. Default 64 MiB, or a quarter of a smaller quota. */
+  /** Memory limit for history in bytes, in every mode. Default: 64 MiB or a quarter of the quota, whichever is smaller. */
   readonly historyBytesMax: number;
-  /** Bytes that the log grows by, at least, before a snapshot is taken. Default 32 MiB. */
+  /** Minimum growth of the log between snapshots, in bytes. Default 32 MiB. */
   readonly snapshotLogBytesMin: number;
-  /** Bytes per second at which a snapshot is sent to another member, at most. Default 128 MiB. */
+  /** Rate limit for sending snapshots to other members, in bytes per second. Default 128 MiB. */
   readonly snapshotBytesPerSecondMax: number;
   /** Bytes of one log file. Default 64 MiB. */
   readonly segmentBytes: number;
@@ -99,8 +99,8 @@ export interface Tuning {
    */
   readonly awaitDisk: 'brief' | 'never';
   /**
-   * Highest version that the cluster may reach while this member is part of it. Until it rises, all members can go back to an earlier release.
-   * Default: the highest version of this release.
+   * Caps the cluster version while this member is in the cluster. Members can be downgraded as long as the cluster version has not risen.
+   * Default: the highest version that this release supports.
    */
   readonly clusterVersionMax: number;
 }
@@ -111,8 +111,8 @@ export interface OpenOptions extends Partial<Tuning> {
   /** Addresses for other members. Without them the member is a cluster of its own and opens no port. */
   readonly peer?: PeerOptions;
   /**
-   * Encrypts the connections between members. With `caFile`, only members with a certificate of that CA are let in: use a CA of its own, since
-   * every certificate that it signs has full access.
+   * Encrypts the connections between members. With `caFile`, only members with a certificate of that CA are accepted. Use a dedicated CA,
+   * since every certificate that it signs has full access.
    */
   readonly tls?: TlsOptions;
   /** host:port of the HTTP interface, published to other members. */
@@ -135,8 +135,8 @@ export interface OpenOptions extends Partial<Tuning> {
    * Finds a cluster for a member with a fresh folder: call `cluster.join(request)` on one of its members and return the result. It is called
    * again if the founding members of a new cluster have not met within ten seconds.
    *
-   * Return `{ found }` to found a cluster, as a fresh folder does without `join`. Undefined does the same, unless a cluster that has already
-   * added this member calls it within a moment.
+   * Return `{ found }` to found a cluster, as a fresh folder does without `join`. Returning undefined does the same after a short wait, but
+   * open() fails if a cluster that has already added this member connects meanwhile.
    */
   readonly join?: (request: JoinRequest) => Promise<JoinResult | NewCluster | undefined>;
   /**

@@ -90,7 +90,7 @@ const restoreOptions = record<RestoreOptions>({
   requireDigest: optional(flag),
 });
 
-/** Complete options. */
+/** The restore options, validated and with defaults filled in. */
 export interface RestorePlan {
   readonly source: SavedState;
   readonly dir: string;

@@ -4,9 +4,8 @@ import type { OpenOptions } from '../arguments/options.js';
 
 export interface ClusterOptions extends Omit<OpenOptions, 'cluster'> {
   /**
-   * Founds a cluster together with the other members, each opened with the same list: the addresses (host:port) at which they reach each
-   * other. This member's own is `peer.advertise` or `peer.listen`. A majority is enough to begin. With names or a token of your own, pass a
-   * StaticCluster.
+   * Founds a cluster from the peer addresses (host:port) of all members. Open every member with the same list, which must include its
+   * `peer.advertise` or `peer.listen`. A majority is enough to start. To set member names or a token, pass a StaticCluster.
    */
   readonly cluster?: readonly string[] | NonNullable<OpenOptions['cluster']>;
 }
@@ -15,7 +14,7 @@ function isList(cluster: ClusterOptions['cluster']): cluster is readonly string[
   return Array.isArray(cluster);
 }
 
-/** Gives each member its address as its name, since all of them must know all names. */
+/** Converts an address list to a StaticCluster. Addresses double as member names, because every member must know all names. */
 export function memberOptions(options: ClusterOptions): OpenOptions {
   const { cluster, ...others } = options ?? {};
   if (!isList(cluster)) return options as OpenOptions;

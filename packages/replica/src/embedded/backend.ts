@@ -1,4 +1,4 @@
-/** The common interface's backend on a member in this process. */
+/** Implements the Backend of @quorate/recipes on top of an in-process member. */
 import { hostname } from 'node:os';
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
 import {
@@ -72,7 +72,7 @@ export class MemberBackend implements Backend {
     const operation = rangeOperation(request);
     await this.read(request.serializable === true ? 'serializable' : 'linearizable', call);
     return await bounded(this.clock, call, 'rejected', async () => {
-      // The direct door has the store itself.
+      // The cast is safe: directDoor() exposes the real Store, not a wrapper.
       const read = await inSlices(this.#door.store() as Store, operation);
       return read as RangeResult;
     });
@@ -93,12 +93,12 @@ export class MemberBackend implements Backend {
     return new MemberWatch(this.#door, range, settings);
   }
 
-  /** Resolves when the member's state is as consistent as asked. */
+  /** Resolves once local reads satisfy the requested consistency. */
   read(consistency: Consistency, call: CallOptions): Promise<void> {
     return bounded(this.clock, call, 'rejected', () => settled((done) => this.#door.read(consistency, done)));
   }
 
-  /** Executes an operation. Throws refusals by the store. */
+  /** Executes an operation. Throws if the store rejects it. */
   async execute(operation: Command['operation'], call: CallOptions): Promise<Exclude<Response, { kind: 'error' }>> {
     const response = await bounded(this.clock, call, 'unknown', () =>
       settled<Response>((done) => this.#door.execute({ operation, limits: undefined }, done)),

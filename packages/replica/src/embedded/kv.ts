@@ -1,6 +1,6 @@
 /**
- * `kv` of a member in this process. Calls with only the options that members have always had go the short way, with their messages and errors.
- * All other options are those of every store.
+ * The `kv` API of an in-process member. Calls with basic options take a fast path directly to the member, and report its errors. Calls with
+ * other options use the generic Kv implementation.
  */
 import {
   type Backend,
@@ -25,11 +25,11 @@ import type { Command, Response } from '../store/index.js';
 
 /** Options of writes in a member. */
 export type MemberPutOptions = PutOptions & {
-  /** Limits for this write alone. They exclude `fence`, `once`, `ttlMs`, `lease`, `keepLease` and `previous`. */
+  /** Limits for this write alone. Cannot be combined with `fence`, `once`, `ttlMs`, `lease`, `keepLease` and `previous`. */
   readonly limits?: Limits;
 };
 
-/** Options that only the calls of every store know. A call without them goes the short way. */
+/** Options that require the generic Kv implementation. Calls without them take the fast path. */
 const NEW_OPTIONS = {
   range: ['key', 'countOnly', 'sort'],
   put: ['fence', 'once', 'ttlMs', 'lease', 'keepLease', 'previous'],
@@ -54,7 +54,7 @@ export class MemberKv extends Kv {
     return this.#within(options, 'rejected', (given) => this.#calls.get(key, given) as Promise<KeyValue | undefined>);
   }
 
-  // The first signature is that of Member: the compiler can call a union of both types only if they share one.
+  // The first overload matches Member's: TypeScript can call a method on a union type only if both types share a signature.
   override range<Given extends MemberSelecting<Given>>(options?: Given): Promise<RangeResult>;
   override range<Given extends Selecting<Given, RangeOptions>>(options?: Given): Promise<RangeResult>;
   override range(options?: RangeOptions): Promise<RangeResult> {
@@ -98,7 +98,7 @@ export class MemberKv extends Kv {
     return this.#within(options, 'unknown', (given) => this.#calls.execute(command, given));
   }
 
-  /** Adds the deadline, which the short way does not have. */
+  /** Enforces `deadlineMs`, which the fast path does not support itself. */
   #within<Options extends CallOptions, Result>(
     options: Options | undefined,
     outcome: 'rejected' | 'unknown',

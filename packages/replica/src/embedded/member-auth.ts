@@ -34,7 +34,7 @@ export interface AuthPermission {
 
 const access = oneOf<PermissionType>('read', 'write', 'readwrite');
 
-/** Implements the functions of `client.auth` in a member. Its own process has every right, so none of them needs a user. */
+/** The in-process equivalent of `client.auth`. The member's own process has full access, so no credentials are needed. */
 export class MemberAuth {
   readonly #member: Member;
 
@@ -42,7 +42,7 @@ export class MemberAuth {
     this.#member = member;
   }
 
-  /** The keys as one user may read and write them, while authentication is enabled. */
+  /** Returns a Kv restricted to this user's permissions while authentication is enabled. */
   kvOf(user: string): Kv {
     const door = directDoor(this.#member.door) as ServedDoor;
     return kvThrough(new UserDoor(door, { user: nameOf('user', user), revision: undefined }));
@@ -62,7 +62,7 @@ export class MemberAuth {
     return this.#change({ change: 'disable' });
   }
 
-  /** Without a password, the user can only be the name in a client certificate. */
+  /** Adds a user. Without a password, the user can authenticate only with a client certificate. */
   async addUser(name: string, password?: string): Promise<void> {
     const user = nameOf('name', name);
     const passwordHash = password === undefined ? '' : await hashOf(password);
@@ -149,7 +149,7 @@ function nameOf(argument: string, given: string): string {
   return Buffer.from(text(argument, given), 'utf8').toString('latin1');
 }
 
-/** Does not repeat a wrong value in the error, as it may be a password. */
+/** Hashes a password. Error messages omit the invalid value, which may be a secret. */
 async function hashOf(password: unknown): Promise<string> {
   if (typeof password !== 'string' || password === '') {
     throw invalidArgument('password is not a text with at least one character');

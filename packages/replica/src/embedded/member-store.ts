@@ -1,4 +1,4 @@
-/** A member in this process with the interface of every store. */
+/** Exposes an in-process member through the generic Store interface. */
 import { type Backend, STORE_CLOSED, Store, systemClock, type Writes } from '@quorate/recipes';
 import type { Cluster, Member, MemberDoor, MemberMetrics } from '../api/api.js';
 import { closeOptions } from '../arguments/member.js';
@@ -12,7 +12,7 @@ import { MemberAuth } from './member-auth.js';
 /** Longest time that close() waits for work in the background, in milliseconds. */
 const LEAVING_MS = 2_000;
 
-/** A store whose data this process has itself, alone or as one of several members. */
+/** A store backed by a member running in this process, alone or as part of a cluster. */
 export class MemberStore extends Store implements Member {
   declare readonly kv: MemberKv;
   readonly cluster: Cluster;

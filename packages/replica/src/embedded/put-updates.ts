@@ -1,4 +1,4 @@
-/** Translates the extensions of etcd's puts: computed values, and times to live. */
+/** Translates Quorate's extensions to etcd's PutRequest: computed values and TTLs. */
 import type { MessageInit, PutRequest } from '@quorate/proto';
 import type { Computation } from '@quorate/proto/updates';
 import { type LeaseId, NO_LEASE, type PutOperation } from '../store/index.js';
@@ -16,7 +16,7 @@ export function randomLeaseId(): LeaseId {
   return (drawn >> 1n) | 1n;
 }
 
-/** Returns the parts of the operation that the extensions decide. Undefined: the request has none, or an unknown `change`. */
+/** Converts `change` and `ttlMs` to fields of a put operation. Returns undefined for a plain put or an unknown `change`. */
 export function updateOf(
   { change = 'SET', ttlMs = 0 }: MessageInit<PutRequest>,
   newLeaseId: () => LeaseId = randomLeaseId,

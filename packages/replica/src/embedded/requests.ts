@@ -1,4 +1,4 @@
-/** Translates between the requests of the common interface, which have the form of etcd's messages, and the store's operations. */
+/** Translates between the Backend interface's etcd-style messages and the store's operations. */
 import type { Compare as CompareMessage, MessageInit, RangeRequest, RequestOp, TxnRequest } from '@quorate/proto';
 import type { KeyValue, OperationResult } from '@quorate/recipes';
 import {

@@ -1,4 +1,4 @@
-/** A clock that a test moves. Short pauses pass by themselves, so that a call which tries again needs no help. */
+/** A fake clock that tests advance manually. Short timers fire automatically, so that retries work without the test's help. */
 import type { Clock } from '@quorate/recipes';
 
 interface Timer {
@@ -6,9 +6,9 @@ interface Timer {
   readonly callback: () => void;
 }
 
-/** Longest pause in milliseconds that passes by itself. */
+/** Timers of up to this many milliseconds advance the clock automatically. */
 const SHORT_MS = 100;
-/** Number of turns of the event loop without activity after which nothing more happens by itself. */
+/** Number of consecutive idle event loop iterations after which all pending work is assumed to be done. */
 const QUIET_TURNS = 4;
 
 export class TestClock implements Clock {
@@ -16,11 +16,11 @@ export class TestClock implements Clock {
   readonly #expiry: { readonly nextMs: () => number; readonly expire: () => void };
   readonly #timers = new Set<Timer>();
   #nowMs = 0;
-  /** Changes whenever something happens that may lead to more. */
+  /** Incremented by every event that may trigger further asynchronous work. */
   #activity = 0;
   #advancing: Promise<void>;
 
-  /** The time stands still until `ready`. `expiry` ends leases, and says when the next one is due. */
+  /** The clock does not advance until `ready` resolves. `expiry` expires leases and reports the next lease deadline. */
   constructor(
     startDateMs: number,
     ready: Promise<unknown>,
@@ -53,10 +53,10 @@ export class TestClock implements Clock {
     this.#activity += 1;
   }
 
-  /** Moves the time. Everything that was to happen until then has happened when this resolves. */
+  /** Advances the clock. Resolves after all timers and lease expiries due by then have run. */
   advance(byMs: number): Promise<void> {
     if (!(byMs >= 0)) throw new RangeError(`the clock moves by 0 ms or more, not by ${byMs}`);
-    // One call after the other, also if the test does not wait.
+    // Serialise calls, even if the test does not await them.
     this.#advancing = this.#advancing.then(() => this.#advance(this.#nowMs + byMs));
     return this.#advancing;
   }

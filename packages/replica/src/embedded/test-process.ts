@@ -1,6 +1,6 @@
 /**
- * One of the processes that share a test store. It can be paused and killed, and its calls can take time or lose their answers. All of that
- * comes from the seed.
+ * A simulated client process of a test store. It can be paused or killed, and its calls can be delayed or lose their responses. Delays and
+ * losses are determined by the seed.
  */
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
 import {
@@ -25,15 +25,15 @@ import type { Member } from '../api/api.js';
 import { MemberBackend } from './backend.js';
 
 export interface TestNetwork {
-  /** Longest time of a call in each direction, in milliseconds. Default: 0. */
+  /** Maximum one-way latency of a call, in milliseconds. Default: 0. */
   readonly delayMs?: number;
-  /** Part of the calls that get no answer, from 0 to 1. Half of them are carried out nevertheless. Default: 0. */
+  /** Fraction of calls that get no response, from 0 to 1. Half of those are still executed. Default: 0. */
   readonly losses?: number;
 }
 
 /** The clock of a test store. */
 export interface MovableClock extends Clock {
-  /** Moves the time for all processes. Everything that was to happen until then has happened when this resolves. */
+  /** Advances the clock for all processes. Resolves after all timers and lease expiries due by then have run. */
   advance(byMs: number): Promise<void>;
 }
 
@@ -50,7 +50,7 @@ export class TestProcess implements Backend {
   readonly #time: ProcessClock;
   readonly #backend: MemberBackend;
   readonly #network: Required<TestNetwork>;
-  /** Resolves when the process runs. It never does after a crash. */
+  /** Resolved while the process is running, pending while it is paused. Never resolves after a crash. */
   #awake: Promise<void> = Promise.resolve();
   #wake: () => void = () => {};
   #isPaused = false;
@@ -137,7 +137,7 @@ export class TestProcess implements Backend {
     });
   }
 
-  /** Carries a call to the store and its answer back. */
+  /** Simulates a call's round trip to the store, with delay and loss. */
   #call<Result>(isWrite: boolean, call: CallOptions, work: () => Promise<Result>): Promise<Result> {
     const { losses } = this.#network;
     const isLost = this.random() < losses;
@@ -201,7 +201,7 @@ class TestLeases implements LeaseBackend {
   }
 }
 
-/** A watch whose batches take time. */
+/** A watch that delivers its batches with simulated network delay. */
 class TestWatch implements Watch {
   readonly #watch: Watch;
   readonly #arrival: () => Promise<void>;

@@ -121,7 +121,7 @@ class Mailbox {
     this.#wake();
   }
 
-  /** With an error, the reader first gets the batches before it. */
+  /** Ends the stream. With an error, buffered batches are delivered first; otherwise they are discarded. */
   end(error?: StoreError): void {
     if (error === undefined) this.#batches.length = 0;
     this.#end ??= { error };

@@ -119,7 +119,7 @@ export class ReplicaDoor implements MemberDoor {
 
   isCurrentLeader(): boolean {
     const { raft, state } = this.#replica;
-    // A new leader has entries that are committed and answered, but learns that only with the first entry of its own term.
+    // A new leader does not know which entries are already committed until it commits an entry of its own term.
     const hasAll = state.appliedTerm === raft.term && state.appliedIndex === raft.commit;
     return !this.#hasStopped && raft.role === 'leader' && hasAll;
   }

@@ -1,18 +1,18 @@
 /**
- * Lets timers and connections run while a program asks in a loop.
+ * Keeps an application that calls the store in a tight loop from starving timers and I/O.
  *
- * Answers that need no waiting resolve as microtasks, which would keep the event loop from ever going on.
+ * Calls that complete immediately resolve as microtasks, so such a loop would otherwise never yield to the event loop.
  */
 import { systemClock } from '../adapters/system.js';
 import { soon } from '../adapters/timers.js';
 
-/** Longest time in milliseconds that answers may hold up the event loop. */
+/** Maximum milliseconds of back-to-back calls before yielding to the event loop. */
 const HELD_MS_MAX = 10;
 const atOnce = Promise.resolve();
 
 export class FairShare {
   #begunMs = 0;
-  /** Resolves when the event loop has gone on. */
+  /** Resolves on the next iteration of the event loop. */
   #others: Promise<void> | undefined;
 
   /** Await this before each answer. It resolves at once unless answers have held up the event loop for HELD_MS_MAX. */

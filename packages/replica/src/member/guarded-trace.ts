@@ -1,11 +1,11 @@
-/** Keeps errors of the caller's trace out of the member. */
+/** Isolates the member from exceptions thrown by the application's trace callback. */
 
 import { noTrace, type Trace, type Tracer } from '../seams/index.js';
 import { faultsTo } from './door.js';
 
 /**
- * `onFault` gets the errors that the trace throws. Without it, the first one becomes a warning of the process, since a log must not end a
- * member.
+ * Passes exceptions from `trace` to `onFault`. Without `onFault`, emits a process warning for the first exception: a logging failure must
+ * not stop the member.
  */
 export function guardedTrace(trace: Trace | undefined, onFault: ((error: unknown) => void) | undefined): Tracer {
   if (trace === undefined) return noTrace;

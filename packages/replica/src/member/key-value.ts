@@ -43,7 +43,7 @@ export interface StoreOwner {
    * bytes.
    */
   execute(command: Command): Promise<Response>;
-  /** Resolves when store() is as consistent as asked. */
+  /** Resolves once store() satisfies the requested consistency. */
   readable(consistency: Consistency): Promise<void>;
   store(): Store;
 }
@@ -119,7 +119,7 @@ export class StoreKv implements Kv {
   async compact(revision: number, options?: CallOptions): Promise<void> {
     const operation = { kind: 'compact', revision: revisionOf('revision', revision) } as const;
     const response = await this.#write(operation, callOptions(options));
-    // The leader also compacts by itself, so history that is gone already is no error.
+    // An already compacted revision is not an error, because the leader also compacts automatically.
     if (response.kind !== 'error' || response.code !== 'compacted') expected(response, 'compact');
   }
 
@@ -262,10 +262,10 @@ const STORE_ERRORS: Readonly<Record<StoreErrorCode, readonly [QuorateError['code
   'not-json': ['invalid-argument', UPDATE_REFUSALS['not-json']],
 };
 
-/** Refusals of requests that are right and may succeed later. */
+/** Errors for valid requests that may succeed if retried later. */
 const REJECTIONS: ReadonlySet<StoreErrorCode> = new Set(['too-many-keys', 'no-space', 'corrupt']);
 
-/** A refusal of the store as this package's error: nothing was applied. */
+/** Converts the store's error response to a QuorateError. The command was not applied. */
 export function storeError(response: ErrorResponse): QuorateError {
   const [code, message] = STORE_ERRORS[response.code];
   const outcome = REJECTIONS.has(response.code) ? 'rejected' : 'invalid';

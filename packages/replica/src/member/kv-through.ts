@@ -1,4 +1,4 @@
-/** `kv` over a door, for servers whose door has other rights than the member's own. */
+/** Builds the `kv` API on a MemberDoor, so that servers can restrict it to one user's permissions. */
 import type { Kv, MemberDoor } from '../api/api.js';
 import { settler } from '../api/member-errors.js';
 import type { Store } from '../store/index.js';
@@ -15,7 +15,7 @@ export function kvThrough(door: MemberDoor): Kv {
           settler(() => resolve(), reject),
         ),
       ),
-    // StoreKv reads single keys and ranges, which every door's store has.
+    // The cast is safe: StoreKv only reads keys and ranges, which these stores support.
     store: () => door.store() as Store,
   });
 }

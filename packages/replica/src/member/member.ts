@@ -36,7 +36,7 @@ export async function open(options: OpenOptions): Promise<Member> {
   }
 }
 
-/** The certificates of a member are in use until it has stopped. */
+/** Loads the TLS credentials, if any, and opens the member. Releases the credentials when the member stops. */
 async function openSecured(folder: OpenFolder, settings: MemberSettings): Promise<Member> {
   const trace = guardedTrace(settings.trace, settings.onFault);
   const { transport, close } = await peerTransport(settings.tls, trace);
@@ -61,7 +61,7 @@ async function openIn(
   const alsoListen = peer?.alsoListen ?? [];
   const peerAddress = peer?.advertise ?? listen ?? '';
   const isSecure = settings.tls !== undefined && settings.tls.plain !== 'allowed';
-  // The URLs in a list of members are right, unless they stand for addresses alone.
+  // Publish https if TLS is required. Otherwise publish http, except that a static cluster's URLs keep their configured scheme.
   const isPeerSecure = isSecure || (cluster === undefined ? false : undefined);
   const times = new MemberTimes();
   const booting = boot(

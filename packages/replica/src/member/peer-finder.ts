@@ -28,7 +28,7 @@ export class PeerFinder {
   readonly #options: PeerFinderOptions;
   #timer: NodeJS.Timeout | undefined;
   #isOver = false;
-  /** True if there was no leader in the last round: an election takes less than a round. */
+  /** True if there was no leader at the previous check. Requiring two checks in a row avoids searching during a normal election. */
   #isLasting = false;
 
   constructor(driver: Driver, options: PeerFinderOptions) {

@@ -14,7 +14,7 @@ export interface PeerTransport {
 /** Rejects with a QuorateError that names the file which cannot be used. */
 export async function peerTransport(options: TlsOptions | undefined, trace: Tracer): Promise<PeerTransport> {
   if (options === undefined) return { transport: plainTransport, close: () => {} };
-  // Loaded late, because Node.js takes some milliseconds for its TLS.
+  // Imported lazily, because loading node:tls takes several milliseconds.
   const [{ TlsTransport }, tls, { watchExpiry }] = await Promise.all([
     import('../adapters/tcp-tls.js'),
     import('../adapters/tls-credentials.js'),

@@ -13,7 +13,7 @@ import type { HistogramSnapshot } from '../api/api.js';
 import type { PeerAddress } from '../seams/index.js';
 import { doubling, Histogram } from './histogram.js';
 
-/** The interval of etcd. */
+/** The same probe interval as in etcd. */
 const INTERVAL_MS = 4_000;
 const TIMEOUT_MS = 3_000;
 const BOUNDS_SECONDS = doubling(0.0001, 16);
@@ -51,7 +51,7 @@ export class RoundTrips {
     try {
       await askPeer(nodePlatform, address, 0, TIMEOUT_MS, this.#stop.signal, this.#transport);
     } catch {
-      // Other metrics count members that do not answer.
+      // Skip the sample: unreachable members show up in other metrics.
       return;
     }
     const roundTrips = this.#transport.connectRoundTrips + 1;

@@ -24,9 +24,12 @@ import type { MemberTimes } from './member-times.js';
 import { PeerFinder } from './peer-finder.js';
 import { RoundTrips } from './round-trips.js';
 
-/** Shortest time in milliseconds that a hanging disk gets before the member stops without it. */
+/** Minimum milliseconds that shutdown waits for a hung disk. */
 export const DISK_GRACE_MS = 2_000;
-/** With more serializable reads than this between two log writes, other requests may be waiting for the main thread. Turns do not count such reads. */
+/**
+ * If more serializable reads than this occur between two log writes, the main thread is too busy to block on the disk. These reads bypass
+ * the replica's turns, so they are counted separately.
+ */
 const READS_BESIDE_WRITE_MAX = 4;
 
 export interface RunningOptions extends MemberSettings {
@@ -67,7 +70,7 @@ export class RunningMember implements Member, StoreOwner {
   #settleStopped: (reason: Error | undefined) => void = () => {};
   #haltError: QuorateError | undefined;
   #closing: Promise<void> | undefined;
-  /** Ends the wait of close() for requests in progress. */
+  /** Wakes close() from waiting for in-flight requests. */
   #drained: () => void = () => {};
 
   private constructor(options: RunningOptions, folder: OpenFolder, recovered: RecoveredState, times: MemberTimes) {
@@ -139,7 +142,7 @@ export class RunningMember implements Member, StoreOwner {
       const execute = (isRepeated: boolean): void => {
         const authored = bySystem(this.store().auth, command);
         this.#driver.replica.execute(encoded(authored), (result) => {
-          // Authentication was enabled meanwhile, and nothing was applied.
+          // Retry once if authentication was enabled while the command was in flight. The command was not applied.
           const isUnsigned = result.ok && result.value.kind === 'error' && result.value.code === 'user-empty';
           if (isUnsigned && authored.author === undefined && !isRepeated) execute(true);
           else settler(resolve, reject)(result);

@@ -1,16 +1,16 @@
 /**
- * Runs long work of all members in this process in slices. In each pass of the event loop the slices together take a few milliseconds, so
- * that short requests wait no longer than that, however much long work there is. Clients take turns, and so do the tasks of each client.
+ * Time-slices the long-running work of all members in this process. Slices get a few milliseconds per event loop iteration in total, which
+ * bounds the delay for short requests. Scheduling is round-robin across clients, and across each client's tasks.
  */
 import { systemClock } from '../adapters/system.js';
 import { soon } from '../adapters/timers.js';
 
-/** Time for slices in one pass of the event loop, in milliseconds. A write takes about three passes. */
+/** Time budget for slices per event loop iteration, in milliseconds. A write needs about three iterations. */
 const PASS_MS = 2;
-/** Slices that requests may do at once in one pass, before their tasks begin. */
+/** Maximum number of requests per event loop iteration that may run their first slice without queueing. */
 const FIRST_SLICES_MAX = 4;
 
-/** The client of all calls within this process. */
+/** The client key shared by all in-process calls. */
 const OWN_PROGRAM = 'own program';
 
 /** Does one slice, of a millisecond at most. Returns whether there is more to do now. */
@@ -28,8 +28,8 @@ export class SlicedWork {
   }
 
   /**
-   * Whether a request may do a first slice at once, which is all that most of them need. If not, it should do much less: many requests may
-   * have arrived together.
+   * Whether a request may run a full first slice immediately, which completes most requests. Returns false during a burst; the request
+   * should then do only a little work before queueing.
    */
   mayBegin(): boolean {
     this.#firstSlices++;
@@ -37,7 +37,9 @@ export class SlicedWork {
     return this.#firstSlices <= FIRST_SLICES_MAX;
   }
 
-  /** Calls `task` from the next pass on until it returns false. `client`: any value that names the client for which the task works. */
+  /**
+   * Calls `task` repeatedly, from the next event loop iteration, until it returns false. `client` is any key that identifies its client.
+   */
   add(task: SlicedTask, client: unknown): void {
     const tasks = this.#tasks.get(client);
     if (tasks === undefined) this.#tasks.set(client, [task]);
@@ -71,7 +73,7 @@ export class SlicedWork {
     this.#firstSlices = 0;
     const endMs = systemClock.nowMs() + PASS_MS;
     try {
-      // A client that is set again goes to the end of the map.
+      // Round-robin: deleting and re-inserting a client moves it to the end of the map.
       for (const [client, tasks] of this.#tasks) {
         this.#tasks.delete(client);
         const task = tasks.shift();

@@ -49,7 +49,7 @@ const IDS = { clusterId: MEMBER_ID, memberId: MEMBER_ID } as const;
 /** Milliseconds between two searches for expired leases [E28]. */
 const EXPIRY_INTERVAL_MS = 500;
 
-/** `nowMs` is the time by which leases end. */
+/** An in-memory member. `nowMs` is the clock used for lease expiry. */
 export class Standalone implements Member, StoreOwner {
   readonly kv: StoreKv = new StoreKv(this);
   readonly cluster: Cluster;
@@ -156,7 +156,7 @@ export class Standalone implements Member, StoreOwner {
     return Math.floor(this.#nowMs() - this.#startMs);
   }
 
-  /** Ends some of the leases whose time is over. Returns whether there were any. */
+  /** Expires one batch of overdue leases. Returns true if any were expired. */
   expire(): boolean {
     const timeMs = this.#timeMs();
     const leases = this.#store.leasesDue(timeMs, EXPIRED_AT_ONCE_MAX);
@@ -165,7 +165,7 @@ export class Standalone implements Member, StoreOwner {
     return kind === 'lease-end';
   }
 
-  /** Lets other work run between the parts. */
+  /** Expires all overdue leases, yielding to the event loop between batches. */
   #expireAll(): void {
     if (!this.#hasStopped && this.expire()) setImmediate(() => this.#expireAll());
   }

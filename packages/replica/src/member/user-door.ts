@@ -1,7 +1,8 @@
 /**
- * The member as one caller may use it: every command carries the caller's name, and every read is judged on the state that it reads.
+ * A MemberDoor restricted to one user's permissions. Every command carries the user's name, and every read is authorised against the state
+ * that it reads.
  *
- * Services that use only this door cannot forget a right. While authentication is disabled, each call costs one comparison more.
+ * Services that use only this wrapper cannot forget those checks. While authentication is disabled, it adds one comparison per call.
  */
 import { nodePlatform } from '../adapters/platform.js';
 import { type MemberDoor, type PutWaiter, QuorateError, type StoreReader, type StoreRights } from '../api/api.js';
@@ -21,13 +22,13 @@ import {
 } from '../store/index.js';
 
 export interface Caller {
-  /** As the store has it: one char per byte. */
+  /** The user name in the store's encoding: one char per byte. */
   readonly user: string;
-  /** Auth revision at which a JSON Web Token was issued. Undefined: other callers are judged by the present one. */
+  /** Auth revision at which the caller's JSON Web Token was issued. Undefined for other callers, which use the current revision. */
   readonly revision: number | undefined;
 }
 
-/** The part of the store that services may read. Each function that returns keys or values is judged below. */
+/** The store methods available to services. judgedStore() adds permission checks to those that return keys or values. */
 export type ServedStore = StoreReader & Pick<Store, 'walkRange' | 'changesOf'>;
 
 export interface ServedDoor extends MemberDoor {
@@ -36,7 +37,7 @@ export interface ServedDoor extends MemberDoor {
 
 type Done = (result: Result<Response>) => void;
 
-/** Times that a command is proposed again because users or roles changed under way. */
+/** Maximum number of attempts for a command when users or roles change while it is in flight. */
 const PROPOSALS_MAX = 5;
 
 function refused(code: AuthErrorCode): ErrorResponse {
@@ -50,7 +51,7 @@ export class UserDoor implements ServedDoor {
   readonly #store: ServedStore;
   readonly #plainPut = new PlainPutReader(nodePlatform);
 
-  /** `caller`: undefined for one without a name. */
+  /** `caller` is undefined for an anonymous caller. */
   constructor(door: ServedDoor, caller: Caller | undefined) {
     this.#door = door;
     this.#caller = caller;
@@ -62,7 +63,7 @@ export class UserDoor implements ServedDoor {
     return this.#door.rights().refusalOf(this.#author, demand);
   }
 
-  /** For watches: users and roles may have changed since the caller showed its token. */
+  /** Checks a watch's permission again, because users and roles may have changed since the caller authenticated. */
   stillMay(demand: Demand): boolean {
     const { auth } = this.#door.rights();
     const author = this.#caller && { user: this.#caller.user, revision: auth.revision };
@@ -80,7 +81,7 @@ export class UserDoor implements ServedDoor {
       this.#door.execute(command, done);
       return;
     }
-    // The caller may reuse the command's bytes after this call.
+    // Encode now, because the caller may reuse the command's buffers after this call.
     const encoded = encodeCommand(nodePlatform, command);
     this.#proposeIfPermitted(command.operation, encoded, {
       put: (revision) => done({ ok: true, value: { kind: 'put', revision, previous: undefined } }),
@@ -91,7 +92,7 @@ export class UserDoor implements ServedDoor {
   put(command: Uint8Array, waiter: PutWaiter): void {
     const author = this.#door.rights().auth.isEnabled ? this.#author : undefined;
     if (author === undefined || !this.#plainPut.read(command, 0, command.length)) {
-      // While authentication is enabled, the author is missing only for a caller without a name. The store refuses that.
+      // Pass the command on without an author. If authentication is enabled, the store rejects it as anonymous.
       this.#door.put(command, waiter);
       return;
     }
@@ -99,8 +100,8 @@ export class UserDoor implements ServedDoor {
   }
 
   /**
-   * Refuses early, before anything goes into the log. This member may not know a right yet that another one has granted, so it first asks
-   * for the present state.
+   * Checks permissions before proposing, to keep denied commands out of the log. Confirms a denial with a linearizable read, because this
+   * member may not have applied a recent grant yet.
    */
   #proposeIfPermitted(demand: Demand, command: Uint8Array, waiter: PutWaiter): void {
     if (this.refusalOf(demand) === undefined) {
@@ -121,7 +122,7 @@ export class UserDoor implements ServedDoor {
       put: (revision) => waiter.put(revision),
       done: (result) => {
         const isOld = result.ok && result.value.kind === 'error' && result.value.code === 'auth-old';
-        // Nothing was applied, and only a JSON Web Token can be older than the present state.
+        // Retrying is safe, because nothing was applied. It cannot help with a JSON Web Token, whose auth revision is fixed.
         const mayRepeat = this.#caller?.revision === undefined && proposals < PROPOSALS_MAX;
         if (isOld && mayRepeat) this.#propose(command, waiter, proposals + 1);
         else waiter.done(result);
@@ -141,7 +142,7 @@ export class UserDoor implements ServedDoor {
     this.#door.read(...given);
   }
 
-  /** The caller of this function judges a watch: see EtcdOwner.refusalOf(). */
+  /** Does not check permissions: the calling service must do so. See EtcdOwner.refusalOf(). */
   watch(...given: Parameters<MemberDoor['watch']>): ReturnType<MemberDoor['watch']> {
     return this.#door.watch(...given);
   }
@@ -195,7 +196,7 @@ function forbidden(): never {
   throw new Error('this function of the store is not for users');
 }
 
-/** Every function that returns keys or values is judged. The rest of the store is no secret of its users. */
+/** Wraps the store with permission checks on methods that return keys or values. Metadata is readable by every user. */
 function judgedStore(door: ServedDoor, refusalOf: (demand: Demand) => AuthErrorCode | undefined): ServedStore {
   const judged = <Answer>(demand: Demand, read: () => Answer): Answer | ErrorResponse => {
     const code = refusalOf(demand);
@@ -235,7 +236,7 @@ function judgedStore(door: ServedDoor, refusalOf: (demand: Demand) => AuthErrorC
     },
     alarms: () => door.store().alarms(),
     lease: (lease) => door.store().lease(lease),
-    // rights.ts judges the calls that use these two, when they answer.
+    // Permissions for leases() and leaseKeys() are checked in rights.ts when the response is built.
     leases: () => door.store().leases(),
     leaseKeys: (lease) => door.store().leaseKeys(lease),
     nextLeaseDeadline: () => door.store().nextLeaseDeadline(),

@@ -1,6 +1,6 @@
 /**
- * Applies committed entries in order: each to the state machine, and then it answers the request. Watchers get the events of all entries
- * together, because a thousand watchers cost more than all other work of a turn.
+ * Applies committed entries to the state machine in order, and answers their requests. The events of all entries go to watchers in one
+ * batch, because notifying a thousand watchers costs more than the rest of a turn.
  */
 import type { Entry, Raft } from '@quorate/raft';
 import { carriesTime } from '../store/index.js';
@@ -39,7 +39,7 @@ export class Applier {
     work.begin();
     watches.gather();
     this.#events = 0;
-    // No iterator: before V8 optimises this loop, an iterator allocates an object per entry.
+    // An indexed loop, because for-of allocates an object per entry until V8 has optimised the code.
     for (let at = 0; at < entries.length; at += 1) {
       const entry = entries[at] as Entry;
       if (entry.type === 'config') {
@@ -76,7 +76,7 @@ export class Applier {
   #note(state: StateMachine, entry: Entry, applied: AppliedCommand): void {
     const { raft, counters, time } = this.#owner;
     const isOwn = raft.role === 'leader' && entry.term === raft.term;
-    // The leader alone counts renewals, as in etcd: the sum over all members is their number.
+    // Only the leader counts lease renewals, as in etcd, so that summing the metric over all members gives the true total.
     if (isOwn || applied.kind !== 'lease-renew') count(counters, applied, entry.data.length);
     if (!carriesTime(entry.data)) return;
     time.follow(state.store.timeMs, isOwn);

@@ -7,7 +7,7 @@
  * one request is in progress, the turn runs at once (docs/decisions/0004-one-request-at-a-time.md).
  *
  * Time. The clock counts the ticks, and the timer only wakes the driver: a timer that is often a little late loses no ticks.
- * At rest, several ticks come together (upkeep/rest.ts), at the latest before the next frame.
+ * An idle member batches its ticks (upkeep/rest.ts), and runs the overdue ticks before it handles a frame.
  * After a long pause (a busy loop, a debugger) there is one tick, not many: the pause does not prove that other members were
  * silent. Leases rely on the clock, not on ticks (read-index.ts in packages/raft).
  *
@@ -36,7 +36,7 @@ import type { ReplicaOwner, ReplicaSeams } from './owner.js';
 import { Replica } from './replica.js';
 import type { Tenure } from './tenure/tenure.js';
 
-/** Most turns in a row that run at once. After them the event loop reads sockets and runs timers. */
+/** Maximum number of back-to-back turns before yielding to the event loop for sockets and timers. */
 const TURNS_AT_ONCE_MAX = 8;
 
 export interface DriverSeams extends ReplicaSeams {
@@ -50,7 +50,7 @@ export interface DriverOwner extends Pick<ReplicaOwner, 'faulted' | 'leaderChang
   halted(reason: HaltReason): void;
 }
 
-/** An error in the replica's own code, as `cause`. */
+/** Wraps an unexpected exception from the replica's own code. `cause` is the original error. */
 export class EscapedError extends Error {
   constructor(cause: unknown) {
     super(cause instanceof Error ? cause.message : String(cause), { cause });
@@ -72,7 +72,7 @@ export class Driver implements NetworkInput {
   readonly #tickMs: number;
   /** When the next tick is due, in the clock's milliseconds. */
   #dueMs: number;
-  /** Number of ticks that may come late, together with the one after them. */
+  /** Number of upcoming ticks that may be deferred and run in one batch with the following tick. */
   #together = 0;
   #turnRequested = false;
   #turnsAtOnce = 0;
@@ -132,7 +132,7 @@ export class Driver implements NetworkInput {
     this.#run(() => this.replica.introduced(peer, version));
   }
 
-  /** Takes the present addresses of members, found by asking other members. */
+  /** Updates peer addresses with those learned from other members. */
   located(peers: readonly PeerAddress[]): void {
     this.#run(() => this.replica.located(peers));
   }
@@ -141,7 +141,7 @@ export class Driver implements NetworkInput {
     this.#run(() => this.replica.refused(peer, reason, why));
   }
 
-  /** Halts the member: `error` escaped from work that the replica began, a completion of its disk for example. */
+  /** Halts the member after an uncaught error in the replica's work, for example in a disk callback. */
   escaped(error: unknown): void {
     this.#halt(error instanceof DiskError ? error : new EscapedError(error));
   }
@@ -177,7 +177,7 @@ export class Driver implements NetworkInput {
     }
   };
 
-  /** Runs the turn that is due after the claim to the folder was renewed. */
+  /** Renews the claim to the data folder, then runs the pending turn. */
   #confirm(tenure: Tenure): void {
     tenure.confirm((error) => {
       if (error === undefined) this.#loop.soon(this.#turn);
@@ -185,7 +185,7 @@ export class Driver implements NetworkInput {
     });
   }
 
-  /** Drops frames while the folder may be lost: a frame may be lost at any time. */
+  /** Wraps the network to drop outgoing frames while ownership of the data folder is in doubt. The protocol tolerates lost frames. */
   #guarded(network: Network): Network {
     const tenure = this.#tenure;
     if (tenure === undefined) return network;
@@ -232,7 +232,7 @@ export class Driver implements NetworkInput {
     try {
       this.replica.stop(closed);
     } catch {
-      // An error has halted the replica and was reported then.
+      // Ignore the exception: it follows from the error that halted the replica, which was already reported.
       closed();
     }
   }

@@ -1,4 +1,4 @@
-/** Rejects messages that decode but are impossible: the sender loses its connection, and this member goes on. */
+/** Rejects well-formed messages with impossible contents. The sender is disconnected, and this member keeps running. */
 import { decodeConfigChange, type Entry } from '@quorate/raft';
 import { checkInvariants } from '@quorate/raft/internal';
 import { type SnapshotBegin, WireError, type WireMessage } from '../wire/index.js';
@@ -12,7 +12,7 @@ export function refuseNonsense(message: WireMessage): void {
   for (const entry of message.entries) if (entry.type === 'config') refuseNoConfig(entry);
 }
 
-/** Throws a WireError for a snapshot that no leader has. With its file in the folder, this member could never start again. */
+/** Throws a WireError for invalid snapshot metadata. Saving such a snapshot would prevent this member from ever starting again. */
 export function refuseNoSnapshot({ term, metadata }: SnapshotBegin): void {
   if (term === 0 || metadata.term > term) throw new WireError(`a snapshot of term ${metadata.term} in term ${term}`);
   try {

@@ -46,7 +46,7 @@ export class Outbox {
         sent += 1;
       }
     }
-    // Other members work while this one writes its log or answers clients.
+    // Flush now, so that peers can work while this member writes its log or answers clients.
     if (sent > 0) this.#owner.network.flush();
     if (sent < messages.length) this.#owner.requestPostponed();
   }
@@ -70,7 +70,7 @@ export class Outbox {
   }
 
   sendPeer(to: MemberId, message: PeerMessage): void {
-    // The asking member answers its client only after it has applied the entry: it needs the commit index now.
+    // The forwarding member must apply the entry before it answers its client, so send it the commit index now.
     if (message.kind === 'forward-reply') this.notices.sendTo(to);
     this.#owner.turns.messagesSent += 1;
     this.#owner.network.send(to, channelOf(message), this.#encoder.encode(message));

@@ -15,13 +15,13 @@ export interface ReplicaSeams {
 
 /** The object that drives a replica. */
 export interface ReplicaOwner {
-  /** Calls turn() once, soon, however often this is called before. */
+  /** Schedules a call of turn(). Repeated requests are coalesced. */
   requestTurn(): void;
-  /** Calls sendPostponed() once, after COMMIT_NOTICE_PAUSE_MS, however often this is called before. */
+  /** Schedules a call of sendPostponed() after COMMIT_NOTICE_PAUSE_MS. Repeated requests are coalesced. */
   requestPostponed(): void;
   /** The replica cannot go on: the disk failed, or this member was removed. Call nothing but stop() afterwards. */
   halted(reason: Failure | DiskError): void;
-  /** Reports an error thrown by a program's callback (an answer or a watch). The replica's turn goes on. */
+  /** Reports an error thrown by an application's response or watch callback. The replica's turn continues. */
   faulted(error: unknown): void;
   /** Reports the duration of a turn or a tick. */
   turnEnded?(milliseconds: number): void;

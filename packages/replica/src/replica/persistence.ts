@@ -3,7 +3,7 @@
  *
  *     write(ready) --> wal: one write and one sync --> send messagesAfterPersist, call raft.persisted
  *
- * Messages of a Ready that needs no write wait for the writes before it: they may rely on them.
+ * A Ready with nothing to write still waits for earlier writes, because its messages may depend on that data being durable.
  */
 import type { Message, Raft, Ready } from '@quorate/raft';
 import type { DiskError } from '../seams/index.js';
@@ -13,7 +13,7 @@ export interface PersistenceOwner {
   readonly raft: Raft;
   readonly wal: Wal;
   send(message: Message): void;
-  /** This member sends nothing any more. */
+  /** True once the member has halted and must send no more messages. */
   hasHalted(): boolean;
   /** Called after a write, when the messages that waited for it have been sent. */
   written(): void;

@@ -195,7 +195,7 @@ export class Replica implements NetworkInput {
     return this.#wal;
   }
 
-  /** This member serves nothing any more. */
+  /** True once the member has halted and serves no more requests. */
   get hasHalted(): boolean {
     return this.#halted;
   }
@@ -208,8 +208,8 @@ export class Replica implements NetworkInput {
   // ---- inputs: requests ------------------------------------------------------------------------------------------
 
   /**
-   * Proposes an encoded store command, here or at the leader; the caller must not use `data` afterwards. `done` is called once, later or
-   * within the call.
+   * Proposes an encoded store command, here or at the leader; the caller must not use `data` afterwards. `done` is called once, possibly
+   * synchronously.
    */
   execute(data: Uint8Array, done: (result: Result<Response>) => void): void {
     const refusal = this.#storeDuties.refusalOf(data);
@@ -247,7 +247,7 @@ export class Replica implements NetworkInput {
     if (this.#halted) return;
     this.#peers.lost(peer);
     this.#raft.reportUnreachable(peer);
-    // Members do not answer a removed one, so it cannot ask what became of its requests.
+    // If this member was removed, fail its forwarded requests: peers would no longer answer its queries about their outcome.
     if (this.#state.directory.isRemoved(this.#options.memberId)) this.#requests.giveUp(peer);
     else this.#requests.disconnected(peer);
   }
@@ -259,7 +259,7 @@ export class Replica implements NetworkInput {
     if (!this.#hasToStop() && isNew) this.#updatePeers();
   }
 
-  /** The answer for a program that is not a member yet and asks about the id that it would get. */
+  /** Answers a membership query. `about` is the id that the querying process would use as a member. */
   peerView(about: MemberId): PeerView {
     const heardOf = [...this.#peers.met, ...tracesIn(this.#raft)];
     return peerViewOf(this.#options, this.#state.directory, heardOf, about, this.reachedAt);
@@ -270,12 +270,12 @@ export class Replica implements NetworkInput {
     return this.#peers.reachedAt(this.#options.peerAddress);
   }
 
-  /** This member hears no leader: the other members may have new addresses. */
+  /** True if no leader has been heard from for an election timeout. The peers' addresses may have changed. */
   get isLost(): boolean {
     return this.#peers.isLost(this.#raft.leader, this.#options.electionTicks);
   }
 
-  /** Takes the present addresses of members, found by asking other members. */
+  /** Updates peer addresses with those learned from other members. */
   located(peers: readonly PeerAddress[]): void {
     if (this.#halted || this.#hasToStop()) return;
     const moved = peers.filter((peer) => this.#peers.located(peer));
@@ -284,7 +284,7 @@ export class Replica implements NetworkInput {
 
   refused(peer: MemberId, reason: 'removed' | 'other-cluster' | 'version', why?: string): void {
     if (this.#halted) return;
-    // The peer repeats this answer at every attempt to connect.
+    // Log a reported removal only once: the peer repeats it on every connection attempt.
     const isNew = reason !== 'removed' || this.#peers.removalReportedBy(peer);
     if (isNew) this.#seams.trace.event('refused-by-peer', { peer, reason, why });
     this.#stopIfGivenUp();
@@ -329,14 +329,14 @@ export class Replica implements NetworkInput {
     return pending > 0 || this.#work.isSweeping || this.#snapshots.isBusy || this.#departure.isAwaited;
   }
 
-  /** Number of the next ticks that may come late, together with the one after them, but before any frame. */
+  /** Number of upcoming ticks that may be deferred and batched with the following tick. Overdue ticks must run before any frame. */
   get ticksTogether(): number {
     return this.#halted ? 0 : this.#rest.ticksTogether(this.#raft.idleTicks);
   }
 
   #stopIfGivenUp(): void {
     const { removalReporters } = this.#peers;
-    // An entry that is not applied yet may add voters that rely on this member.
+    // Do not stop while a configuration change is unapplied: it may add voters that need this member for a quorum.
     if (removalReporters.size === 0 || this.#raft.core.hasUnappliedConfig) return;
     if (isGivenUp(this.#state.config, removalReporters, this.#leaderless.ticks, this.#options.electionTicks))
       this.#halt(removed);
@@ -529,7 +529,7 @@ export class Replica implements NetworkInput {
     this.#owner.requestTurn();
   }
 
-  /** Ends everything and writes the commit index, then calls `closed`. */
+  /** Fails all pending work, writes the commit index and closes the log, then calls `closed`. */
   stop(closed: () => void): void {
     this.#halted = true;
     this.#snapshots.abort();

@@ -9,7 +9,7 @@ import type { Tenure } from '../replica/tenure/tenure.js';
 export class OpenFolder {
   readonly disk: FileDisk;
   readonly #lock: FolderLock;
-  /** Receives errors thrown by completions of disk operations, and a DiskError when another process has taken the folder. */
+  /** Receives errors thrown by disk callbacks, and a DiskError when another process has taken the folder. */
   escaped: (error: unknown) => void = () => {};
 
   private constructor(lock: FolderLock, disk: FileDisk) {
@@ -19,7 +19,7 @@ export class OpenFolder {
     this.disk = disk;
   }
 
-  /** This member's hold on the folder. */
+  /** This member's renewable claim to the folder. */
   get tenure(): Tenure {
     return this.#lock;
   }
@@ -38,7 +38,7 @@ export class OpenFolder {
     }
   }
 
-  /** Unlocks the folder once the disk has finished its last operation, however late: the next owner must not meet a write of this member. */
+  /** Unlocks the folder only after all disk operations have finished, so that no write lands after another process has taken over. */
   leave(): Promise<void> {
     return new Promise((resolve) => {
       this.disk.close(() => {
@@ -50,8 +50,8 @@ export class OpenFolder {
 }
 
 /**
- * Fixes the folder for a process that later changes its working directory. `..` is kept: after a symbolic link, resolving it in the text would
- * name another folder.
+ * Makes the path absolute, in case the working directory changes later. Keeps `..`, because normalising it after a symbolic link would
+ * yield a different folder.
  */
 function absolute(dir: string): string {
   if (isAbsolute(dir)) return dir;

@@ -101,7 +101,7 @@ export async function restore(options: RestoreOptions): Promise<RestoreResult> {
   return { clusterId: plan.clusterId, memberId: plan.memberId, revision, compactRevision, keys };
 }
 
-/** Refuses a state that cannot be restored as planned, as soon as its beginning is known. */
+/** Validates the restore options against the snapshot as soon as its header has been read. */
 class RestoredCopy extends StateCopy {
   readonly #plan: RestorePlan;
   readonly #saved: () => SnapshotHeader | undefined;
@@ -126,7 +126,7 @@ class RestoredCopy extends StateCopy {
   }
 }
 
-/** Collects small pieces in large ones. */
+/** Buffers small writes into chunks of PIECE_BYTES. */
 class Output {
   readonly full: Uint8Array[] = [];
   #piece = new Uint8Array(PIECE_BYTES);
@@ -142,7 +142,7 @@ class Output {
     }
   }
 
-  /** Makes the last piece full. */
+  /** Flushes the current chunk to `full`, even if it is only partly filled. */
   end(): void {
     this.full.push(this.#piece.subarray(0, this.#usedBytes));
     this.#piece = new Uint8Array(PIECE_BYTES);
@@ -180,7 +180,7 @@ class Target {
   async abort(): Promise<void> {
     const { dir } = this.#plan;
     await this.#close(async ({ lock }) => {
-      // Another machine may have taken the folder while this one stood still.
+      // Delete nothing if another machine may have taken over the folder while this process was paused.
       if (lock.isDoubtful) return;
       for (const name of WRITTEN) await rm(join(dir, name), { recursive: true, force: true });
     });
@@ -211,7 +211,7 @@ class Target {
     this.#open = undefined;
     if (open === undefined) return;
     await new Promise<void>((resolve) => open.disk.close(resolve));
-    // The error of the restore matters more.
+    // Ignore cleanup errors, so that they do not mask the restore's original error.
     await last(open).catch(() => {});
     open.lock.release();
   }
@@ -227,7 +227,7 @@ async function claim(dir: string): Promise<FolderLock> {
   }
 }
 
-/** Ignores `lost+found`, which the root of a file system has by itself, and what a killed restore has left. */
+/** Throws unless the folder is empty. Ignores `lost+found` and the leftovers of an interrupted restore. */
 function requireEmpty(dir: string): void {
   const [first, ...others] = readdirSync(dir).filter(
     (name) => name !== 'lost+found' && !isClaim(name) && !isUnfinished(dir, name),
@@ -238,7 +238,7 @@ function requireEmpty(dir: string): void {
   throw new QuorateError('data-folder', 'rejected', message);
 }
 
-/** Whether this is a folder of snapshots without a complete one. The next snapshot has the same temporary name, and replaces the file. */
+/** Whether `name` is a snapshot folder with only temporary files. The next restore uses the same temporary name and overwrites them. */
 function isUnfinished(dir: string, name: string): boolean {
   if (name !== SNAPSHOT_DIRECTORY || !statSync(join(dir, name)).isDirectory()) return false;
   return readdirSync(join(dir, name)).every((file) => file.endsWith(TEMPORARY_SUFFIX));

@@ -1,6 +1,6 @@
 /**
- * Reads a saved state and passes its store's stream on. Zeros and the SHA-256 of all may follow the state, as `etcdctl snapshot save` leaves
- * them.
+ * Parses a backup and streams the store's data to a sink. Accepts the trailing zero padding and SHA-256 digest found in files from `etcdctl
+ * snapshot save`.
  */
 import { createHash } from 'node:crypto';
 import { nodePlatform } from '../adapters/platform.js';
@@ -27,7 +27,7 @@ export class SavedStateReader {
     this.#unframer = new SnapshotUnframer(nodePlatform, 'the snapshot', (block) => this.#stream.push(block));
   }
 
-  /** Undefined until it has arrived. */
+  /** The snapshot's header; undefined until it has been read. */
   get header(): SnapshotHeader | undefined {
     return this.#unframer.header;
   }
@@ -38,7 +38,7 @@ export class SavedStateReader {
     const end = Math.max(0, chunk.length - DIGEST_BYTES);
     const last = Buffer.concat([this.#tail, chunk.subarray(end)]);
     const keep = Math.min(last.length, DIGEST_BYTES);
-    // Only the last bytes are copied.
+    // Hash all but the last DIGEST_BYTES, without copying the whole chunk.
     if (end > 0) this.#digest.update(this.#tail).update(chunk.subarray(0, end));
     else this.#digest.update(last.subarray(0, last.length - keep));
     this.#tail = last.subarray(last.length - keep);
@@ -56,7 +56,7 @@ export class SavedStateReader {
   }
 }
 
-/** Accepts zeros up to a multiple of PAGE_BYTES, which etcdctl adds to its files, and a digest. */
+/** Whether the trailer is a digest preceded by less than PAGE_BYTES of zero padding, as in etcdctl's files. */
 function isFilled(trailer: Uint8Array): boolean {
   const fillBytes = trailer.length - DIGEST_BYTES;
   return fillBytes >= 0 && fillBytes < PAGE_BYTES && trailer.subarray(0, fillBytes).every((byte) => byte === 0);

@@ -36,7 +36,7 @@ export async function start(booting: Booting<Booted>, options: StartOptions): Pr
   }
 }
 
-/** Rejects early when the folder fails while a step waits for something else. */
+/** Runs a boot step. Rejects immediately if the data folder fails or is lost, even while the step is waiting for something else. */
 function carriedOut(step: BootStep, options: StartOptions, listener: StartListener): Promise<BootAnswer> {
   return new Promise((resolve, reject) => {
     options.folder.escaped = reject;
@@ -98,7 +98,7 @@ class StartListener {
     this.#transport = transport;
   }
 
-  /** Sets the answer for members that ask for this one's view, and starts to listen. */
+  /** Starts listening, and answers peers' membership queries with `own`. */
   async answer(own: PeerView): Promise<void> {
     this.#view = encodePeerView(own);
     await this.#listen();

@@ -15,7 +15,7 @@ export type BootStep =
   | { readonly kind: 'join'; readonly request: JoiningMember }
   /** Waits `forMs` for a connection from a cluster that knows this member already. Answer: a Caller, or undefined. */
   | { readonly kind: 'await-caller'; readonly forMs: number }
-  /** After a pause, asks the other members for their views, and answers their questions with `own` from now on. Answer: Consulted. */
+  /** After a pause, queries the other members' views of the cluster. From now on, their queries get `own`. Answer: Consulted. */
   | ({ readonly kind: 'consult'; readonly pauseMs: number } & Question);
 
 export type BootAnswer = undefined | JoinAnswer | Caller | Consulted;
@@ -23,7 +23,7 @@ export type BootAnswer = undefined | JoinAnswer | Caller | Consulted;
 /** The start of a member, or a part of it, as a generator of steps. */
 export type Booting<T> = Generator<BootStep, T, BootAnswer>;
 
-/** The introduction of a member that asks to join. */
+/** The details that a new member sends in its join request. */
 export interface JoiningMember {
   readonly name: string;
   readonly peerAddress: string;
@@ -46,13 +46,13 @@ export interface Joined {
 
 export interface FoundingList {
   readonly clusterId: number;
-  /** Contains this member, by its name. */
+  /** The listed members. One of them has this member's name. */
   readonly members: readonly FoundingMember[];
   /** `new`: the members found the cluster together. `existing`: the cluster has added this member by its peer URLs. */
   readonly state: 'new' | 'existing';
 }
 
-/** A member of a cluster that this member belongs to. */
+/** A peer that connected to this member, which shows that the peer's cluster has already added it. */
 export interface Caller {
   readonly clusterId: number;
   readonly from: number;
@@ -60,7 +60,7 @@ export interface Caller {
 
 export interface Question {
   readonly others: readonly PeerAddress[];
-  /** The id that is asked about; 0 if unknown. */
+  /** The member id to look up; 0 if unknown. */
   readonly about: number;
   readonly own: PeerView;
 }
@@ -72,7 +72,7 @@ export interface Consulted {
   readonly problems: string;
 }
 
-/** The member that an empty folder becomes. */
+/** The identity and initial state of a member that starts from an empty data folder. */
 export interface Membership {
   readonly identity: Identity;
   /** The first entries of its log. */

@@ -30,7 +30,7 @@ import { type FoundingTimes, meetListed } from './listed-start.js';
 import { type RecoveredState, type RecoverySeams, recover } from './recovery.js';
 import { planSoleMember } from './sole-member.js';
 
-/** How an empty folder becomes a member's. */
+/** How a member with an empty data folder finds or creates its cluster. */
 export type Beginning =
   | { readonly kind: 'found' }
   | { readonly kind: 'ask' }
@@ -42,7 +42,7 @@ export interface BootOptions
   readonly beginning: Beginning;
   /** See OpenOptions. */
   readonly forceNewCluster: boolean;
-  /** Differences from FOUNDING_TIMES, for simulations. */
+  /** Overrides of FOUNDING_TIMES, for simulations. */
   readonly times?: Partial<FoundingTimes>;
   /** Versions that this member speaks; default VERSIONS. */
   readonly versions?: Versions | undefined;
@@ -57,14 +57,14 @@ export interface Booted {
   readonly identity: Identity;
   /** Members to connect to until the log contains the configuration. */
   readonly peers: readonly PeerAddress[];
-  /** True if the member had its id before this start made its folder. */
+  /** True if this start initialised the folder under a preassigned member id. */
   readonly isListed: boolean;
   readonly recovered: RecoveredState;
 }
 
 /** Milliseconds to wait for a connection. Members that have just added this one dial at once, and again within a second (tcp-limits.ts). */
 const CALLER_MS = 1_500;
-/** An instance consists of random numbers, in hexadecimal. */
+/** An instance id, which identifies a data folder, is this many random numbers in hexadecimal. */
 const INSTANCE_PARTS = 4;
 const INSTANCE_DIGITS = 8;
 
@@ -85,19 +85,19 @@ export function* boot(options: BootOptions, seams: BootSeams): Booting<Booted> {
   const recovered = yield* recoverInSlices(seams, logOptions);
   const refusal = outgrown(recovered.state.store.clusterVersion, options.versions ?? VERSIONS);
   if (refusal !== undefined) throw new StartRefused(refusal);
-  // No message may leave before the log that was read is surely durable.
+  // Send no messages until the recovered log is known to be durable.
   yield written((done) => recovered.wal.whenStarted(done));
   return { identity, peers, isListed, recovered };
 }
 
-/** The folder's identity. An empty folder gets its name and instance first. */
+/** Returns the folder's identity. For an empty folder, first writes one with the member's name and a new instance id. */
 function* claimFolder(name: string, { disk, platform, random }: BootSeams): Booting<Identity> {
   const present = readIdentity(disk, platform);
   if (present === undefined) {
     if (disk.list(WAL_DIRECTORY).length > 0) {
       throw new StartRefused('the data folder has a log but no identity: its member is unknown');
     }
-    // Founding an empty cluster here would look like a restored one that has lost its data.
+    // Refuse to start: a new, empty cluster here would look like a restored cluster that has lost its data.
     if (disk.list(SNAPSHOT_DIRECTORY).length > 0) {
       throw new StartRefused(
         'the data folder has a snapshot but no identity: if a restore was interrupted, delete the folder and restore again',
@@ -117,7 +117,7 @@ function* claimFolder(name: string, { disk, platform, random }: BootSeams): Boot
   return present;
 }
 
-/** The member that an empty folder becomes, of an existing cluster or a new one. */
+/** Joins or founds a cluster for a member whose data folder is empty. */
 function* findMembership(options: BootOptions, seams: BootSeams, identity: Identity): Booting<Membership> {
   for (;;) {
     const membership = yield* findOnce(options, seams, identity);
@@ -125,7 +125,7 @@ function* findMembership(options: BootOptions, seams: BootSeams, identity: Ident
   }
 }
 
-/** Undefined: the list that `join` returned was out of date. */
+/** Makes one attempt. Returns undefined if the member list from `join` was out of date. */
 function* findOnce(options: BootOptions, seams: BootSeams, identity: Identity): Booting<Membership | undefined> {
   const { beginning, name, peerAddress, clientAddress, times } = options;
   if (beginning.kind === 'listed') return yield* meetListed(seams, identity, beginning.list(), times);
@@ -183,7 +183,7 @@ function* recoverInSlices(seams: RecoverySeams, options: WalOptions): Booting<Re
   }
 }
 
-/** Makes the log durable as that of a sole member. Doing so again, after a crash for example, changes nothing. */
+/** Durably appends the entries that make this member the only one in its cluster. Idempotent, so it can be repeated after a crash. */
 function* becomeOnlyMember(seams: RecoverySeams, options: WalOptions): Booting<void> {
   const { initial, wal } = yield* recoverInSlices(seams, options);
   yield written((done) => wal.whenStarted(done));

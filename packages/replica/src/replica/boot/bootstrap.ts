@@ -1,5 +1,5 @@
 /**
- * The steps of a first start, which make an empty data folder a member's:
+ * The steps of a first start, which initialise an empty data folder:
  *
  *   identity with name and instance, no ids  ->  log with ids (a founder's first entry in it)  ->  identity with ids
  *
@@ -71,8 +71,8 @@ export function recordOf({ id, name, peerUrls }: FoundingMember): RecordedMember
 }
 
 /**
- * The first entries of a cluster that its members found together: one configuration entry per member, by id, of term 1 and committed.
- * The bytes must never change between releases, because a member may found itself long after the others.
+ * The first entries of a static cluster: one committed configuration entry of term 1 per member, ordered by id. The bytes must never change
+ * between releases, because a member may bootstrap long after the others.
  */
 export function commonFoundingBatch(members: readonly FoundingMember[]): WalBatch {
   const entries = members

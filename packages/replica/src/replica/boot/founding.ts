@@ -1,11 +1,10 @@
 /**
- * Decides from the other members' answers (peer-view.ts) whether a member with an empty folder may found itself as a member of a
+ * Decides from the other members' answers (peer-view.ts) whether a member with an empty folder may bootstrap as a member of a
  * static cluster, or join one that has added it. docs/decisions/0010-static-founding.md gives the full argument.
  *
- * Two clusters cannot arise: all founders compute the same ids and write the same entries. The danger is a lost folder [B35]: a
- * member that had voted and acknowledged writes, lost its folder, and founds itself again under its old id. So a member founds
- * itself only if a majority answers, itself included, and none of them knows its id as started. Waiting for a majority costs
- * nothing: without one there is no leader.
+ * Two clusters cannot arise: all founders compute the same ids and write the same entries. The danger is a lost folder [B35]: a member that
+ * had voted and acknowledged writes, lost its folder, and bootstraps again under its old id. So a member bootstraps only if a majority
+ * answers, itself included, and none of them knows its id as started. Waiting for a majority costs nothing: without one there is no leader.
  */
 import { type MemberId, majorityOf } from '@quorate/raft';
 import type { KnownMember, PeerView } from '../members/peer-view.js';
@@ -13,7 +12,7 @@ import type { KnownMember, PeerView } from '../members/peer-view.js';
 export type Verdict<T> =
   | { readonly kind: 'wait'; readonly reason: string }
   | { readonly kind: 'go'; readonly value: T }
-  /** Another question would not help. */
+  /** A final refusal: retrying would not help. */
   | { readonly kind: 'refuse'; readonly reason: string };
 
 export interface FoundingPlan {
@@ -23,7 +22,7 @@ export interface FoundingPlan {
   readonly size: number;
 }
 
-/** Before `isLastCall`, waits for the answers of all members; then a majority is enough. */
+/** Decides whether this member may bootstrap. Requires answers from all members, or from a majority once `isLastCall` is true. */
 export function judgeFounding(plan: FoundingPlan, views: readonly PeerView[], isLastCall: boolean): Verdict<undefined> {
   const { clusterId, memberId, size } = plan;
   const foreign = views.find((view) => view.clusterId !== clusterId && view.isMember && view.clusterId !== 0);
@@ -34,7 +33,7 @@ export function judgeFounding(plan: FoundingPlan, views: readonly PeerView[], is
   }
   const known = judgeMember(memberId, views);
   if (known !== undefined) return known;
-  // A member that would found another cluster has a different configuration: it does not count, and refuses itself.
+  // Ignore peers that computed a different cluster id. They were configured differently and will refuse to start.
   const kin = views.filter((view) => view.clusterId === clusterId);
   const answered = new Set([memberId, ...kin.map((view) => view.memberId)]).size;
   const quorum = majorityOf(size);
@@ -55,7 +54,7 @@ export interface Joining {
   readonly members: readonly KnownMember[];
 }
 
-/** Finds the member that this one is, in a cluster that has added it by its URLs. */
+/** Looks up this member's id by its peer URLs in the existing cluster that has added it. */
 export function judgeJoining(plan: JoiningPlan, views: readonly PeerView[], isLastCall: boolean): Verdict<Joining> {
   const informed = views.filter((view) => view.isMember && view.members.length > 0);
   const [first] = informed;
@@ -92,7 +91,7 @@ function judgeMember(memberId: MemberId, views: readonly PeerView[]): { kind: 'r
   return undefined;
 }
 
-/** This member in the view, or why it is missing. As in etcd, the members must be exactly those on the list. */
+/** Finds this member in a peer's view, or describes the mismatch. As in etcd, the view must have exactly the listed members. */
 function matchMembers(plan: JoiningPlan, view: PeerView): Joining | string {
   const { clusterId, members } = view;
   const self = members.find((member) => areEqual(member.peerUrls, plan.peerUrls));

@@ -23,15 +23,15 @@ import { judgeFounding, judgeJoining, type Verdict } from './founding.js';
 
 /** Durations in milliseconds. */
 export interface FoundingTimes {
-  /** After this, the answers of a majority are enough. */
+  /** How long to wait for all members to answer before a majority is enough. */
   readonly lastCallMs: number;
-  /** After this, the cluster's answer that it has not added this member is final. */
+  /** How long to keep retrying while the cluster reports that it has not added this member. */
   readonly joinLastCallMs: number;
-  /** After this, a cluster to join that has not answered is considered absent. */
+  /** How long to wait for any answer from the cluster being joined. */
   readonly joinTimeoutMs: number;
-  /** After this, a list that `join` returned is out of date: some of its members have started elsewhere with new folders. */
+  /** How long until a member list from `join` counts as stale: some of its members may have restarted elsewhere with new folders. */
   readonly listTimeoutMs: number;
-  /** The first pause between two rounds of questions; the next ones grow to `pauseMaxMs`. */
+  /** Initial backoff between rounds of queries. Grows up to `pauseMaxMs`. */
   readonly pauseMs: number;
   readonly pauseMaxMs: number;
 }
@@ -53,8 +53,8 @@ interface ListedSeams {
 }
 
 /**
- * Throws a StartRefused if the folder must not become that of the member. Returns undefined if the list came from `join` and is out
- * of date: ask for another one.
+ * Founds or joins a cluster with the listed members. Throws a StartRefused if that is not allowed. Returns undefined if the list came from
+ * `join` and is stale; the caller then requests a new list.
  */
 export function* meetListed(
   seams: ListedSeams,
@@ -72,7 +72,7 @@ export function* meetListed(
   const others = members.filter(({ id }) => id !== self.id).map(toPeer);
   if (state === 'existing') {
     const plan = { peerUrls: self.peerUrls, listed: members.map(({ peerUrls }) => peerUrls) };
-    // The cluster id 0 shows the others that this member founds no cluster.
+    // Cluster id 0 tells the peers that this member is joining a cluster, not founding one.
     const question = { others, about: 0, own: viewOf(0, self.id) };
     const joining = yield* consult(seams, times, question, (views, elapsedMs) =>
       judgeJoining(plan, views, elapsedMs >= times.joinLastCallMs),
@@ -108,7 +108,7 @@ function* consult<T>(
 ): Booting<T> {
   const begunMs = clock.nowMs();
   const isJoining = question.own.clusterId === 0;
-  // The latest answer of each member. One that answered before and is silent now is starting, and has closed its port for a moment.
+  // Keep each member's latest answer: a member closes its port briefly while it starts, and may miss later rounds.
   const views = new Map<number, PeerView>();
   let lastReason = '';
   for (let pauseMs = 0; ; pauseMs = nextPause(pauseMs, times)) {
@@ -131,7 +131,7 @@ function nextPause(pauseMs: number, times: FoundingTimes): number {
   return pauseMs === 0 ? times.pauseMs : Math.min(pauseMs * PAUSE_FACTOR, times.pauseMaxMs);
 }
 
-/** The member at its first peer URL, which the others dial. */
+/** The address at which to dial a member, taken from its first peer URL. */
 function toPeer({ id, peerUrls }: Pick<FoundingMember, 'id' | 'peerUrls'>): PeerAddress {
   return { id, address: dialAddress(peerUrls[0] ?? '') ?? '' };
 }

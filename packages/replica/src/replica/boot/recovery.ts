@@ -104,7 +104,7 @@ class RecentEntries {
 
   push(run: EntryRun): void {
     if (run.length === 0) return;
-    // Read once, because it visits every entry.
+    // Call the `bytes` getter only once: it iterates over all entries.
     const { bytes } = run;
     this.#runs.push({ run, bytes });
     this.#bytes += bytes;

@@ -8,7 +8,7 @@ import { restoredBatch } from '../state/restore.js';
 import type { StateMachine } from '../state/state-machine.js';
 import { type FolderSeams, initialiseFolder } from './bootstrap.js';
 
-/** Writes the state first, then the log that continues it, and the identity last: a folder without one belongs to nobody. */
+/** Writes the snapshot, then the log, and the identity last, so that no member can start from a half-written folder. */
 export class RestoredFolder {
   readonly #seams: FolderSeams;
   readonly #identity: Identity;

@@ -28,7 +28,7 @@ export type FailureCode =
   | 'not-enough-started'
   /** Too few members are connected for a safe change. */
   | 'unhealthy'
-  /** The target of a leadership transfer is no voter. */
+  /** The target of a leadership transfer is not a voter. */
   | 'bad-transferee'
   /** The change would leave no quorum, or another change is in progress. */
   | 'configuration-refused'

@@ -2,14 +2,14 @@
 
 export type Check = (value: unknown) => boolean;
 
-/** A check for each field, or the shape of the object in it; in brackets if the field may be absent. Other fields are allowed. */
+/** A JSON schema: maps each field to a check or a nested shape. `[check]` marks an optional field. Unknown fields are allowed. */
 export type Shape<T> = {
   readonly [Field in keyof T]-?: Check | readonly [Check] | Shape<NonNullable<T[Field]>>;
 };
 
 export const isText: Check = (value) => typeof value === 'string';
 export const isFlag: Check = (value) => typeof value === 'boolean';
-/** For ids, terms, revisions and indexes: at least 0. */
+/** Accepts non-negative integers, such as ids, terms, revisions and indexes. */
 export const isInteger: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
 export const areTexts: Check = (value) => Array.isArray(value) && value.every(isText);
 

@@ -6,9 +6,9 @@ const MiB = 1024 * KiB;
 
 /** Largest encoded command. etcd's default request limit. */
 export const COMMAND_BYTES_MAX: number = 1.5 * MiB;
-/** Milliseconds that a message with nothing but a commit index waits, at most twice, for an append to carry it (commit-notices.ts). */
+/** Interval between flushes of commit notices, in milliseconds. A notice is delayed by at most two intervals (commit-notices.ts). */
 export const COMMIT_NOTICE_PAUSE_MS = 1;
-/** Most requests that wait for a leader, and most that are forwarded and not answered. */
+/** Maximum number of requests waiting for a leader. The same limit applies separately to forwarded requests in flight. */
 export const WAITING_REQUESTS_MAX: number = 20_000;
 /** Larger answers to forwarded requests are sent in parts: the network drops longer frames (tcp-limits.ts). */
 export const FORWARD_PART_BYTES_MAX: number = 31 * MiB;
@@ -18,7 +18,7 @@ export const FORWARD_ANSWER_BYTES_MAX: number = 56 * MiB;
 export const WAITING_READS_MAX: number = 100_000;
 /** Log kept in memory for followers that lag a little. Followers that lag more get a snapshot. */
 export const LOG_MEMORY_BYTES: number = 16 * MiB;
-/** Largest log in memory while a follower that is catching up needs more. */
+/** Upper limit of the in-memory log while it is extended for a follower that is catching up. */
 export const LOG_MEMORY_BYTES_MAX: number = 128 * MiB;
 /** Granularity with which the log in memory is counted. */
 export const LOG_MEMORY_STEP_BYTES: number = 1 * MiB;
@@ -34,27 +34,27 @@ export const SNAPSHOT_LOG_BYTES_MIN: number = 32 * MiB;
 export const LEARNERS_MAX = 1;
 /** Keys examined per tick to free compacted versions. */
 export const SWEEP_KEYS_PER_TICK: number = 2_000;
-/** Most expired leases and their keys in one entry: applying it takes 1 to 2 ms. */
+/** Maximum number of leases plus keys that one log entry expires. Applying such an entry takes 1 to 2 ms. */
 export const EXPIRED_AT_ONCE_MAX = 250;
-/** By about this much at most, a restart of all members extends leases. */
+/** Interval at which cluster time is checkpointed in the log. A full cluster restart extends leases by about this much at most. */
 export const TIME_MARK_MS = 5_000;
 /** Bytes that the quota counts for each put in addition to key and value [E38]. */
 export const QUOTA_PUT_OVERHEAD_BYTES = 256;
 /** Fraction of the quota below which the no-space alarm ends by itself. */
 export const QUOTA_CLEAR = 0.9;
-/** A quota that is raised for a larger store becomes this multiple of the store's size. */
+/** If the store is already too large for its quota, the quota is raised to this multiple of the store's size. */
 export const QUOTA_GROWTH = 1.1;
-/** Most events, or keys visited, per turn for watchers that catch up. */
+/** Maximum number of events delivered or keys visited per turn for watchers that are catching up. */
 export const WATCH_SLICE = 2_000;
 
-/** Bound of the first read context, far enough below 2^53 for all later ones. */
+/** Upper bound of the random initial read context. Leaves room to count upwards without reaching 2^53. */
 export const READ_CONTEXT_BOUND: number = 2 ** 52;
-/** Bound of the first id of a forwarded request, far enough below 2^53 for all later ones. */
+/** Upper bound of the random initial id of forwarded requests. Leaves room to count upwards without reaching 2^53. */
 export const FORWARD_ID_BOUND: number = 2 ** 52;
 
 /** Limits that a simulation lowers, to make rare cases common. */
 export interface ReplicaLimits {
-  /** Most entry data in one append message. A larger entry is sent alone. */
+  /** Maximum bytes of entry data in one append message. A larger entry is sent alone. */
   readonly appendBytesMax: number;
   /** Most unacknowledged appends to one follower (Raft thesis 10.2.1). */
   readonly inflightMessagesMax: number;
@@ -63,7 +63,7 @@ export interface ReplicaLimits {
   readonly uncommittedBytesMax: number;
   /** Committed entry data applied in one turn. */
   readonly committedBytesPerTurnMax: number;
-  /** LOG_MEMORY_BYTES and LOG_MEMORY_BYTES_MAX are scaled by it. */
+  /** Overrides LOG_MEMORY_STEP_BYTES. LOG_MEMORY_BYTES and LOG_MEMORY_BYTES_MAX scale in proportion. */
   readonly logMemoryStepBytes: number;
   /** Size of a chunk of a snapshot sent to a follower. */
   readonly snapshotChunkBytes: number;

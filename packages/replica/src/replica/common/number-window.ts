@@ -8,14 +8,14 @@
  */
 import { assert } from './assert.js';
 
-/** A power of two, like every later size. */
+/** Initial capacity. The capacity is always a power of two. */
 const SLOTS_MIN = 16;
 /** Greatest distance between two numbers: 2^26 slots take half a gigabyte. */
 const SPAN_MAX: number = 2 ** 26;
 
 export class NumberWindow<Value> {
   #slots: (Value | undefined)[] = emptySlots(SLOTS_MIN);
-  /** All values are in [from, to), with one at each end. Both are 0 while there is no value. */
+  /** The smallest range [from, to) that contains all keys. Both bounds are 0 while the map is empty. */
   #from = 0;
   #to = 0;
   /** The slot of `from`. */
@@ -81,7 +81,7 @@ export class NumberWindow<Value> {
     return (this.#head + (key - this.#from)) & (this.#slots.length - 1);
   }
 
-  /** Moves both ends to values, which keeps the span short. */
+  /** Shrinks the range past the empty slots at both ends. */
   #trim(): void {
     while (this.#slots[this.#head] === undefined) {
       this.#head = (this.#head + 1) & (this.#slots.length - 1);

@@ -1,4 +1,4 @@
-/** The settings of a replica, in the units of the code. */
+/** The settings of a replica, converted to internal units. */
 import type { MemberId, RaftConfig } from '@quorate/raft';
 import type { PeerAddress } from '../../seams/index.js';
 import type { Versions } from '../../wire/versions.js';
@@ -14,7 +14,7 @@ export interface HistoryOptions {
 
 /** Limits of the store's memory: see upkeep/quota.ts. */
 export interface QuotaOptions {
-  /** Limit of the store's memory in bytes; negative: no quota, and none for the heap. */
+  /** Limit of the store's memory in bytes. A negative value disables both this quota and the heap quota. */
   readonly quotaBytes: number;
   /** If the store is larger than the quota at the start, the quota grows with it up to this many bytes. Default: it never grows. */
   readonly quotaGrownBytes?: number | undefined;
@@ -29,20 +29,20 @@ export interface ReplicaOptions extends HistoryOptions, QuotaOptions {
   readonly name: string;
   /** host:port at which other members reach this one. */
   readonly peerAddress: string;
-  /** Whether members must speak TLS to this one, so that its peer URL begins with https. Undefined: its URL in the directory is right. */
+  /** Whether peers must use TLS, which makes this member's peer URL https. If undefined, the published URL keeps its scheme. */
   readonly isPeerSecure?: boolean | undefined;
   /** host:port of this member's HTTP interface; '' if it has none. */
   readonly clientAddress: string;
   /** URLs for clients; default: the URL of `clientAddress`. */
   readonly clientUrls?: readonly string[] | undefined;
   /**
-   * This folder's instance, if the member's id existed before its folder (a static cluster, or `member add`). Then the directory's peer
-   * URLs count, the member does not publish its own, and the first folder that publishes its instance gets the id.
+   * The data folder's instance id, set only if the member id was preassigned (static cluster or `member add`). Such a member keeps the peer
+   * URLs in the directory instead of publishing its own. Its id is bound to the first folder that publishes an instance id.
    */
   readonly folderOfGivenId?: string | undefined;
   /** Default LEARNERS_MAX. */
   readonly learnersMax?: number | undefined;
-  /** Members to connect to until the log contains any: those in the answer to the join request. */
+  /** Peers from the join response, used until the log contains a member list. */
   readonly initialPeers: readonly PeerAddress[];
   readonly tickMs: number;
   readonly heartbeatTicks: number;
@@ -58,7 +58,7 @@ export interface ReplicaOptions extends HistoryOptions, QuotaOptions {
   readonly versions?: Versions | undefined;
   /** See OpenOptions; default: the highest of `versions`. */
   readonly clusterVersionMax?: number | undefined;
-  /** Differences from REPLICA_LIMITS, for simulations. */
+  /** Overrides of REPLICA_LIMITS, for simulations. */
   readonly limits?: Partial<ReplicaLimits>;
 }
 

@@ -20,7 +20,7 @@ export class Departure {
   readonly #owner: DepartureOwner;
   #begun = false;
   #done: (() => void) | undefined;
-  /** Voters that were asked to take over. One that has not done so within an election timeout will not. */
+  /** Voters already asked to take over leadership. Each gets one attempt, which lasts up to an election timeout. */
   readonly #asked = new Set<MemberId>();
   #isForsaken = false;
   /** The last tick at which this member was the leader. */
@@ -30,7 +30,7 @@ export class Departure {
     this.#owner = owner;
   }
 
-  /** A stop has begun and not ended. */
+  /** True while a graceful stop is in progress. */
   get isAwaited(): boolean {
     return this.#done !== undefined;
   }

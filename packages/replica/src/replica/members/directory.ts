@@ -78,11 +78,11 @@ export const areMembers: Check = (value) => Array.isArray(value) && value.every(
 interface DirectoryRecord {
   readonly members: readonly RecordedMember[];
   readonly removed: readonly MemberId[];
-  /** Absent instead of false. */
+  /** See Directory.isSevered. Omitted when false. */
   readonly severed?: true;
 }
 
-/** The context of a change by which one member removes all others (sole-member.ts): a list of no members. Other changes have no context. */
+/** An empty member list as context marks a removal made by `--force-new-cluster` (sole-member.ts). Ordinary removals have no context. */
 export const SEVERED_CONTEXT: Uint8Array = encodeMembers([]);
 
 /** First byte of an entry with a Publication; store commands begin with their version. */
@@ -109,7 +109,7 @@ export class Directory {
   readonly #members = new Map<MemberId, DirectoryMember>();
   readonly #removed = new Set<MemberId>();
   #isSevered = false;
-  /** The latest results of encode() and list(), until something changes: both are called often. */
+  /** Cached results of encode() and list(), which are called often. Cleared on every change. */
   #encoded: Uint8Array | undefined;
   #listed: readonly DirectoryMember[] | undefined;
 
@@ -140,7 +140,7 @@ export class Directory {
     return this.#removed.has(id);
   }
 
-  /** One member was made the only one (sole-member.ts). The others may still run, under the same cluster id. */
+  /** True after `--force-new-cluster` (sole-member.ts). The members that it removed may still be running with the same cluster id. */
   get isSevered(): boolean {
     return this.#isSevered;
   }
@@ -168,13 +168,13 @@ export class Directory {
   }
 
   /**
-   * Ignores the publication of a removed member, and peer URLs that another member has: both requests were valid when they were
-   * proposed. A member's id belongs to the first folder that publishes it.
+   * Updates a member's name and addresses. Ignores members that were removed, and peer URLs that were taken, since the entry was proposed.
+   * A member id is bound to the first data folder that publishes under it.
    */
   applyPublication(publication: Publication): void {
     const member = this.#members.get(publication.id);
     if (member === undefined) return;
-    // Another folder with the same id: ignore it.
+    // Ignore the publication if this member id is already bound to a different data folder.
     if (publication.instance !== undefined && member.instance !== '' && publication.instance !== member.instance)
       return;
     const { peerAddress, clientAddress, ...rest } = publication;

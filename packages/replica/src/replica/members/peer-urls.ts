@@ -13,7 +13,7 @@ export function dialAddress(url: string): string | undefined {
   return port >= 1 && port <= PORT_MAX ? match?.[1] : undefined;
 }
 
-/** The URLs of a member of which only the address is known. */
+/** Derives a member's URLs from its host:port. */
 export function urlsOf(address: string, isSecure = false): readonly string[] {
   return address === '' ? [] : [`${isSecure ? 'https' : 'http'}://${address}`];
 }

@@ -1,6 +1,6 @@
 /**
- * The answer of a member, or of a program that is becoming one, to the question who is in the cluster (tcp-query.ts). It is JSON,
- * because later releases may add fields.
+ * The response to a membership query (tcp-query.ts), sent by a running or bootstrapping member. Encoded as JSON so that later releases can
+ * add fields.
  */
 import { type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
 import { type Directory, decodePublication, PUBLICATION_TAG } from './directory.js';
@@ -9,24 +9,24 @@ export interface KnownMember {
   readonly id: MemberId;
   readonly name: string;
   readonly peerUrls: readonly string[];
-  /** The member has been part of the cluster: it published itself, was heard from, or left a trace in Raft's state. */
+  /** True if the member is known to have run: it published its addresses, connected, or appears in Raft's vote or log. */
   readonly isStarted: boolean;
-  /** Present host:port. Absent if the member is not reached, and from members of earlier releases. */
+  /** Current host:port. Absent if the responder has no contact with the member or runs an earlier release. */
   readonly address?: string | undefined;
 }
 
 export interface PeerView {
-  /** False while the folder is empty. Then the ids are those with which it would found a cluster; 0 if it wants to join one. */
+  /** False while the responder is bootstrapping. The ids are then provisional; `clusterId` is 0 if it is joining an existing cluster. */
   readonly isMember: boolean;
   readonly clusterId: number;
   readonly memberId: MemberId;
-  /** All members that it knows. */
+  /** All members known to the responder. */
   readonly members: readonly KnownMember[];
   /** The id that was asked about has been removed from the cluster. */
   readonly isRemoved: boolean;
 }
 
-/** `heardOf`: members that were part of the cluster, whatever the directory says. `reachedAt`: present addresses. */
+/** `heardOf` lists members known to have run, even if the directory does not show it. `reachedAt` has current addresses. */
 export function peerViewOf(
   ids: { readonly clusterId: number; readonly memberId: MemberId },
   directory: Directory,
@@ -59,7 +59,7 @@ export function tracesIn({ core: { log, vote } }: Traced): MemberId[] {
     const { type, data } = log.entry(index);
     if (type !== 'normal' || data[0] !== PUBLICATION_TAG) continue;
     const { id = NO_MEMBER, instance = '', clientUrls = [] } = decodePublication(data) ?? {};
-    // An operator can publish another member's peer URLs, but no instance and no client URLs.
+    // Only the member itself publishes an instance id or client URLs. Peer URLs prove nothing, because an operator can set them.
     if (instance !== '' || clientUrls.length > 0) found.push(id);
   }
   return found;

@@ -1,8 +1,8 @@
 /**
- * The members that this one connects to, their addresses, and which of them answer.
+ * Tracks this member's peers, their addresses and their reachability.
  *
- * Addresses come from the log's directory; one that a member itself introduced later counts more. Until the log has any entry, the
- * members in the answer to the join request serve.
+ * Addresses come from the replicated directory, but a newer address from a peer's handshake takes precedence. While the log is empty, the
+ * addresses in the join response are used.
  */
 import { type ConfigState, configMembers, type MemberId } from '@quorate/raft';
 import type { Network, PeerAddress } from '../../seams/index.js';
@@ -14,20 +14,20 @@ export class Peers {
   readonly #initial: readonly PeerAddress[];
   readonly #introduced = new Map<MemberId, string>();
   readonly #met = new Set<MemberId>();
-  /** Addresses in the directory at the last update: when one changes, it is newer than the one that the member introduced. */
+  /** The directory's addresses as of the last update. A change in the directory supersedes the same old address from a handshake. */
   readonly #listed = new Map<MemberId, string>();
   readonly #unreachable = new Set<MemberId>();
   /** When each connected member connected, and when it last sent something. */
   readonly #contacts = new Map<MemberId, { readonly sinceTick: number; heardTick: number }>();
   #nowTick = 0;
-  /** The highest version that each member knows, as it introduced itself last. */
+  /** The highest version that each member supports, from its latest handshake. */
   readonly #versions = new Map<MemberId, number>();
-  /** Members that refuse this one as removed. */
+  /** Peers that report that this member was removed. */
   readonly #removalReporters = new Set<MemberId>();
   /** Former addresses of members in the directory. */
   readonly #outdated = new Map<MemberId, Set<string>>();
   readonly #graceTicks: number;
-  /** Removed members that are still connected, with the tick at which that ends. */
+  /** Removed members that are still connected, and the tick at which to disconnect each. */
   readonly #departing = new Map<MemberId, number>();
   #connected: readonly PeerAddress[] = [];
 
@@ -48,7 +48,7 @@ export class Peers {
     this.#met.add(peer.id);
     this.#versions.set(peer.id, version);
     this.#contact(peer.id);
-    // A member that does not know yet that its address was changed introduces the former one. It must stay reachable to learn the change.
+    // Ignore a stale address: the peer has not learned of its address change yet, and must stay reachable in order to learn of it.
     if (this.#outdated.get(peer.id)?.has(peer.address) === true) return false;
     if (this.#introduced.get(peer.id) === peer.address) return false;
     this.#introduced.set(peer.id, peer.address);
@@ -56,8 +56,8 @@ export class Peers {
   }
 
   /**
-   * Takes an address that another member reported; true if it is new. It counts for a member that this one cannot reach, even an
-   * unknown one, until that member introduces itself.
+   * Records a peer's address as reported by a third member, and returns true if it is new. The address is used only for an unreachable or
+   * unknown peer, until that peer's own handshake.
    */
   located({ id, address }: PeerAddress): boolean {
     const present = this.#connected.find((peer) => peer.id === id);
@@ -67,7 +67,7 @@ export class Peers {
     return true;
   }
 
-  /** There are other members, and the leader sent nothing for `ticks`: their addresses may have changed. */
+  /** True if this member has peers but has not heard from a leader for `ticks`. The peers' addresses may have changed. */
   isLost(leader: MemberId, ticks: number): boolean {
     if (leader === this.#self || this.isHeardAfter(leader, this.#nowTick - ticks)) return false;
     return this.#connected.length > 0 || this.#listed.size === 0;
@@ -101,7 +101,7 @@ export class Peers {
     else contact.heardTick = this.#nowTick;
   }
 
-  /** The highest version that a member knows; undefined without contact to it. */
+  /** The highest version that a member supports; undefined if it is not connected. */
   versionOf(id: MemberId): number | undefined {
     return this.#contacts.has(id) ? this.#versions.get(id) : undefined;
   }
@@ -116,14 +116,14 @@ export class Peers {
     return (this.#contacts.get(id)?.heardTick ?? 0) > tick;
   }
 
-  /** The member refuses this one as removed. True if that is new. */
+  /** Records a peer's report that this member was removed. Returns false for a repeated report. */
   removalReportedBy(id: MemberId): boolean {
     if (this.#removalReporters.has(id)) return false;
     this.#removalReporters.add(id);
     return true;
   }
 
-  /** Members that refuse this one as removed and have sent nothing since. */
+  /** Peers that reported this member's removal and have sent nothing since. */
   get removalReporters(): ReadonlySet<MemberId> {
     return this.#removalReporters;
   }
@@ -138,7 +138,7 @@ export class Peers {
     return this.#met;
   }
 
-  /** Call update(): the grace period of a removed member is over. */
+  /** True if a removed member's grace period is over, so update() must be called. */
   isUpdateDue(nowTick: number): boolean {
     for (const untilTick of this.#departing.values()) if (untilTick <= nowTick) return true;
     return false;
@@ -159,7 +159,7 @@ export class Peers {
   }
 
   #moved(id: MemberId, from: string, to: string): void {
-    // An introduced address that was never in the directory is newer: this member is still applying an older part of the log.
+    // Drop the handshake address only if it is the one being replaced. Any other may be newer than the log applied so far.
     if (this.#introduced.get(id) === from) this.#introduced.delete(id);
     const outdated = this.#outdated.get(id) ?? new Set();
     outdated.add(from);
@@ -182,7 +182,7 @@ export class Peers {
     const peers: PeerAddress[] = [];
     for (const [id, address] of addresses) {
       if (id === this.#self || directory.isRemoved(id)) continue;
-      // A member that introduced itself may be newer than this log, and so in no known configuration.
+      // Include peers known only from a handshake: they may have been added by entries that this member does not have yet.
       if (known.has(id) || this.#introduced.has(id) || members.length === 0) peers.push({ id, address });
     }
     return peers;

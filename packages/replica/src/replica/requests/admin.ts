@@ -10,7 +10,7 @@ import { NEVER } from './taken-requests.js';
 export interface NeededRevisions {
   /** Needed by watches that are catching up. */
   readonly revision?: number | undefined;
-  /** Needed by watches whose clients read nothing. They may never continue, so history is kept for them only within limits. */
+  /** Lowest revision needed by watches paused by backpressure. They may never resume, so only limited history is kept for them. */
   readonly pausedRevision?: number | undefined;
 }
 
@@ -20,7 +20,7 @@ export type AdminOperation =
   | { readonly kind: 'update'; readonly id: MemberId; readonly peerUrls: readonly string[] }
   | { readonly kind: 'promote'; readonly id: MemberId; readonly learnerOnly?: boolean }
   | { readonly kind: 'remove'; readonly id: MemberId; readonly isStrict?: boolean }
-  /** `target` 0: the voter with the longest log. */
+  /** A `target` of 0 selects the voter with the longest log. */
   | { readonly kind: 'transfer'; readonly target: MemberId }
   | { readonly kind: 'publish'; readonly publication: Publication }
   /** Asks the leader to keep the revisions that watches at `member` need. */
@@ -33,9 +33,9 @@ export interface AdminAnswer {
   readonly clusterId: number;
   readonly memberId: MemberId;
   readonly members: readonly DirectoryMember[];
-  /** Index of the entry that the answer depends on. Absent from members of earlier releases. */
+  /** Index of the entry that the answer depends on. Earlier releases do not send it. */
   readonly index?: number;
-  /** Answers `places`, in the order of its ids: see TakenRequests.find(). Absent if the leader cannot know. */
+  /** For a `places` query, the log index of each request id (see TakenRequests.find()). Absent if the leader cannot know. */
   readonly places?: readonly (number | null)[];
 }
 

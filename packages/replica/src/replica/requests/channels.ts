@@ -3,14 +3,14 @@ import type { Channel } from '../../seams/index.js';
 import type { PeerMessage } from '../../wire/index.js';
 import { REPLY_REASONS } from './forwards.js';
 
-/** Size from which forwarded requests and answers travel with the log entries, so that heartbeats need not wait for them. */
+/** Forwarded requests and replies of at least this size use the append channel, so that they do not delay heartbeats. */
 export const FORWARD_BULK_BYTES: number = 16 * 1024;
 
 export function channelOf(message: PeerMessage): Channel {
   if (message.kind === 'raft') return message.message.type === 'append' ? 'append' : 'control';
   if (message.kind === 'snapshot-begin' || message.kind === 'snapshot-chunk') return 'snapshot';
   if (message.kind === 'snapshot-ack') return 'control';
-  // It must arrive before the entry, so it uses the same connection.
+  // A `placed` reply must arrive before the entry that it refers to, so both use the same connection.
   if (message.kind === 'forward-reply' && message.reason === REPLY_REASONS.placed) return 'append';
   return message.body.length < FORWARD_BULK_BYTES ? 'control' : 'append';
 }

@@ -7,7 +7,7 @@
  *                                   <-      the entry, its commit
  *     applies it, answers its client
  *
- * So the member that a client asked answers from its own state, and the log decides a command even if the leader is lost.
+ * The follower thus answers its client from its own state, and learns the outcome from the log even if the leader fails.
  */
 import type { Platform } from '../../seams/index.js';
 import { ByteReader, ByteWriter, type Forward, type ForwardReply } from '../../wire/index.js';
@@ -25,7 +25,7 @@ export const FORWARD_KINDS = {
 
 export type ForwardKind = keyof typeof FORWARD_KINDS;
 
-/** Reasons of a reply. With the reason '' the body is the response, or a failure as JSON. */
+/** Values of a reply's `reason` field. With an empty reason, the body is the response, or a failure as JSON. */
 export const REPLY_REASONS = {
   /** The member is no longer the leader: the request had no effect. */
   notLeader: 'not-leader',

@@ -58,9 +58,9 @@ import { NEVER, PENDING, TakenRequests } from './taken-requests.js';
 
 const notLeader: Failure = failure(REPLY_REASONS.notLeader, 'rejected', 'this member is no longer the leader');
 const NO_BYTES = new Uint8Array(0);
-/** Election timeouts without an answer after which this member asks about a command, even if no connection has broken. */
+/** Election timeouts to wait for a reply to a forwarded command before querying its status, even if no connection has broken. */
 const LOST_ELECTIONS = 4;
-/** No log in memory is longer; see also NumberWindow. */
+/** Sanity limit on how far a reported index may be ahead of the applied index. No in-memory log is this long; see NumberWindow. */
 const ENTRIES_AHEAD_MAX: number = 2 ** 25;
 
 export interface RequestRouterOwner {
@@ -94,7 +94,7 @@ export class RequestRouter {
   readonly #owner: RequestRouterOwner;
   readonly #taken = new TakenRequests();
   readonly #bodies: ReplyBodies;
-  /** At the leader, by member: waits for all entries that contain that member's commands. */
+  /** On the leader: one listener per follower, shared by all the commands that the follower forwarded. */
   readonly #followers = new Map<MemberId, Proposed>();
   #isAsking = false;
 
@@ -115,10 +115,10 @@ export class RequestRouter {
     } else if (raft.role === 'leader') {
       this.#submitAtLeader(request);
     } else if (request.isForwarded === true) {
-      // Never proposed: the member that forwarded it sends it to the next leader.
+      // The request was not proposed, so the forwarding member can retry it with the next leader.
       requests.end(request, notLeader);
     } else if (raft.leader === NO_MEMBER || peers.isUnreachable(raft.leader)) {
-      // Never sent, so it can wait for the next leader.
+      // The request has not been sent, so it can safely wait for the next leader.
       requests.wait(request);
     } else {
       this.#forward(request, raft.leader);
@@ -140,7 +140,7 @@ export class RequestRouter {
   /** Takes a forwarded request. The leader proposes or refuses it, and never forwards it again. */
   receive(from: MemberId, forward: Forward): void {
     const { requestId } = forward;
-    // The ids of a removed member's requests are forgotten, so a repeated frame would be proposed twice.
+    // Drop duplicates. Also drop requests from removed members, whose ids are no longer tracked and so cannot be deduplicated.
     if (this.#owner.isRemoved(from) || !this.#taken.take(from, requestId)) return;
     if (this.#owner.raft.role !== 'leader') {
       this.#taken.record(from, requestId, NEVER);
@@ -154,7 +154,7 @@ export class RequestRouter {
   }
 
   #receiveCommand(from: MemberId, requestId: number, kind: ForwardKind, payload: Uint8Array): void {
-    // The sender may run another release: an entry that is no command would stay in the log for good.
+    // Validate before proposing: the sender may run another release, and an invalid entry would stay in the log permanently.
     if (!this.#isCommand(payload)) {
       this.#refuse(from, requestId, failure('invalid-argument', 'invalid', 'this is no command'));
       return;
@@ -187,27 +187,24 @@ export class RequestRouter {
     try {
       return commandIn(this.#owner.platform, payload) !== undefined;
     } catch (error) {
-      // A later format: this member could not apply it.
+      // The command has a newer format, which this member cannot apply.
       if (error instanceof StoreCodecError) return false;
       throw error;
     }
   }
 
-  /**
-   * The member receives the log entry by entry. It might never see an entry that a snapshot to it includes, or one that follows
-   * its own removal.
-   */
+  /** Whether the member can be expected to receive the next entry. It might miss the entry if it needs a snapshot or is being removed. */
   #keepsUp(member: MemberId): boolean {
     const { core } = this.#owner.raft;
     return core.progress.get(member)?.state === 'replicate' && core.pendingConfigIndex <= core.log.applied;
   }
 
-  /** One object for all of a member's entries in a term: there are thousands. */
+  /** Returns the listener shared by a member's commands in this term. Sharing avoids thousands of allocations. */
   #follower(member: MemberId, term: number): Proposed {
     const known = this.#followers.get(member);
     if (known?.term === term) return known;
     const notify = (): void => this.#owner.sendCommitNotice(member);
-    // The member itself finds out when a command fails.
+    // No deadline or failure handling is needed here: the forwarding member detects failures itself.
     const deadlineTick = Number.POSITIVE_INFINITY;
     const follower = { term, deadlineTick, applied: notify, overwritten: nothing, fail: nothing };
     this.#followers.set(member, follower);
@@ -295,7 +292,7 @@ export class RequestRouter {
     }
     const { platform } = this.#owner;
     const answer = sensible(() => {
-      // A leader of an earlier release does not name the entry.
+      // Leaders of earlier releases do not send the entry's index.
       const { index, response } =
         reply.reason === REPLY_REASONS.applied ? readApplied(reply) : { index: 0, response: reply.body };
       return { index, result: success(decodeResponse(platform, copyBytes(platform, response))) };
@@ -310,7 +307,7 @@ export class RequestRouter {
     else this.#owner.requests.delay(index, deadlineTick, answer);
   }
 
-  /** Waits for the entry at that position, which decides the request. */
+  /** Waits for the entry at `position` to be applied, which determines the request's outcome. */
   #follow(request: CommandRequest, position: LogPosition): void {
     const { index } = position;
     const { requests } = this.#owner;
@@ -335,11 +332,11 @@ export class RequestRouter {
     this.#isAsking = true;
     const done = (result: Result<AdminAnswer>): void => {
       this.#isAsking = false;
-      // A later tick asks again, a few times.
+      // If the query failed, a later tick retries it, up to a limit.
       if (!result.ok) return;
       for (const [position, id] of requestIds.entries()) {
         const index = result.value.places?.[position];
-        // The answer is still to come.
+        // The leader has not proposed the command yet and will reply later.
         if (index === PENDING) continue;
         const request = requests.takeForwarded(id, leader);
         if (request?.kind !== 'command') continue;
@@ -385,9 +382,9 @@ export class RequestRouter {
   }
 
   readonly #commandOwner: CommandOwner = {
-    // Copy: the log or a frame may still use these bytes, and the next leader writes another time into them.
+    // Retries with a copy of the data: the log or a frame may still use the original, and the next leader overwrites the timestamp.
     resubmit: (request) => {
-      // The member that forwarded it may know the log position and send it again: it must not be proposed here, too.
+      // Do not retry a forwarded request here. The forwarding member may retry it too, which would apply it twice.
       if (request.isForwarded) {
         this.#owner.requests.end(request, notLeader);
         return;
@@ -398,7 +395,7 @@ export class RequestRouter {
     faulted: (error) => this.#owner.faulted(error),
   };
 
-  /** Sends a request again that surely had no effect and will have none. */
+  /** Retries a request that is known not to have taken effect and no longer can. */
   #resubmit(request: Request): void {
     if (request.deadlineTick <= this.#owner.nowTick()) this.#owner.requests.end(request, noLeader);
     else this.#owner.requests.wait(request);
@@ -410,7 +407,7 @@ export class RequestRouter {
     const body = isCommand
       ? forwardBody('followed', request.data)
       : forwardBody('admin', encodeJson(request.operation));
-    // The question travels on the same connection as small commands, after them. A large command may take long to arrive.
+    // Only small commands time out as lost. They share a connection with the status query, whereas a large one may still be in transit.
     const isAskedAfter = isCommand && body.length < FORWARD_BULK_BYTES;
     const lostTick = isAskedAfter ? this.#owner.nowTick() + LOST_ELECTIONS * electionTicks : Number.POSITIVE_INFINITY;
     const requestId = requests.forward(request, leader, raft.term, lostTick);

@@ -27,7 +27,7 @@ interface RequestBase {
 
 export interface CommandWaiter {
   done(result: Result<Response>): void;
-  /** Called when the command is in the log. May return another object to notify of the entry, in place of this one. */
+  /** Called when the command is in the log. May return a listener that receives the entry's outcome instead of this waiter. */
   logged?(position: LogPosition): Proposed | undefined;
 }
 
@@ -59,8 +59,8 @@ export interface CommandOwner {
 }
 
 /**
- * A command from its arrival to its answer: one object without closures, because there are thousands. Errors thrown by its waiter go to
- * the owner, so that the rest of the turn goes on.
+ * A pending command. Uses a single object and no closures, because thousands can be in flight. Errors thrown by the waiter's callback are
+ * reported to the owner and do not abort the turn.
  */
 export class CommandRequest implements RequestBase, Proposed {
   readonly kind = 'command' as const;
@@ -68,7 +68,7 @@ export class CommandRequest implements RequestBase, Proposed {
   data: Uint8Array;
   readonly deadlineTick: number;
   readonly isForwarded: boolean;
-  /** The term of its latest proposal. */
+  /** The term in which the command was last proposed. */
   term = 0;
   readonly #waiter: CommandWaiter;
   readonly #owner: CommandOwner;
@@ -118,18 +118,18 @@ export class CommandRequest implements RequestBase, Proposed {
 interface Forwarded {
   readonly request: Request;
   readonly to: MemberId;
-  /** Term of the leader that it was sent to. */
+  /** Term of the leader to which the request was forwarded. */
   readonly term: number;
   deadlineTick: number;
-  /** When its answer counts as lost. */
+  /** Tick at which the reply is presumed lost. */
   lostTick: number;
-  /** When this member stops asking about it. */
+  /** Tick at which to stop querying the leader for the request's status. */
   giveUpTick: number;
   /** Parts of the answer received so far. */
   readonly parts: Uint8Array[];
 }
 
-/** A proposal whose index a later proposal uses. */
+/** A proposal whose log index was reused by a later proposal. */
 interface Displaced {
   readonly index: number;
   readonly proposed: Proposed;
@@ -147,31 +147,31 @@ interface Delayed {
   readonly answer: () => void;
 }
 
-/** Most requests in one question about lost answers. */
+/** Maximum number of request ids in one query about lost replies. */
 const LOST_MAX = 1_000;
-/** Number of questions without an answer after which the leader's release cannot answer them. */
+/** Unanswered status queries after which to give up: the leader probably runs a release that does not support them. */
 const QUESTIONS = 4;
-/** Most outcomes that are kept while answers are lost. */
+/** Maximum number of entry outcomes cached while recovering from lost replies. */
 const OUTCOMES_MAX = 10_000;
 const NONE: readonly number[] = Object.freeze([]);
 
 export class Requests {
   #waiting: Request[] = [];
-  /** By index. */
+  /** Pending proposals by log index. */
   readonly #proposed = new NumberWindow<Proposed>();
-  /** Rarely any: see propose(). */
+  /** Proposals whose log index was reused. Usually empty; see propose(). */
   #displaced: Displaced[] = [];
   readonly #forwarded = new NumberWindow<Forwarded>();
   #delayed: Delayed[] = [];
   /**
-   * By index, kept only while answers are lost: the entry of a forwarded command may be applied before the leader repeats the
-   * command's log position.
+   * Outcomes by log index, cached only while recovering from lost replies. A forwarded command may be applied before the leader resends its
+   * log position.
    */
   #outcomes: Map<number, Outcome> | undefined;
   #nextForwardId: number;
   failedTotal = 0;
 
-  /** `firstForwardId` is random at each start, so that an answer to a request from before a restart matches none. */
+  /** `firstForwardId` is random at each start, so that a reply from before a restart cannot match a new request. */
   constructor(firstForwardId = 1) {
     this.#nextForwardId = firstForwardId;
   }
@@ -204,8 +204,8 @@ export class Requests {
 
   propose(index: number, proposed: Proposed): void {
     const former = this.#proposed.get(index);
-    // This member's log has lost the former proposal, but another log may still have it, and its member may be elected and commit it.
-    // The entry that is applied here decides both.
+    // Keep the earlier proposal for this index: another member may still have its entry, become leader and commit it. The entry eventually
+    // applied at this index determines the outcome of both proposals.
     if (former !== undefined) this.#displaced.push({ index, proposed: former });
     this.#proposed.set(index, proposed);
   }
@@ -218,7 +218,7 @@ export class Requests {
     for (const former of this.#takeDisplaced((at) => at === index)) decide(former, term, response);
   }
 
-  /** Decides a proposal whose index is already applied. False if the outcome there is unknown. */
+  /** Completes a proposal whose index has already been applied. Returns false if that entry's outcome was not cached. */
   decideLate(index: number, proposed: Proposed): boolean {
     const outcome = this.#outcomes?.get(index);
     if (outcome === undefined) return false;
@@ -238,7 +238,7 @@ export class Requests {
     for (const proposed of this.#takeDisplaced((at) => at <= index)) this.#failProposed(proposed, outcomeUnknown);
   }
 
-  /** Calls `answer` when this member has applied `index`, or at the deadline: the answer itself is certain. */
+  /** Calls `answer` once `index` is applied locally, or at the deadline at the latest, since the outcome is already known. */
   delay(index: number, deadlineTick: number, answer: () => void): void {
     this.#delayed.push({ index, deadlineTick, answer });
   }
@@ -257,7 +257,7 @@ export class Requests {
 
   /**
    * Registers a request that is sent to the leader of `term`. Returns the id that the answer will have, or undefined if too many
-   * requests are in progress. Without an answer until `lostTick` it counts as lost.
+   * requests are in progress. The answer is presumed lost if it has not arrived by `lostTick`.
    */
   forward(request: Request, to: MemberId, term: number, lostTick: number): number | undefined {
     if (this.#forwarded.size >= WAITING_REQUESTS_MAX) {
@@ -292,7 +292,7 @@ export class Requests {
     return forwarded?.to === from ? forwarded.parts : [];
   }
 
-  /** The connection to that member is new: commands and answers on the former one may be lost. */
+  /** Marks the commands forwarded to `to` as possibly lost with the previous connection. */
   reconnected(to: MemberId): void {
     this.#forwarded.forEach((forwarded) => {
       if (forwarded.to !== to || forwarded.request.kind !== 'command') return;
@@ -301,25 +301,25 @@ export class Requests {
     });
   }
 
-  /** The connection to that member broke. This member can ask about commands later; the outcome of other requests is unknown. */
+  /** Handles a broken connection. Commands stay pending, since their status can be queried; other requests fail as "outcome unknown". */
   disconnected(to: MemberId): void {
     this.reconnected(to);
     this.giveUp(to, ({ kind }) => kind !== 'command');
   }
 
-  /** Ends requests sent to that member: their outcomes stay unknown. */
+  /** Fails the matching requests forwarded to `to` with "outcome unknown". */
   giveUp(to: MemberId, matches: (request: Request) => boolean = () => true): void {
     for (const { request } of this.#forwarded.takeIf((one) => one.to === to && matches(one.request))) {
       this.end(request, outcomeUnknown);
     }
   }
 
-  /** Ids of commands whose answers from `leader` count as lost. The next question about them is due after `questionTicks`. */
+  /** Returns the ids of commands whose replies from `leader` are presumed lost. They are due again after `questionTicks`. */
   takeLost(leader: MemberId, term: number, nowTick: number, questionTicks: number): readonly number[] {
     if (this.#forwarded.size === 0 || (this.#outcomes?.size ?? 0) > OUTCOMES_MAX) this.#outcomes = undefined;
     if (this.#forwarded.size === 0) return NONE;
     const isLost = ({ to, lostTick }: Forwarded): boolean => to === leader && lostTick <= nowTick;
-    // A leader knows only the requests of its own term: it may have restarted before.
+    // Give up on requests from earlier terms: the leader may have restarted since and forgotten them.
     const isMoot = (one: Forwarded): boolean => one.term !== term || one.giveUpTick <= nowTick;
     for (const { request } of this.#forwarded.takeIf((one) => isLost(one) && isMoot(one))) {
       this.end(request, outcomeUnknown);
@@ -362,7 +362,7 @@ export class Requests {
     for (const request of this.takeWaiting()) this.end(request, reason);
   }
 
-  /** Ends the proposed and forwarded requests: there may be no leader to decide them. */
+  /** Fails all proposed and forwarded requests with "outcome unknown", for when there may be no leader to complete them. */
   failUndecided(): void {
     this.#answerDelayed(() => true);
     for (const proposed of this.#proposed.takeIf(() => true)) this.#failProposed(proposed, outcomeUnknown);

@@ -4,8 +4,8 @@
  * A frame may arrive twice, and must not become two writes. An answer may be lost with its connection: the member then asks for
  * the request's log position, and does not send it again.
  *
- * A member numbers its requests upwards from a random number at each start (see Requests), which is often below the former ones.
- * So the latest requests of one run of a member fit into a ring, and each run has its own ring.
+ * A member numbers its requests upwards from a random number at each start (see Requests), so ids may go down after a restart. Each run of
+ * the member's process therefore gets its own ring buffer of recent requests.
  */
 import type { MemberId } from '@quorate/raft';
 import { assert } from '../common/assert.js';
@@ -13,17 +13,17 @@ import { WAITING_REQUESTS_MAX } from '../common/limits.js';
 
 /** Power of two above WAITING_REQUESTS_MAX, the most requests that a member can have in progress. */
 const SLOTS = 32_768;
-/** Numbers that differ by more belong to different runs of their sender. */
+/** Request ids at least this far apart are assumed to come from different runs of the sender's process. */
 const LIFE_SPAN: number = 2 ** 32;
-/** Runs remembered per member. Frames do not stay in the network while their sender restarts more often. */
+/** Process runs remembered per member. No frame is expected to stay in flight across this many restarts of its sender. */
 const LIVES = 3;
 
-/** In place of an index: received, not proposed yet. */
+/** Sentinel index: the request was received but not yet proposed. */
 export const PENDING = 0;
-/** In place of an index: never in the log. */
+/** Sentinel index: the request is not in the log and never will be. */
 export const NEVER = -1;
 
-/** Requests of one run of a member. */
+/** Ring buffer of the requests received from one run of a member's process. */
 interface Taken {
   /** The highest request id. */
   last: number;
@@ -35,7 +35,7 @@ export class TakenRequests {
   /** By sender; the latest run first. */
   readonly #senders = new Map<MemberId, Taken[]>();
 
-  /** True for a new request. False for a repeated one, and for one so old that a later request has its slot. */
+  /** Registers a request. Returns false if it is a duplicate, or so old that its slot has been reused. */
   take(from: MemberId, requestId: number): boolean {
     const taken = this.#of(from, requestId);
     const { ids, indexes } = taken;

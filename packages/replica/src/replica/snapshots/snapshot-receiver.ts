@@ -1,7 +1,7 @@
 /**
  * Receives a snapshot from the leader: writes it to a file and loads it into a new state machine at the same time.
  *
- * The snapshot counts only when all of it has arrived, its checksums hold, and the file is durable under its final name. Then it
+ * The snapshot is valid only when all of it has arrived, its checksums match, and the file is durable under its final name. Then it
  * is offered to Raft, and replaces the state if Raft accepts it [B36] [B53] [B66]. Dropping a transfer removes its temporary
  * file; after a crash the next start removes it.
  */
@@ -17,13 +17,13 @@ export interface SnapshotReceiverOptions {
   readonly disk: Disk;
   readonly platform: Platform;
   readonly ids: FolderIds;
-  /** Ticks after which a transfer fails if its sender has not been the known leader. */
+  /** Ticks after which a transfer is dropped if its sender is not recognised as the leader. */
   readonly giveUpTicks: number;
   readonly trace: Tracer;
   readonly clock: Clock;
   readonly took: WorkListener['took'];
   send(to: MemberId, message: PeerMessage): void;
-  /** Gets a whole, durable snapshot, and answers its sender through `done`. */
+  /** Called with a complete, durable snapshot. The callee reports the outcome to the sender through `snapshot.done`. */
   arrived(snapshot: ArrivedSnapshot): void;
   failed(error: DiskError): void;
   requestTurn(): void;
@@ -53,7 +53,7 @@ interface Transfer {
   /** Ticks since its sender was last known as the leader. */
   leaderlessTicks: number;
   readonly begunMs: number;
-  /** Buffers for chunks, which the disk no longer needs. A new one for each chunk would trigger garbage collections. */
+  /** Pool of free chunk buffers. Allocating a buffer per chunk would trigger garbage collections. */
   readonly buffers: Uint8Array[];
 }
 
@@ -89,8 +89,8 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Drops a transfer that can no longer succeed: its sender may be dead, and this member takes no snapshot of its own until then.
-   * A snapshot that has arrived whole stays, because Raft decides on it soon.
+   * Drops a transfer that can no longer succeed, for example because the sender died. An open transfer blocks local snapshots. A fully
+   * received snapshot is kept, because Raft is about to accept or reject it.
    */
   tick({ term, commit, leader }: Pick<Raft, 'term' | 'commit' | 'leader'>): void {
     const transfer = this.#transfer;
@@ -107,7 +107,7 @@ export class SnapshotReceiver {
   }
 
   begin(from: MemberId, begin: SnapshotBegin): void {
-    // Raft decides first on the snapshot that has arrived. The sender of a new one gets no answer and repeats its beginning.
+    // Ignore a new transfer while the previous snapshot is still loading. The sender will retry its `snapshot-begin`.
     if (this.#finishing !== undefined) return;
     const present = this.#transfer;
     if (present !== undefined) {
@@ -179,7 +179,7 @@ export class SnapshotReceiver {
   abort(): void {
     this.#transfer?.writer.abort();
     this.#transfer = undefined;
-    // Its file stays, as after a crash at this point, and the next start takes it (docs/disk-format.md, case 14).
+    // A completed snapshot file stays on disk, as after a crash here, and the next start loads it (docs/disk-format.md, case 14).
     this.#finishing = undefined;
   }
 

@@ -38,7 +38,7 @@ interface Transfer {
   readonly term: number;
   readonly state: FrozenState;
   readonly source: StateChunks;
-  /** The next chunk, read in advance to recognise the last one. Empty: the source needs more time to find bytes. */
+  /** The next chunk, read ahead to detect the end of the stream. Empty if the source has no data ready yet. */
   ahead: Uint8Array | undefined;
   /** Bytes taken from the source. */
   produced: number;
@@ -121,7 +121,7 @@ export class SnapshotSender {
     const { bytesPerTickMax, resendTicks, giveUpTicks } = this.#options;
     this.#budgetBytes = Math.min(this.#budgetBytes + bytesPerTickMax, 2 * bytesPerTickMax);
     for (const [to, transfer] of this.#transfers) {
-      // The limit on bytes keeps this transfer waiting, not the follower.
+      // Time spent waiting for the rate limit does not count towards the follower's timeout.
       if (!transfer.isAsked && this.#budgetBytes <= 0) transfer.lastHeardTick = this.#nowTick;
       if (this.#nowTick - transfer.lastHeardTick >= giveUpTicks) {
         this.#end(to, 'failed');
@@ -133,17 +133,17 @@ export class SnapshotSender {
     this.pump();
   }
 
-  /** Ends the transfers to removed members, which would use up the limit on bytes. */
+  /** Cancels transfers to removed members, which would waste the shared bandwidth budget. */
   dropAllBut(members: ReadonlySet<MemberId>): void {
     for (const to of this.#transfers.keys()) if (!members.has(to)) this.#drop(to);
   }
 
-  /** This member is no longer the leader. */
+  /** Cancels all transfers, for example when leadership is lost. */
   stop(): void {
     for (const to of this.#transfers.keys()) this.#drop(to);
   }
 
-  /** Sends one chunk of each transfer in turn, as far as window and limit allow. Returns the number of bytes. */
+  /** Sends chunks round-robin across transfers, as far as their windows and the rate limit allow. Returns the bytes sent. */
   pump(): number {
     let bytes = 0;
     for (const [to, transfer] of this.#transfers) {

@@ -1,10 +1,10 @@
 /**
  * Takes snapshots of this member's own state, for its own restart.
  *
- * One is due when the log since the last snapshot has more bytes than that snapshot, or than the next one would have. So a start
+ * A snapshot is due when the log since the last snapshot has more bytes than that snapshot, or than the next one would have. So a start
  * replays about as many bytes as it loads. Snapshots write at most as many bytes as the log, or twice as many while the state grows.
  *
- * The state is frozen in O(1) and written in slices, with a limit per tick, while writes go on. The file counts only when the log
+ * The state is frozen in O(1) and written in slices, with a limit per tick, while writes go on. The file is finalised only when the log
  * up to its index is durable here: otherwise a crash could leave a snapshot ahead of its log. The log is released only after the
  * file is durable [B36] [B41] [B65].
  */
@@ -75,7 +75,7 @@ export class SnapshotTaker {
     };
   }
 
-  /** Renews the limit on bytes; an unused part of the last tick's is lost. */
+  /** Resets the per-tick byte budget. Unused budget does not carry over. */
   tick(): void {
     this.#budgetBytes = SNAPSHOT_BYTES_PER_TICK_MAX;
   }

@@ -15,9 +15,9 @@ import { SnapshotTaker } from './snapshot-taker.js';
 
 /** Election timeouts without an answer after which a transfer fails. */
 const GIVE_UP_ELECTIONS = 20;
-/** Bound of the first transfer's number, far enough below 2^53 for all later ones. */
+/** Upper bound of the random initial transfer id. Leaves room to count upwards without reaching 2^53. */
 const TRANSFER_ID_BOUND = 2 ** 52;
-/** Each voter waits for this fraction more of the log than the voter before it. */
+/** Staggers snapshots: each successive voter's log size threshold is higher by 1/SNAPSHOT_STAGGER of the base threshold. */
 const SNAPSHOT_STAGGER = 8;
 
 export interface SnapshotsOwner {
@@ -36,7 +36,7 @@ export interface SnapshotsOwner {
   readonly took: WorkListener['took'];
 }
 
-/** Counted since the start. */
+/** Counts of the snapshots exchanged with one peer since this member started. */
 export interface ExchangedSnapshots {
   sent: number;
   sendFailures: number;
@@ -157,7 +157,10 @@ export class Snapshots {
     this.#maybeTake();
   }
 
-  /** Runs after a turn's Ready, which would have contained an accepted snapshot: rejects the offered one. Returns the bytes serialised. */
+  /**
+   * Call after handling a turn's Ready. Discards a received snapshot that Raft did not accept in that Ready, then advances other snapshot
+   * work. Returns the bytes serialised.
+   */
   turn(): number {
     const arrived = this.#arrived;
     if (arrived !== undefined) {
@@ -181,7 +184,7 @@ export class Snapshots {
     return arrived;
   }
 
-  /** The log durably begins after this snapshot. */
+  /** Call once the log has been durably reset to begin after this snapshot. */
   installed(arrived: ArrivedSnapshot): void {
     this.#supersede(arrived.file);
     arrived.done('installed');
@@ -228,8 +231,8 @@ export class Snapshots {
   #maybeTake(): void {
     const { store } = this.#owner.state();
     if (this.#taker.active || this.#receiver.active || this.#owner.state().appliedIndex <= this.index) return;
-    // Compare bytes on disk: small values need three times as much memory, and so much log would take too long to replay. The last
-    // snapshot's size bounds the wait while the state grows.
+    // Use the state's serialised size as the threshold. Its size in memory can be three times larger, and that much log replays too slowly.
+    // Cap the threshold at the last snapshot's size, so that a growing state cannot postpone snapshots forever.
     const bytes = Math.min(store.streamBytes, this.#newest?.bytes ?? 0);
     const dueBytes = Math.max(this.#options.snapshotLogBytesMin, bytes) * this.#patience();
     if (this.#owner.wal.bytesAfter(this.index) < dueBytes) return;
@@ -250,7 +253,7 @@ export class Snapshots {
     this.#owner.wal.release(snapshot.index, this.#tolerate);
   }
 
-  /** A snapshot of the same index and term has replaced the file: then there is nothing to remove. */
+  /** Deletes a snapshot's file, unless the newest snapshot has the same index and term, and so the same file name. */
   #remove(snapshot: SnapshotFile): void {
     if (snapshot.file !== this.#newest?.file) this.#owner.disk.remove(snapshot.file, this.#tolerate);
   }

@@ -1,4 +1,4 @@
-/** The version that an entry needs, in its first byte. upkeep/cluster-version.ts raises the cluster's version. */
+/** An entry's first byte is the cluster version that it requires. upkeep/cluster-version.ts raises the cluster's version. */
 import type { Versions } from '../../wire/versions.js';
 import { type Failure, failure } from '../common/failure.js';
 import { PUBLICATION_TAG } from '../members/directory.js';
@@ -22,7 +22,7 @@ export function raisedTo(data: Uint8Array): number | undefined {
   return data.length === 1 && version > FIRST_VERSION ? version : undefined;
 }
 
-/** False for a new leader's empty entry, publications and raised versions. */
+/** Whether an entry is a store command, as opposed to a new leader's empty entry, a publication or a version upgrade. */
 export function holdsCommand(data: Uint8Array): boolean {
   return data.length > 0 && data[0] !== PUBLICATION_TAG && raisedTo(data) === undefined;
 }

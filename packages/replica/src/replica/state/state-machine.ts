@@ -36,7 +36,7 @@ export interface AppliedCommand extends Applied {
 }
 
 const NO_EVENTS: Applied['events'] = [];
-/** Every member answers an entry without a valid command like this. */
+/** The result of applying an entry that contains no valid command. */
 const NO_COMMAND: AppliedCommand = {
   kind: 'no-command',
   response: { kind: 'error', code: 'no-command' },
@@ -47,7 +47,7 @@ export class StateMachine {
   readonly #platform: Platform;
   readonly store: Store;
   readonly directory: Directory;
-  // Separate fields: they change with each entry, and `position` is read rarely.
+  // Stored as separate fields to avoid allocating a `position` object for every entry.
   #index: number;
   #term: number;
   #config: ConfigState;
@@ -83,10 +83,10 @@ export class StateMachine {
     return this.#config;
   }
 
-  /** Applies a normal entry. Undefined for one without a response: a new leader's empty entry, a publication, a raised version. */
+  /** Applies a normal entry. Returns undefined for a new leader's empty entry, a publication or a version upgrade. */
   apply({ index, term, data }: Entry, work?: WorkMeter): AppliedCommand | undefined {
     this.#advance(index, term, this.#config);
-    // Most commands are plain puts: the store applies them without decoding, and the meter measures them in runs.
+    // Fast path for plain puts, the most common command: they are applied without decoding and timed in batches.
     if (this.store.applyPlainPut(data, 0, data.length)) {
       work?.plainPut();
       const response = { kind: 'put', revision: this.store.revision, previous: undefined } as const;

@@ -1,9 +1,9 @@
-/** The stream of a state machine: the length of the directory of members, the directory, and the store's stream. */
+/** The serialised form of a state machine: the member directory's length, the directory, then the serialised store. */
 import { Directory } from '../members/directory.js';
 
 /** Bytes before the directory: its length, little-endian. */
 const DIRECTORY_LENGTH_BYTES = 4;
-/** A longer directory means that the length is damaged. */
+/** Sanity limit: a larger directory length is treated as corruption. */
 const DIRECTORY_BYTES_MAX = 16 * 1024 * 1024;
 
 /** The part before the store's stream. */
@@ -14,7 +14,7 @@ export function encodeHead(directory: Uint8Array): Uint8Array {
   return head;
 }
 
-/** Splits a stream that arrives in pieces of any size. */
+/** Splits a serialised state, arriving in chunks of any size, into the member directory and the store's data. */
 export class StateStream {
   readonly #store: { push(chunk: Uint8Array): void };
   #head = new Uint8Array(0);

@@ -18,24 +18,24 @@ export type Work =
   /** One slice of the sweep that frees compacted versions, and the whole sweep. */
   | 'slice-swept'
   | 'swept'
-  /** A snapshot of this member's own state: serialising it, completing its file, and all of it. */
+  /** Taking a local snapshot: time to serialise, time to sync the file, and total time. */
   | 'snapshot-encoded'
   | 'snapshot-synced'
   | 'snapshot-taken'
-  /** A snapshot from the leader: completing its file, and all of it. */
+  /** Receiving a snapshot: time to sync the file, and total time. */
   | 'received-synced'
   | 'snapshot-received';
 
 /** Gets the measured durations. */
 export interface WorkListener {
   took(work: Work, milliseconds: number): void;
-  /** `count` commands of one kind were applied in a row. `isDone`: they were not refused. */
+  /** Reports `count` consecutive commands of one kind. `isDone` is true if they succeeded. */
   applied(kind: CommandKind, isDone: boolean, milliseconds: number, count: number): void;
 }
 
 export const noWorkListener: WorkListener = { took: () => {}, applied: () => {} };
 
-/** Measures what one turn applies. */
+/** Times the entries applied in one turn. */
 export class WorkMeter {
   readonly #clock: Clock;
   readonly #listener: WorkListener;
@@ -59,7 +59,7 @@ export class WorkMeter {
     this.#plainPuts += 1;
   }
 
-  /** Call it before applying a command that is no plain put. */
+  /** Call before applying any command other than a plain put. */
   beginCommand(): void {
     this.endCommands();
   }

@@ -20,15 +20,15 @@ export interface Tenure {
 export interface TenureOptions {
   readonly clock: Clock;
   readonly loop: Pick<EventLoop, 'timer'>;
-  /** Milliseconds without a change of the claim after which another process takes the folder. */
+  /** Milliseconds without a renewal after which another process may take over the folder. */
   readonly stillMs: number;
-  /** Changes the claim, to show that its holder lives. The error `not-found` means that another process has taken it away. */
+  /** Updates the claim to show that this process is alive. Fails with `not-found` if another process has revoked the claim. */
   readonly renew: (done: (error: DiskError | undefined) => void) => void;
   /** Called once when the folder is lost. */
   readonly lost: (error: DiskError) => void;
 }
 
-/** Renewals per `stillMs`: several may fail or be late before the member is in doubt. */
+/** Renewals per `stillMs`. Several can fail or be late before ownership of the folder is in doubt. */
 const RENEWALS = 10;
 
 export class HeldFolder implements Tenure {

@@ -1,16 +1,16 @@
 /**
- * Takes a data folder from a holder that may have died on another machine: it watches the holder's claim, and takes the claim away when
- * it has not changed for long enough.
+ * Takes over a data folder whose owner may have died on another machine. Watches the owner's claim, and revokes it if it is not renewed in
+ * time.
  *
- * The holder may continue at any moment. So this process first takes the claim, in one step that ends all renewals, and then reads it
- * again: if it was renewed at the last moment, the holder gets it back.
+ * The owner may resume at any moment. So the claim is first revoked atomically, which blocks further renewals, and then read again. If it
+ * was renewed at the last moment, it is restored.
  */
 
-/** Claims of other processes to a folder. A claim's sign changes with every renewal. */
+/** Other processes' claims to a folder. Each claim has a `sign`: a fingerprint that changes with every renewal. */
 export interface ForeignClaims {
-  /** The present sign; undefined if the claim is gone. */
+  /** The claim's current fingerprint; undefined if the claim is gone. */
   signOf(claim: string): string | undefined;
-  /** Takes the claim away, so that its holder can no longer renew it. Returns its last sign. */
+  /** Revokes the claim, so that its owner can no longer renew it. Returns its last fingerprint. */
   take(claim: string): string | undefined;
   giveBack(claim: string): void;
 }
@@ -27,7 +27,7 @@ export class Vigil {
     this.#untilMs = nowMs + stillMs;
   }
 
-  /** `alive`: a claim whose holder lives. `over`: all claims were taken. Undefined: look again soon. */
+  /** Polls the claims. Returns `alive` if one was renewed, `over` once all are revoked, or undefined if the caller should poll again. */
   look(nowMs: number): { readonly alive: string } | 'over' | undefined {
     for (const [name, sign] of this.#signs) {
       const present = this.#claims.signOf(name);

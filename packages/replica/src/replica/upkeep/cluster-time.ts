@@ -1,8 +1,8 @@
 /**
  * This member's estimate of cluster time, the clock by which leases end (docs/decisions/0009-cluster-time.md).
  *
- * The state machine has a time that only the stamps of applied commands advance. Between two stamps every member continues it by
- * its own monotonic clock:
+ * The state machine has a time that only the stamps of applied commands advance. Between two stamps every member extrapolates that time
+ * with its own monotonic clock:
  *
  *     now = the state's time after the last stamp applied here + the time since it was applied here
  *
@@ -26,7 +26,7 @@
  * last 0.1 % longer. All of this holds to the millisecond, the unit of stamps.
  *
  * Liveness: a change of leaders loses the time from a command's proposal until the next leader applies it. While no member runs,
- * time stops, except for marks (lessor.ts). Neither shortens a lease.
+ * time stops, and it resumes from the last stamp (see marks in lessor.ts). Neither shortens a lease.
  */
 import type { Clock } from '../../seams/index.js';
 
@@ -49,8 +49,8 @@ export class ClusterTime {
   }
 
   /**
-   * Call it after each applied command with a time, even if the state's time `stampedMs` has not changed. `isOwn`: this member stamped
-   * the command, in the term in which it still leads.
+   * Call after applying any timestamped command, even if the state's time `stampedMs` did not change. `isOwn` is true if this member
+   * stamped the command as the leader of the current term.
    */
   follow(stampedMs: number, isOwn: boolean): void {
     if (isOwn) return;

@@ -22,7 +22,7 @@ export interface ClusterVersionOwner {
   readonly raft: Pick<Raft, 'config' | 'propose'>;
   readonly trace: Tracer;
   store(): Pick<Store, 'clusterVersion'>;
-  /** The highest version that a member knows; undefined without contact to it. */
+  /** The highest version that a member supports; undefined if it is not connected. */
   versionOf(member: MemberId): number | undefined;
   nameOf(member: MemberId): string;
 }
@@ -45,7 +45,7 @@ export class ClusterVersion {
     this.#owner = owner;
   }
 
-  /** Refuses a command that some member may not know. Check every command before it is proposed or forwarded. */
+  /** Refuses a command that some member may not support. Check every command before it is proposed or forwarded. */
   refusalOf(data: Uint8Array): Failure | undefined {
     const needed = versionOf(data);
     const { clusterVersion } = this.#owner.store();

@@ -14,7 +14,7 @@
  */
 import type { AppendMessage, MemberId } from '@quorate/raft';
 
-/** The notice for one member. The object stays while there is no message: notices come and go with every write (see NumberWindow). */
+/** A member's pending commit notice. The object is reused, because changing the Map on every write burdens the GC (see NumberWindow). */
 interface Notice {
   message: AppendMessage | undefined;
   isOld: boolean;
@@ -59,7 +59,7 @@ export class CommitNotices {
     this.#send(message);
   }
 
-  /** Sends the notices that were waiting at the last call. True if others still wait: call it again after a pause. */
+  /** Sends the notices that were already pending at the previous call. Returns true if newer notices remain, so another call is needed. */
   sendOld(): boolean {
     for (const [to, notice] of this.#notices) {
       if (notice.isOld) this.sendTo(to);
@@ -68,7 +68,7 @@ export class CommitNotices {
     return this.hasWaiting;
   }
 
-  /** Sends all notices at the end of leadership, and forgets the members: they may change until this one leads again. */
+  /** Flushes all notices when leadership ends, and clears the per-member state because the membership may change. */
   sendAll(): void {
     for (const to of this.#notices.keys()) this.sendTo(to);
     this.#notices.clear();

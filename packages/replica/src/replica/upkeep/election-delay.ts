@@ -12,7 +12,7 @@ import type { RandomStream } from '../../seams/index.js';
 /** Length of all slots together, as a share of the election timeout. */
 const SPREAD = 1 / 3;
 
-/** Least number of delays that a random attempt draws from. With fewer, voters would split the votes again and again. */
+/** Minimum number of distinct random delays. With fewer, split votes would keep recurring. */
 const DRAWS_MIN = 5;
 
 /** The fields of a state machine that a delay depends on. */
@@ -22,7 +22,7 @@ export interface AppliedElections {
   readonly appliedTerm: number;
 }
 
-/** Returns a function that draws the ticks in addition to an election timeout. */
+/** Returns a function that picks the jitter, in ticks, to add to the election timeout. */
 export function electionDelays(
   self: MemberId,
   random: RandomStream,

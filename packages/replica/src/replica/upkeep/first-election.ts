@@ -10,7 +10,7 @@ import { type ConfigState, type MemberId, majorityOf, NO_MEMBER } from '@quorate
 
 /** Term of the entries that founders write; it has no leader. */
 const FOUNDING_TERM = 1;
-/** Heartbeats to wait for in a cluster that has had a leader. */
+/** Heartbeat intervals to wait for an existing leader before campaigning. Does not apply to a new cluster. */
 const HEARTBEATS_AWAITED = 2;
 
 /** The fields of a Raft that an election needs. */
@@ -30,7 +30,7 @@ export class FirstElection {
   readonly #self: MemberId;
   readonly #heartbeatTicks: number;
   readonly #hasMet: (id: MemberId) => boolean;
-  /** Defined once a quorum has connected. */
+  /** Tick at which to campaign; undefined until a quorum has connected. */
   #dueTick: number | undefined;
   /** Term for which #dueTick was computed. */
   #term = 0;
@@ -48,7 +48,7 @@ export class FirstElection {
     this.#isOver ||= raft.leader !== NO_MEMBER;
     // The list of voters is complete only when all committed entries are applied.
     if (this.#isOver || applied.appliedIndex < raft.commit) return false;
-    // In a new term another member is a candidate, and may have this member's vote.
+    // Restart the wait when the term changes: another member is campaigning and may already have this member's vote.
     if (this.#dueTick === undefined || raft.term !== this.#term) {
       this.#dueTick = this.#turnOf(applied.config, raft.term, nowTick);
       this.#term = raft.term;

@@ -2,7 +2,7 @@
  * Decides when the leader compacts history, and at which revision.
  *
  * `periodic`: a revision stays readable for at least the retention after it was superseded, and at most a tenth longer. `revision`:
- * the latest revisions stay, as many as configured. In both modes, revisions stay that a watch needs to catch up.
+ * the latest revisions stay, as many as configured. In both modes, revisions are kept while a watch needs them to catch up.
  *
  * A budget of memory limits the history in every mode, `off` included. Revisions that a watch needs are exempt until the history
  * exceeds WATCH_BUDGETS times the budget: a client that pauses for a moment must not lose its watch to a burst of writes.
@@ -29,7 +29,7 @@ interface WeightSample {
   readonly historyBytes: number;
 }
 
-/** Number of samples per retention, and per budget. */
+/** Number of samples taken over the retention period and over the memory budget, respectively. */
 const TIME_SAMPLES = 10;
 const WEIGHT_SAMPLES = 8;
 const WATCH_BUDGETS = 4;
@@ -38,7 +38,7 @@ export class HistoryKeeper {
   readonly #options: HistoryOptions;
   #times: TimeSample[] = [];
   #weights: WeightSample[] = [];
-  /** Size of the history at the last compaction that the budget forced, or later if it has shrunk since; 0 without one. */
+  /** Smallest history size since the memory budget last forced a compaction; 0 while within the budget. */
   #forcedAtBytes = 0;
 
   constructor(options: HistoryOptions) {
@@ -91,7 +91,7 @@ export class HistoryKeeper {
     }
     if (historyMode === 'off') return 0;
     const revision = view.revision - historyRetentionRevisions;
-    // In steps, because each compaction visits all keys.
+    // Compact in batches of revisions, because each compaction visits all keys.
     return revision - view.compactRevision >= Math.max(1, historyRetentionRevisions / TIME_SAMPLES) ? revision : 0;
   }
 

@@ -54,11 +54,11 @@ const late: Failure = failure('timeout', 'rejected', 'the request could not be d
 export class LeaderDuties {
   readonly #options: LeaderDutiesOptions;
   readonly #owner: LeaderDutiesOwner;
-  /** Requests to repeat at each tick: another change is in progress, or members are silent. */
+  /** Requests to retry at each tick, blocked by another configuration change or by unresponsive members. */
   #retries: AdminRequest[] = [];
   /** When each request arrived. */
   readonly #askedTicks = new WeakMap<AdminRequest, number>();
-  /** Requests that end when another member leads. */
+  /** Leadership transfer requests, which complete when another member becomes leader. */
   #transfers: AdminRequest[] = [];
   /** Requests for the next leader, after this one has handed over. */
   #handOvers: AdminRequest[] = [];
@@ -104,13 +104,13 @@ export class LeaderDuties {
         this.#succeed(request, operation.member);
         break;
       case 'places':
-        // The router answers other members. This member has forwarded nothing to itself.
+        // Nothing to look up: the router handles this query for peers, and a leader forwards nothing to itself.
         this.#succeed(request, this.#options.memberId);
         break;
     }
   }
 
-  /** Number of requests that are waiting here. They are not among those of Requests. */
+  /** Number of admin requests queued here. Requests.pending does not include them. */
   get pending(): number {
     return this.#retries.length + this.#transfers.length + this.#handOvers.length;
   }
@@ -134,7 +134,7 @@ export class LeaderDuties {
       return;
     }
     if (leader !== NO_MEMBER) for (const request of this.#transfers.splice(0)) this.#succeed(request, leader);
-    // Never proposed, so they can go to the next leader.
+    // These requests were never proposed, so they can safely be resubmitted to the next leader.
     for (const request of [...this.#handOvers.splice(0), ...this.#retries.splice(0)]) this.#owner.resubmit(request);
   }
 
@@ -178,7 +178,7 @@ export class LeaderDuties {
     }
   }
 
-  /** Repeats a request that was refused only because members are silent, until all live members must have sent something. */
+  /** Fails a request. If the only obstacle is members not yet heard from, first retries for up to an election timeout. */
   #refuse(request: AdminRequest, plan: { readonly failure: Failure; readonly transient: Transience }): void {
     const { transient, failure: reason } = plan;
     const sinceTick = transient === 'silence' ? this.#askedTick(request) : this.#leaderSinceTick;
@@ -277,7 +277,7 @@ export class LeaderDuties {
     }
     const applied = (): void => {
       const urls = this.#owner.state().directory.get(publication.id)?.peerUrls.join(',');
-      // The directory takes all fields except peer URLs that another member got first.
+      // Check that the peer URLs were applied: the directory ignores them if another member took one first.
       const isTaken = publication.peerUrls !== undefined && publication.peerUrls.join(',') !== urls;
       if (isTaken) request.done(failure('member-exists', 'rejected', 'another member has one of the URLs'));
       else this.#succeed(request, publication.id);
@@ -307,7 +307,7 @@ export class LeaderDuties {
     }
   }
 
-  /** Ends requests. The outcome of a transfer is unknown: it has begun and may succeed without this member. */
+  /** Fails the matching requests. Leadership transfers fail as "outcome unknown", because they have begun and may still succeed. */
   #endIf(isOver: (request: AdminRequest) => boolean, reason: Failure): void {
     const isLeft = (request: AdminRequest): boolean => !isOver(request);
     const untried = [...this.#retries, ...this.#handOvers].filter(isOver);

@@ -36,12 +36,12 @@ export class Leaderless {
     this.#patienceTicks = this.#electionTicks;
   }
 
-  /** No request should wait for a leader any longer. */
+  /** True once requests that are waiting for a leader should time out. */
   get isLong(): boolean {
     return this.#ticks >= this.#patienceTicks;
   }
 
-  /** Proposed requests should end, too, although another member may still commit them. */
+  /** True once proposed requests should also time out, although another member may still commit them. */
   get isVeryLong(): boolean {
     return this.#ticks >= this.#patienceTicks + this.#electionTicks;
   }

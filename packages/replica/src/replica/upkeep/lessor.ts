@@ -1,5 +1,5 @@
 /**
- * Ends expired leases. The leader proposes it, and the state machine decides by the replicated deadline and the proposal's stamp, so a
+ * Expires leases. The leader proposes the expiry, and the state machine decides by the replicated deadline and the proposal's stamp, so a
  * lease stays if its renewal was applied first.
  *
  * A leader that has paused must not end leases at once [B71]. If another member leads by then, its proposals do not commit. If it
@@ -7,7 +7,7 @@
  * because clients have yet to find it. The time between two ticks shows a pause.
  *
  * One proposal is in progress at a time, because two would name the same leases. The next one follows when it is applied, so that many
- * leases that expire together end quickly, in entries that leave room for others.
+ * leases that expire together end quickly, in small entries that do not block other requests.
  *
  * Marks: while there are leases and no command carries a time, an empty proposal advances the replicated time every TIME_MARK_MS.
  * After a restart of all members, leases last longer by the time since the last stamp, about TIME_MARK_MS at most.
@@ -17,7 +17,7 @@ import type { LeaseId, Store } from '../../store/index.js';
 import { EXPIRED_AT_ONCE_MAX, TIME_MARK_MS } from '../common/limits.js';
 import type { ClusterTime } from './cluster-time.js';
 
-/** Heartbeat intervals between two ticks after which this member counts as paused [E31]. */
+/** A gap between ticks longer than this many heartbeat intervals means that the process was paused [E31]. */
 const STANDSTILL_HEARTBEATS = 3;
 
 export interface LessorOptions {
@@ -30,9 +30,9 @@ export interface LessorOwner {
   readonly clock: Clock;
   readonly time: ClusterTime;
   store(): Store;
-  /** The present term if this member leads and has applied an entry of it; else undefined. */
+  /** The current term if this member is the leader and has applied an entry of that term; otherwise undefined. */
   leaderTerm(): number | undefined;
-  /** Proposes to end these leases now; `over` is called when the proposal has ended. False if it cannot be proposed. */
+  /** Proposes expiring these leases, and calls `over` on success or failure. Returns false if the proposal is not accepted. */
   propose(leases: readonly LeaseId[], over: () => void): boolean;
 }
 
@@ -41,7 +41,7 @@ export class Lessor {
   readonly #owner: LessorOwner;
   #term: number | undefined;
   #lastTickMs: number;
-  /** Until then no lease ends. */
+  /** End of the grace period, during which no lease expires. */
   #graceUntilMs = 0;
   #isUnderWay = false;
 
@@ -82,10 +82,10 @@ export class Lessor {
 
   #over([first]: readonly LeaseId[]): void {
     this.#isUnderWay = false;
-    // With a corrupt alarm the store ends no lease.
+    // Check that the lease is really gone: the store expires no leases while a corruption alarm is active.
     const hasEnded = first !== undefined && this.#owner.store().lease(first) === undefined;
     const nowMs = this.#owner.clock.nowMs();
-    // After a new term or a pause the next tick begins a new grace period.
+    // Continue with the next batch, unless the term changed or the process paused. In that case the next tick starts a grace period.
     if (hasEnded && this.#owner.leaderTerm() === this.#term && !this.#stoodStill(nowMs)) this.#endWhatIsDue(nowMs);
   }
 }

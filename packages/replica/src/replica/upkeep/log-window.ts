@@ -6,7 +6,7 @@ import type { Entry } from '@quorate/raft';
 import { LOG_MEMORY_BYTES, LOG_MEMORY_BYTES_MAX, LOG_MEMORY_STEP_BYTES } from '../common/limits.js';
 
 export class LogWindow {
-  /** The last index of each full step, oldest first. */
+  /** The log is counted in steps of `#stepBytesMax` bytes. This lists the last index of each full step, oldest first. */
   readonly #steps: number[] = [];
   #stepBytes = 0;
   readonly #stepBytesMax: number;
@@ -16,14 +16,14 @@ export class LogWindow {
   }
 
   appendedAll(entries: readonly Entry[]): void {
-    // No iterator: see Applier.
+    // An indexed loop avoids iterator allocations; see Applier.
     for (let at = 0; at < entries.length; at += 1) {
       const { index, data } = entries[at] as Entry;
       this.appended(index, data.length);
     }
   }
 
-  /** Counts an appended entry. One that replaces another is counted too, which makes the estimate too high. */
+  /** Counts an appended entry. Overwritten entries are not subtracted, so the size may be overestimated. */
   appended(index: number, bytes: number): void {
     this.#stepBytes += bytes;
     if (this.#stepBytes < this.#stepBytesMax) return;

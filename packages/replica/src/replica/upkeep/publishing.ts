@@ -1,4 +1,4 @@
-/** Publishes this member's present name and addresses whenever the directory has others. */
+/** Publishes this member's name and addresses whenever they differ from its record in the directory. */
 
 import type { ReplicaOptions } from '../common/options.js';
 import type { Directory, DirectoryMember, Publication } from '../members/directory.js';
@@ -20,7 +20,7 @@ export class Publishing {
     this.#administer = administer;
   }
 
-  /** Call it at each tick with a leader. */
+  /** Call at each tick while a leader is known. */
   tick(directory: Directory): void {
     if (this.#isUnderWay) return;
     const publication = publicationOf(this.#publisher, directory);
@@ -49,8 +49,8 @@ export function publicationOf(publisher: Publisher, directory: Directory): Publi
 }
 
 /**
- * Corrects the scheme of this member's URL, once everything else is published: members ignore a publication with a peer URL that another
- * member has.
+ * Corrects the scheme (http or https) of this member's peer URL. Published last and separately, because the update is ignored if another
+ * member already has the URL.
  */
 function schemePublication(
   { memberId: id, peerAddress, isPeerSecure }: Publisher,

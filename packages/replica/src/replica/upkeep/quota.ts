@@ -2,16 +2,16 @@
  * The quota of the store: how much memory keys, values and history may need before writes that add data are refused.
  *
  * The leader checks it before it proposes a put, a transaction with a put in any branch, or a new lease. While the no-space alarm is
- * active, it refuses them. The first one without room raises the alarm and is proposed after it, so the state machine refuses it
- * (except for a new lease), and the member that answers already has the alarm. Deletes, compactions, renewed and revoked leases and
- * alarms always pass. The store may exceed the quota by the writes in progress (uncommittedBytesMax in limits.ts).
+ * active, it refuses them. The first write over the quota is proposed right after the alarm that it raises, so the state machine refuses
+ * the write (except for a new lease), and the member that answers already has the alarm. Deletes, compactions, renewed and revoked leases
+ * and alarms always pass. The store may exceed the quota by the writes in progress (uncommittedBytesMax in limits.ts).
  *
  * There are two limits: one for all memory, and one for the part on the JavaScript heap, which long keys reach first. A limit grows
  * if the store is already larger when this member becomes the leader. Otherwise an update from a release with a larger limit
  * would stop all writes.
  *
- * The alarm ends by itself when the store needs less than QUOTA_CLEAR of the quota, and has room for the write that raised it. At the quota
- * itself, the next put would raise it again. An alarm that an operator raised while there was room stays.
+ * The alarm ends by itself when the store needs less than QUOTA_CLEAR of the quota, and has room for the write that raised it. Without that
+ * margin, the next put would raise the alarm again. An alarm that an operator raised while there was room stays.
  */
 import type { Platform } from '../../seams/index.js';
 import { type Alarm, type Command, decodeCommand, type ErrorResponse, mayPut, type Store } from '../../store/index.js';
@@ -28,9 +28,9 @@ export class Quota {
   readonly #options: QuotaOptions;
   #bytesMax = 0;
   #heapBytesMax = 0;
-  /** Members whose alarms this leader ends by itself: alarms from before its term, and those that were active without room. */
+  /** Members whose alarms may be cleared automatically: the alarm predates this term, or was active while the store was nearly full. */
   #mine = new Set<number>();
-  /** Memory that the write needs for which this leader raised the alarm, in bytes; 0 if it raised none. */
+  /** Bytes needed by the write that made this leader raise the alarm; 0 if it raised none. */
   #lackedBytes = 0;
 
   constructor(platform: Platform, options: QuotaOptions, store: Store) {
@@ -58,12 +58,12 @@ export class Quota {
     if (!isFull && !isAlarmed) return 'fits';
     if (!adds(decodeCommand(this.#platform, data).operation)) return 'fits';
     if (isAlarmed) return 'refused';
-    // A write that never fits must not keep the alarm for ever.
+    // Cap the size, so that a write too large ever to fit cannot keep the alarm active forever.
     this.#lackedBytes = Math.min(addedBytes, this.#bytesMax / 2);
     return 'full';
   }
 
-  /** The alarm to end, if any. Call it at each tick of a leader. `isNew`: its term has just begun. */
+  /** Returns an alarm that can be cleared, if any. Call at each tick on the leader, with `isNew` set on the first tick of its term. */
   review(store: Store, isNew: boolean): Alarm | undefined {
     if (isNew) {
       this.#makeWay(store);
@@ -102,7 +102,7 @@ function grown(bytes: number, bound: number, boundMax: number = bound): number {
 
 function noSpaceAlarms(store: Store): readonly Alarm[] {
   const alarms = store.alarms();
-  // Called for every write.
+  // This runs on every write, so avoid allocating when there are no alarms.
   return alarms.length === 0 ? alarms : alarms.filter(({ alarm }) => alarm === 'no-space');
 }
 

@@ -1,6 +1,6 @@
 /**
- * Knows when a member is at rest: for an election timeout there were only heartbeats. The next ticks can then come together, because each
- * wake-up of a process costs more than the tick.
+ * Detects that a member is idle: it has seen only heartbeats for an election timeout. Ticks can then be batched, because waking the process
+ * costs more than a tick does.
  */
 export interface RestOptions {
   readonly electionTicks: number;
@@ -16,16 +16,16 @@ export class Rest {
     this.#options = options;
   }
 
-  /** Call it at each tick. `isBusy`: something waits for ticks. */
+  /** Call at each tick. `isBusy` is true if pending work depends on timely ticks. */
   tick(lastIndex: number, isBusy: boolean): void {
     this.#ticks = isBusy || lastIndex !== this.#lastIndex ? 0 : this.#ticks + 1;
     this.#lastIndex = lastIndex;
   }
 
-  /** Number of ticks that may come late, together with the one after them. `idleTicks`: those in which Raft does nothing. */
+  /** Number of ticks that may be deferred and batched with the following tick. Raft has nothing to do for the next `idleTicks`. */
   ticksTogether(idleTicks: number): number {
     const { electionTicks, heartbeatTicks } = this.#options;
-    // A heartbeat wakes a follower in time, so its own timer seldom does.
+    // Allow two heartbeat intervals, so that a follower is usually woken by the next heartbeat before its own timer fires.
     return this.#ticks < electionTicks ? 0 : Math.min(idleTicks, 2 * heartbeatTicks);
   }
 }

@@ -25,7 +25,7 @@ interface Follower {
   tick: number;
   commit: number;
   spare: HeartbeatMessage | undefined;
-  /** Round of the spare that waited at the last call of sendOld(); 0: none. */
+  /** Round of the heartbeat that was postponed as of the previous sendOld() call; 0 if none. */
   oldRound: number;
 }
 
@@ -42,7 +42,7 @@ export class SpareHeartbeats {
     this.#send = send;
   }
 
-  /** Call it after Raft has taken the answer to a heartbeat. */
+  /** Call after Raft has processed a heartbeat response. */
   answered(): void {
     const { confirmed, acknowledged } = this.#rounds;
     if (confirmed === this.#confirmed) return;
@@ -53,7 +53,7 @@ export class SpareHeartbeats {
     });
   }
 
-  /** True if the heartbeat now waits for sendOld(). False: send it at once. */
+  /** Returns true if the heartbeat was postponed until sendOld(), or false if the caller must send it now. */
   postpone(message: HeartbeatMessage, tick: number): boolean {
     const { to, commit, readContext } = message;
     const follower = this.#followers.get(to);
@@ -65,12 +65,12 @@ export class SpareHeartbeats {
     const isSpare = !isNeeded && readContext > 0 && follower.tick === tick && follower.commit === commit;
     follower.tick = tick;
     follower.commit = commit;
-    // The answer to a later round confirms the earlier ones too.
+    // Any older postponed heartbeat can be dropped: the response to a later round also confirms earlier rounds.
     follower.spare = isSpare ? message : undefined;
     return isSpare;
   }
 
-  /** Sends spares where a round has been open since the last call. True if others still wait: call it again after a pause. */
+  /** Sends postponed heartbeats whose round is still unconfirmed since the previous call. Returns true if another call is needed. */
   sendOld(): boolean {
     const { confirmed } = this.#rounds;
     let isWaiting = false;

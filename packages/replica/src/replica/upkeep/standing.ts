@@ -1,10 +1,11 @@
 /**
- * Decides whether a member may go on. It must stop if it was removed, or if its folder is not the one in which it voted and acknowledged
- * entries: going on under the same id would break those promises [B35]. founding.ts checks the same before a member is founded.
+ * Decides whether a member may keep running. It must stop if it was removed, or if its folder is not the one in which it voted and
+ * acknowledged entries: going on under the same id would break those promises [B35]. founding.ts checks the same before a member is
+ * founded.
  *
  * Reports of a removal [M7] may be wrong: a member that was made a cluster of its own has removed all others, which go on without it. So
- * reports count at once only if the other voters are no quorum. Otherwise they count after REMOVAL_PATIENCE_ELECTIONS without a
- * leader, because a member that was removed while it was down may reach only one member that knows.
+ * reports are trusted at once only if no quorum is possible without the reporters. Otherwise they are trusted after
+ * REMOVAL_PATIENCE_ELECTIONS without a leader, because a member that was removed while it was down may reach only one member that knows.
  *
  * Strangers [M6]: a founder that has lost its folder can found the same cluster again, with the same ids (decision 0010). Its new
  * entries have the indexes and terms of other entries in the former log, and the two must never mix. So a member that is alone in its
@@ -40,7 +41,7 @@ export function reasonToStop(
   return impostorOf(self, directory) ?? strangerOf(self.memberId, state, raft, met);
 }
 
-/** Whether a member stops because the members in `reporters` refuse it as removed. */
+/** Whether this member should stop, given that the peers in `reporters` say it was removed. */
 export function isGivenUp(
   config: ConfigState,
   reporters: ReadonlySet<MemberId>,
@@ -48,7 +49,7 @@ export function isGivenUp(
   electionTicks: number,
 ): boolean {
   if (reporters.size === 0) return false;
-  // Without known voters it was never part of a quorum.
+  // A member that knows of no voters has never been part of a quorum, so it can safely stop.
   if (config.voters.length === 0 || leaderlessTicks >= REMOVAL_PATIENCE_ELECTIONS * electionTicks) return true;
   return voteResult(config, (id) => !reporters.has(id)) === 'lost';
 }
@@ -57,7 +58,7 @@ export function isOnlyVoter({ voters, votersOutgoing }: ConfigState, id: MemberI
   return voters.length === 1 && voters[0] === id && votersOutgoing.length === 0;
 }
 
-/** Refuses a member whose id belongs to another folder: its own folder lacks the votes in that one. */
+/** Returns a failure if this member's id is bound to a different data folder, whose recorded votes this folder lacks. */
 export function impostorOf({ memberId, folderOfGivenId }: Self, directory: Directory): Failure | undefined {
   if (folderOfGivenId === undefined) return undefined;
   const taken = directory.get(memberId)?.instance ?? '';
@@ -66,7 +67,7 @@ export function impostorOf({ memberId, folderOfGivenId }: Self, directory: Direc
   return failure('data-folder', 'rejected', reason);
 }
 
-/** True for an unknown member if this one is alone in its configuration. With other voters, a later leader may have added it. */
+/** True if `id` is unknown and this member is the only voter. With other voters, a newer leader could have added `id`. */
 export function isStranger(
   id: MemberId,
   self: MemberId,
@@ -76,8 +77,8 @@ export function isStranger(
 }
 
 /**
- * Refuses to go on alone when an unknown member of the same cluster has connected. A member that was made a cluster of its own goes on:
- * the others may have added members since.
+ * Returns a failure if this member is the only voter but an unknown member of the same cluster has connected. Skipped after
+ * `--force-new-cluster`, because the original cluster may have added members since.
  */
 function strangerOf(self: MemberId, state: Applied, raft: Consensus, met: Iterable<MemberId>): Failure | undefined {
   const { appliedIndex, appliedTerm } = state;

@@ -1,5 +1,5 @@
 /**
- * Proposals of the leader that keep the store in order: the end of leases, compactions, alarms, and the cluster's version. All members
+ * Store maintenance that the leader proposes: lease expiry, compactions, alarms, and the cluster's version. All members
  * take samples of the history, and report to the leader which revisions their watchers need.
  *
  * One proposal of each kind is in progress at a time.
@@ -37,7 +37,7 @@ export interface StoreDutiesOwner {
   neededRevisions(): NeededRevisions;
   /** Sends a request about the membership to the leader. */
   administer(operation: AdminOperation, done: () => void): void;
-  /** The highest version that a member knows; undefined without contact to it. */
+  /** The highest version that a member supports; undefined if it is not connected. */
   versionOf(member: MemberId): number | undefined;
   nameOf(member: MemberId): string;
   requestTurn(): void;
@@ -104,7 +104,7 @@ export class StoreDuties {
     this.#reviewAlarms(store, isNew);
   }
 
-  /** Refuses a command that is too long, or that some member may not know. */
+  /** Refuses a command that is too long, or that some member may not support. */
   refusalOf(data: Uint8Array): Failure | undefined {
     if (data.length > COMMAND_BYTES_MAX) return commandTooLarge(data.length, COMMAND_BYTES_MAX);
     return this.#version.refusalOf(data);
@@ -121,8 +121,8 @@ export class StoreDuties {
   }
 
   /**
-   * At the leader: refuses a command for which there is no room. The first one raises the alarm and is proposed after it: the state
-   * machine refuses it.
+   * On the leader: rejects commands that add data while the no-space alarm is active. The first command over the quota raises the alarm and
+   * is still proposed, so the state machine rejects it.
    */
   checkQuota(data: Uint8Array): ErrorResponse | undefined {
     const store = this.#owner.store();
@@ -138,7 +138,7 @@ export class StoreDuties {
     this.#reports.set(member, { revision, pausedRevision, untilTick });
   }
 
-  /** The present term if this member leads and has applied an entry of it, and so all entries of earlier terms; else undefined. */
+  /** The current term if this member is the leader and has applied an entry of that term (and so all earlier entries); else undefined. */
   #term(): number | undefined {
     const { raft } = this.#owner;
     return raft.role === 'leader' && this.#owner.appliedTerm() === raft.term ? raft.term : undefined;
@@ -161,7 +161,7 @@ export class StoreDuties {
 
   /** The lowest revisions that watchers at any member need. */
   #needed(): NeededRevisions {
-    // The other members have yet to report to a new leader: their watchers may need everything.
+    // A new leader keeps all revisions until the other members have had time to report what their watchers need.
     if (this.#nowTick - this.#leaderSinceTick < 2 * this.#reportTicks) return { revision: 0 };
     let { revision, pausedRevision } = this.#owner.neededRevisions();
     for (const [member, hold] of this.#reports) {
