@@ -134,6 +134,6 @@ class Reader {
     const left = this.#bytes.length - this.#offset;
     if (length > left) this.fail(`context of ${length} bytes cut short to ${left}`);
     if (length < left) this.fail(`${left - length} bytes too many`);
-    return this.#bytes.slice(this.#offset);
+    return new Uint8Array(this.#bytes.subarray(this.#offset));
   }
 }

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { directDoor, inspectSnapshot, type Member, open, openStandalone, restore } from '../src/index.js';
+import { HeldFolder } from '../src/replica/tenure/tenure.js';
 import type { Store } from '../src/store/index.js';
 import { freePorts } from '../src/testing/index.js';
 
@@ -88,6 +89,26 @@ describe('a saved state', () => {
       const hash = member.door.store().hash();
       assert.equal(hash.kind === 'hash' && hash.hash, plain.hash);
     });
+  });
+
+  it('may arrive in one Buffer that its source fills again and again', async () => {
+    const whole = Buffer.concat(await withFilled((member) => Promise.resolve(save(member))));
+    function* refilled(): Generator<Uint8Array> {
+      const buffer = Buffer.alloc(997);
+      for (let at = 0; at < whole.length; at += buffer.length) yield buffer.subarray(0, whole.copy(buffer, 0, at));
+    }
+    assert.deepEqual(await inspectSnapshot(refilled()), await inspectSnapshot([whole]));
+  });
+
+  it('is not restored into a folder that another machine has taken meanwhile', async (t) => {
+    const source = await withFilled((member) => Promise.resolve(save(member)));
+    t.mock.getter(HeldFolder.prototype, 'isDoubtful', () => true);
+    t.mock.method(HeldFolder.prototype, 'confirm', (done: (error: Error) => void) =>
+      setImmediate(done, new Error('taken')),
+    );
+    const dir = folder();
+    await assert.rejects(restore({ source, dir, name: 'default' }), /taken/);
+    assert.deepEqual(readdirSync(dir), []);
   });
 
   it('is refused if any part is missing or damaged', async () => {

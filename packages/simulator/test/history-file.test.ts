@@ -79,3 +79,9 @@ test('a file that is no history is refused with the line and the reason', () => 
     );
   }
 });
+
+test('the deletion of a key that did not exist needs no new revision', () => {
+  const deletion = { key: 'a', kind: 'delete', outcome: 'ok', existed: false, revision: 5 };
+  const lines = [1, 3].map((invokedMs) => JSON.stringify({ ...deletion, invokedMs, endedMs: invokedMs + 1 }));
+  assert.deepEqual(judgeHistory(readHistory(lines.join('\n'))).violations, []);
+});

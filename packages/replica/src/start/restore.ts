@@ -192,6 +192,7 @@ class Target {
     this.#isNew = !existsSync(dir);
     const lock = await claim(dir);
     const disk = new FileDisk(dir);
+    disk.guardBy(lock);
     try {
       // Another process may have written files before the folder was locked.
       requireEmpty(dir);

@@ -135,7 +135,7 @@ export class Leases {
 
   /** Adds a lease with a new id. */
   grant(info: LeaseInfo): void {
-    if (this.#byId.has(info.lease)) throw new Error(`lease ${info.lease} is grant twice`);
+    if (this.#byId.has(info.lease)) throw new Error(`lease ${info.lease} is granted twice`);
     const lease = new Lease(info, this.#order.push(info), this.#heap.length);
     this.#byId.set(info.lease, lease);
     this.#heap.push(lease);

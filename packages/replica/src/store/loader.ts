@@ -56,6 +56,11 @@ export class StoreLoader<Store> {
     this.#reader.push(chunk);
   }
 
+  /** Throws a StoreCodecError unless the whole stream has been pushed. */
+  checkComplete(): void {
+    this.#reader.finish();
+  }
+
   /** Does a slice of the work of finish(), after the whole stream has been pushed. True while there is more. */
   prepare(): boolean {
     return this.#reader.isDone && this.#indexChanges().step();

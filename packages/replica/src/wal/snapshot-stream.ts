@@ -141,7 +141,8 @@ export class SnapshotUnframer {
   }
 
   #readPrefix(prefix: Uint8Array): void {
-    const start = prefix.slice();
+    // The chunk may be a Buffer, whose slice() does not copy.
+    const start = new Uint8Array(prefix);
     const restBytes = snapshotHeaderBytes(this.#name, start) - start.length;
     this.#expect(restBytes, (rest) => this.#readHeader(joined(start, rest)));
   }
@@ -155,7 +156,7 @@ export class SnapshotUnframer {
   readonly #readBlockHeader = (part: Uint8Array): void => {
     const length = blockLength(part);
     if (length > BLOCK_BYTES_MAX) throw this.#corrupt(`a block of ${length} bytes`);
-    const header = part.slice();
+    const header = new Uint8Array(part);
     this.#expect(length === 0 ? BLOCK_END_BYTES - BLOCK_HEADER_BYTES : length, (body) => this.#readBlock(header, body));
   };
 

@@ -283,6 +283,17 @@ describe('a snapshot that is being sent', () => {
     pair.checkArrived();
   });
 
+  it('leaves no file for the next start when it ends early', () => {
+    const pair = new Pair();
+    pair.sender.start(RECEIVER, 3, pair.state.freeze());
+    pair.run((message) => {
+      if (message.kind === 'snapshot-chunk' && message.offset > CHUNK_BYTES) Object.assign(message, { last: true });
+      return message.kind !== 'snapshot-chunk' || message.offset <= 2 * CHUNK_BYTES;
+    });
+    assert.deepEqual(pair.outcomes, [`${RECEIVER} failed`]);
+    assert.deepEqual(pair.disk.list('snapshots'), []);
+  });
+
   it('is refused when its bytes are damaged', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());

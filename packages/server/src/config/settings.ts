@@ -176,7 +176,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   electionTimeoutMs: setting(
     'QUORATE_ELECTION_TIMEOUT',
     duration(50, 5 * MINUTE_MS),
-    'a member that hears no leader for this long, or up to twice as long at random, starts an election',
+    'a member that hears no leader for this long, or up to a third longer, starts an election',
     { default: 500, option: 'electionMs' },
   ),
   snapshotLogBytesMin: setting(

@@ -65,8 +65,8 @@ export function inOrderOfBeginnings(a: Span, b: Span): number {
   return a.invokedMs - b.invokedMs;
 }
 
-function isChange({ kind, swapped, found }: Operation): boolean {
-  return kind === 'put' || (kind === 'swap' && swapped) || (kind === 'delete' && found !== null);
+function isChange({ kind, swapped, found, existed }: Operation): boolean {
+  return kind === 'put' || (kind === 'swap' && swapped) || (kind === 'delete' && (existed ?? found !== null));
 }
 
 export function describeOperation(operation: Operation): string {

@@ -48,7 +48,7 @@ export function* figureEight(stage: Stage): Plan {
 
   const leaderTerm = leader.replica?.raft.term ?? 0;
   for (const member of voters) stage.release(member);
-  stage.allow([overwritten === leader ? holder : other, ...voters.slice(0, 2)]);
+  stage.allow([other, ...voters.slice(0, 2)]);
   yield* stage.until(() => stage.isSucceeded(leaderTerm), 8);
 }
 

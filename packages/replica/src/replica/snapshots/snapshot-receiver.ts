@@ -157,6 +157,8 @@ export class SnapshotReceiver {
     transfer.isWhole = chunk.last;
     try {
       transfer.loader.push(bytes);
+      // The next start would load a finished file, so a truncated state must be refused before that.
+      if (chunk.last) transfer.loader.checkComplete();
     } catch (error) {
       // Any leader would send the same format: halt, because this member needs a newer release.
       if (error instanceof StoreVersionError) throw error;

@@ -214,6 +214,11 @@ export class StateMachineLoader {
     this.#stream.push(chunk);
   }
 
+  /** Throws unless the whole stream has been pushed. */
+  checkComplete(): void {
+    this.#store.checkComplete();
+  }
+
   /** Does a slice of finish()'s work in advance; true while there is more. */
   prepare(): boolean {
     return this.#store.prepare();
