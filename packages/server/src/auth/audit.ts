@@ -8,16 +8,25 @@
 import { isUtf8 } from 'node:buffer';
 import { appendFileSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';
+import { basicOf, type Callers, textOf } from './callers.js';
 
 export interface AuditEntry {
   /** Undefined for an anonymous caller. */
   readonly user: string | undefined;
+  /** The name in a Basic header whose password was not accepted. */
+  readonly claimedUser?: string | undefined;
   /** host:port of the client. */
   readonly address: string;
   readonly call: string;
   readonly about?: object | undefined;
   /** `ok`, or the reason of the refusal or failure. */
   readonly outcome: string;
+  /** The store's revision after a Put, DeleteRange or Txn. */
+  readonly revision?: number | undefined;
+  /** The branch of a Txn that ran: true for `success`, false for `failure`. */
+  readonly succeeded?: boolean;
+  /** The same for its nested transactions, in the order in which they began. */
+  readonly nestedSucceeded?: readonly boolean[];
 }
 
 export interface Audit {
@@ -59,6 +68,15 @@ const TEXT_MAX = 1024;
 const ITEMS_MAX = 100;
 /** Maximum characters buffered for a slow disk. Further lines are dropped and counted. */
 const WAITING_MAX = 16 * 1024 * 1024;
+
+/** Names the caller. An unproven name is never the `user`, because anybody can send it. */
+export function whoOf(
+  caller: ReturnType<Callers['identify']>,
+  authorization = '',
+): Pick<AuditEntry, 'user' | 'claimedUser'> {
+  if (caller === 'unchecked') return { user: undefined, claimedUser: basicOf(authorization)?.name.slice(0, TEXT_MAX) };
+  return { user: typeof caller === 'object' ? textOf(caller.user) : undefined };
+}
 
 /** Returns the request's fields that are safe to log, or undefined if there are none. */
 export function aboutOf(request: unknown): object | undefined {
@@ -104,8 +122,9 @@ export class AuditLog implements Audit {
   #waitingLength = 0;
   /** The running write loop, or undefined when idle. */
   #writing: Promise<void> | undefined;
-  /** Lines lost since the last one that was written. */
+  /** Lost lines that the file does not report yet. */
   #gap = 0;
+  #isFailing = false;
 
   /** `target`: a path, or `stderr`. Throws if the file cannot be opened. `failed` is called once per run of consecutive write errors. */
   constructor(target: string, failed: (error: Error) => void) {
@@ -137,13 +156,15 @@ export class AuditLog implements Audit {
   async #write(): Promise<void> {
     while (this.#waiting.length > 0) {
       const lines = this.#waiting.length;
-      const isFirstError = this.#gap === 0;
+      const reported = this.#gap;
       try {
         await appendFile(this.#target, this.#take(), { mode: FILE_MODE });
-        this.#gap = 0;
+        this.#gap -= reported;
+        this.#isFailing = false;
       } catch (error) {
         this.#lose(lines);
-        if (isFirstError) this.#failed(error as Error);
+        if (!this.#isFailing) this.#failed(error as Error);
+        this.#isFailing = true;
       }
     }
     this.#writing = undefined;

@@ -54,6 +54,13 @@ export function textOf(name: string): string {
   return Buffer.from(name, 'latin1').toString('utf8');
 }
 
+/** Decodes a Basic header. Undefined if it is malformed. */
+export function basicOf(authorization: string): { readonly name: string; readonly password: string } | undefined {
+  const pair = Buffer.from(authorization.replace(BASIC, ''), 'base64').toString();
+  const colon = pair.indexOf(':');
+  return colon < 1 ? undefined : { name: pair.slice(0, colon), password: pair.slice(colon + 1) };
+}
+
 export class Callers {
   readonly #rights: () => StoreRights;
   readonly #options: CallerOptions;
@@ -104,11 +111,10 @@ export class Callers {
 
   /** Verifies a Basic header for which identify() returned `unchecked`. May reject with a PasswordsBusyError. */
   async check(authorization: string, address: string, isWanted?: () => boolean): Promise<Verdict> {
-    const pair = Buffer.from(authorization.replace(BASIC, ''), 'base64').toString();
-    const colon = pair.indexOf(':');
-    if (colon < 1) return { outcome: 'refused' };
-    const user = nameOf(pair.slice(0, colon));
-    const verdict = await this.#verify(user, pair.slice(colon + 1), address, isWanted);
+    const basic = basicOf(authorization);
+    if (basic === undefined) return { outcome: 'refused' };
+    const user = nameOf(basic.name);
+    const verdict = await this.#verify(user, basic.password, address, isWanted);
     const passwordRevision = this.#rights().auth.users.get(user)?.passwordRevision;
     if (verdict.outcome !== 'ok' || passwordRevision === undefined) return verdict;
     if (this.#checked.size >= CHECKED_MAX) this.#checked.clear();
@@ -131,15 +137,25 @@ export class Callers {
 
   async #verify(user: string, password: string, address: string, isWanted?: () => boolean): Promise<Verdict> {
     const host = address.slice(0, address.lastIndexOf(':'));
-    const waitMs = this.#failures.waitMs(user, host);
-    if (waitMs > 0) return { outcome: 'wait', waitMs };
+    let waitMs = 0;
+    const isThrottled = (): boolean => {
+      waitMs ||= this.#failures.waitMs(user, host);
+      return waitMs > 0;
+    };
+    if (isThrottled()) return { outcome: 'wait', waitMs };
     const pauseMs = this.#failures.pauseMs(host);
     if (pauseMs > 0) await delay(pauseMs);
     for (;;) {
       const { auth } = this.#rights();
       if (!auth.isEnabled) return { outcome: 'disabled' };
       const hash = auth.users.get(user)?.passwordHash;
-      const isRight = await isPassword(password, hash, isWanted);
+      // Logins ahead in the queue may fail meanwhile. This one is then neither hashed nor told whether it was right.
+      const isDue = (): boolean => !isThrottled() && isWanted?.() !== false;
+      const isRight = await isPassword(password, hash, isDue).catch((error: unknown) => {
+        if (!isThrottled()) throw error;
+        return false;
+      });
+      if (isThrottled()) return { outcome: 'wait', waitMs };
       // The password may have changed while it was checked.
       if (this.#rights().auth.users.get(user)?.passwordHash !== hash) continue;
       if (isRight) this.#failures.succeeded(user, host);

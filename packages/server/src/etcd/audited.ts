@@ -1,7 +1,8 @@
 /** Writes changes and refusals of etcd's calls to the audit log. */
-import { GRPC_CODES, type TxnRequest, type WatchResponse } from '@quorate/proto';
-import { type Audit, aboutOf } from '../auth/audit.js';
-import { type Callers, textOf } from '../auth/callers.js';
+import { GRPC_CODES, type TxnRequest, type TxnResponse, type WatchRequest, type WatchResponse } from '@quorate/proto';
+import { type Audit, type AuditEntry, aboutOf, whoOf } from '../auth/audit.js';
+import type { Callers } from '../auth/callers.js';
+import { THROTTLED } from './login-failures.js';
 import type { CallContext, Duplex, RpcFailure, Served } from './service.js';
 import { authorizationOf } from './services-by-caller.js';
 
@@ -28,28 +29,39 @@ const READS: ReadonlySet<string> = new Set([
 
 const DENIED: ReadonlySet<number> = new Set([GRPC_CODES.PERMISSION_DENIED, GRPC_CODES.UNAUTHENTICATED]);
 
+/** Denials whose codes other failures have too. */
+const DENIED_TEXTS: ReadonlySet<string> = new Set([
+  'etcdserver: user name is empty',
+  'etcdserver: user name not found',
+  'etcdserver: authentication failed, invalid user ID or password',
+  'etcdserver: revision of auth store is old',
+]);
+
+type Result = Pick<AuditEntry, 'revision' | 'succeeded' | 'nestedSucceeded'>;
+type Recorder = (outcome: string, about?: object, result?: Result) => void;
+
 function isDenial({ code, message }: RpcFailure): boolean {
-  return DENIED.has(code) || message === 'etcdserver: user name is empty';
+  return DENIED.has(code) || DENIED_TEXTS.has(message) || message.startsWith(THROTTLED);
 }
 
 export function audited(served: readonly Served[], callers: Callers, audit: Audit): readonly Served[] {
   return served.map((one) => {
     const { name } = one.method;
-    const recorder = (call: CallContext, about: object | undefined): ((outcome: string) => void) => {
+    const recorder = (call: CallContext): Recorder => {
       const credentials = { authorization: authorizationOf(call), certificateName: call.certificateName };
       // Identify the caller now, because the call may invalidate its token. If that fails, retry after the call has verified the password.
       const before = callers.identify(credentials);
-      return (outcome) => {
+      return (outcome, about, result) => {
         const caller = typeof before === 'object' ? before : callers.identify(credentials);
-        const user = typeof caller === 'object' ? textOf(caller.user) : undefined;
-        audit.record({ user, address: call.address ?? '', call: name, about, outcome });
+        const who = whoOf(caller, credentials.authorization);
+        audit.record({ ...who, address: call.address ?? '', call: name, about, outcome, ...result });
       };
     };
     if (one.kind === 'stream') {
       return {
         ...one,
         handler: (duplex: Duplex<unknown, unknown>, call: CallContext) =>
-          one.handler(watched(duplex, name, recorder(call, undefined)), call),
+          one.handler(watched(duplex, name, recorder(call)), call),
       };
     }
     return {
@@ -59,15 +71,15 @@ export function audited(served: readonly Served[], callers: Callers, audit: Audi
       handler: (request, call, reply) => {
         const about = aboutOf(request);
         const isRead = READS.has(name) || (name === 'Txn' && !changes(request as TxnRequest));
-        const record = recorder(call, about);
+        const record = recorder(call);
         one.handler(request, call, {
           ok: (message) => {
-            if (!isRead) record('ok');
+            if (!isRead) record('ok', about, resultOf(name, message));
             reply.ok(message);
           },
           list: (list) => reply.list(list),
           fail: (failure) => {
-            if (!isRead || isDenial(failure)) record(failure.message);
+            if (!isRead || isDenial(failure)) record(failure.message, about);
             reply.fail(failure);
           },
           whenRoom: (then) => reply.whenRoom(then),
@@ -75,6 +87,20 @@ export function audited(served: readonly Served[], callers: Callers, audit: Audi
       },
     };
   });
+}
+
+function resultOf(name: string, response: unknown): Result {
+  if (name !== 'Put' && name !== 'DeleteRange' && name !== 'Txn') return {};
+  const { header, succeeded } = response as TxnResponse;
+  if (name !== 'Txn') return { revision: header?.revision };
+  const nestedSucceeded = nestedOf(response as TxnResponse);
+  return { revision: header?.revision, succeeded, ...(nestedSucceeded.length > 0 && { nestedSucceeded }) };
+}
+
+function nestedOf({ responses }: TxnResponse): readonly boolean[] {
+  return responses.flatMap(({ responseTxn }) =>
+    responseTxn ? [responseTxn.succeeded].concat(nestedOf(responseTxn)) : [],
+  );
 }
 
 /** Whether any operation of the transaction writes, in either branch and at any depth. */
@@ -86,18 +112,27 @@ function changes({ success, failure }: TxnRequest): boolean {
 }
 
 /** Wraps a stream to audit denied streams, rejected watches and the start of each backup. */
-function watched(
-  duplex: Duplex<unknown, unknown>,
-  name: string,
-  report: (outcome: string) => void,
-): Duplex<unknown, unknown> {
+function watched(duplex: Duplex<unknown, unknown>, name: string, report: Recorder): Duplex<unknown, unknown> {
   if (name === 'Snapshot') report('begun');
+  // The latest request: a watch is created or refused before the next request is read.
+  let about: object | undefined;
+  const watches = new Map<number, object | undefined>();
+  const follow = ({ watchId, created, canceled, cancelReason }: WatchResponse): void => {
+    if (canceled) {
+      if (cancelReason !== '') report(cancelReason, created ? about : watches.get(watchId));
+      if (!created) watches.delete(watchId);
+    } else if (created) watches.set(watchId, about);
+  };
   return {
-    onMessage: (listener) => duplex.onMessage(listener),
+    onMessage: (listener) =>
+      duplex.onMessage((request) => {
+        // Renewals overlap, so the latest need not be the one that is refused.
+        if (name !== 'LeaseKeepAlive') about = aboutOf((request as WatchRequest).createRequest ?? request);
+        listener(request);
+      }),
     onHalfClose: (listener) => duplex.onHalfClose(listener),
     send: (message) => {
-      const { created, canceled, cancelReason } = message as Partial<WatchResponse>;
-      if (name === 'Watch' && created === true && canceled === true) report(cancelReason ?? '');
+      if (name === 'Watch') follow(message as WatchResponse);
       return duplex.send(message);
     },
     sendEncoded: (parts, head) => duplex.sendEncoded(parts, head),
@@ -108,7 +143,7 @@ function watched(
     pause: () => duplex.pause(),
     resume: () => duplex.resume(),
     end: (failure) => {
-      if (failure !== undefined && isDenial(failure)) report(failure.message);
+      if (failure !== undefined && isDenial(failure)) report(failure.message, about);
       duplex.end(failure);
     },
   };

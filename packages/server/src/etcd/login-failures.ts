@@ -5,13 +5,16 @@ import type { Refused } from '../auth/callers.js';
 import { errorFailure, etcdFailure } from './errors.js';
 import type { RpcFailure } from './service.js';
 
+/** Beginning of the error for a login that must wait. */
+export const THROTTLED = 'etcdserver: too many failed logins';
+
 export function loginFailure(verdict: Refused): RpcFailure {
   if (verdict.outcome === 'disabled') return etcdFailure('AuthNotEnabled');
   if (verdict.outcome !== 'wait') return etcdFailure('AuthFailed');
   const seconds = Math.ceil(verdict.waitMs / 1000);
   return {
     code: GRPC_CODES.RESOURCE_EXHAUSTED,
-    message: `etcdserver: too many failed logins, try again in ${seconds} s`,
+    message: `${THROTTLED}, try again in ${seconds} s`,
     retryAfterMs: verdict.waitMs,
   };
 }

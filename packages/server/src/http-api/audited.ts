@@ -1,6 +1,6 @@
 /** Writes changes and refusals of the HTTP API to the audit log. */
-import { type Audit, aboutOf } from '../auth/audit.js';
-import { type Callers, textOf } from '../auth/callers.js';
+import { type Audit, aboutOf, whoOf } from '../auth/audit.js';
+import type { Callers } from '../auth/callers.js';
 import type { HttpRequest, HttpResponse } from '../listen/types.js';
 import { authorizationOf } from './caller-gate.js';
 import { decodeKeySegment } from './key-path.js';
@@ -17,14 +17,12 @@ export async function audited(
   const response = await answer;
   const { method, peer } = request;
   if (method === 'GET' && !DENIED.has(response.status)) return response;
-  const caller = callers?.identify({
-    authorization: authorizationOf(request.headers),
-    certificateName: peer?.certificateName,
-  });
+  const authorization = authorizationOf(request.headers);
+  const caller = callers?.identify({ authorization, certificateName: peer?.certificateName });
   const [path = ''] = request.path.split('?', 1);
   const key = path.startsWith(KEYS) ? decodeKeySegment(path.slice(KEYS.length)) : undefined;
   audit.record({
-    user: typeof caller === 'object' ? textOf(caller.user) : undefined,
+    ...whoOf(caller, authorization),
     address: peer?.address ?? '',
     call: `${method} ${key === undefined ? path : '/key'}`,
     about: key === undefined ? request.body && aboutOf(jsonOf(request.body)) : aboutOf({ key }),
