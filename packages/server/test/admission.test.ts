@@ -1,6 +1,9 @@
 /** Requests of web pages, and those that are answered alike at every path. */
 import assert from 'node:assert/strict';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import { test } from 'node:test';
+import { EarlyAnswers } from '../src/listen/early-answers.js';
+import { OwnHosts } from '../src/listen/own-hosts.js';
 import { run } from './http-servers.js';
 import { RawConnection } from './sockets.js';
 
@@ -114,4 +117,14 @@ test('with a list of host names, every client must use one of them', async (t) =
     statuses.push((await statusOf(address, 'GET /key/a', [`Host: ${host}`])).slice(9, 12));
   }
   assert.deepEqual(statuses, ['404', '421', '404']);
+});
+
+test('only a whole default port is ignored when an origin is compared with the host', () => {
+  const early = new EarlyAnswers([], new OwnHosts(['*'], () => []));
+  const refusalOf = (origin: string, host: string): number | undefined =>
+    early.find({ headers: { origin, host }, socket: {} } as IncomingMessage, {} as ServerResponse)?.status;
+  assert.equal(refusalOf('http://10.0.0.180', '10.0.0.1:8080'), 403);
+  assert.equal(refusalOf('https://10.0.0.10', '10.0.0.1:4430'), 403);
+  assert.equal(refusalOf('http://10.0.0.1', '10.0.0.1:80'), undefined);
+  assert.equal(refusalOf('http://10.0.0.1:8080', '10.0.0.1:8080'), undefined);
 });

@@ -42,7 +42,7 @@ export class EarlyAnswers {
 
   #isOwnPage(origin: string, host: string): boolean {
     const [, scheme = '', page = ''] = /^(https?):\/\/(.+)$/.exec(origin.toLowerCase()) ?? [];
-    const defaultPort = scheme === 'https' ? ':443' : ':80';
+    const defaultPort = scheme === 'https' ? /:443$/ : /:80$/;
     const isSame = page !== '' && page.replace(defaultPort, '') === host.toLowerCase().replace(defaultPort, '');
     return isSame && this.#hosts.has(hostOf(page));
   }
