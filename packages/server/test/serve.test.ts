@@ -14,7 +14,7 @@ import { send } from '../src/http-api/client.js';
 import type { EtcdOptions } from '../src/run/etcd-options.js';
 import { joinCluster } from '../src/run/join.js';
 import { createLog, type Log } from '../src/run/log.js';
-import { type OpenMember, type RunningServer, startServer } from '../src/run/serve.js';
+import { accessOf, type OpenMember, type RunningServer, startServer } from '../src/run/serve.js';
 import { FakeMember } from './fake-member.js';
 import { RawConnection, waitFor } from './sockets.js';
 
@@ -365,4 +365,32 @@ test('the member is opened with a `join` exactly if it must not found a cluster'
   await openMember({ ...base, ...times, found: false, join: undefined });
   const refusing = opened.at(-1) as OpenOptions['join'];
   await assert.rejects(async () => refusing?.(request), /names nobody/);
+});
+
+test('questions for the status of other members carry the join token', async (t) => {
+  const tokens: unknown[] = [];
+  const other = createServer(({ url, headers }, outgoing) => {
+    if (url === '/cluster/status') tokens.push(headers['quorate-join-token']);
+    outgoing.writeHead(503).end();
+  });
+  await new Promise<void>((resolve) => other.listen(0, 'localhost', resolve));
+  t.after(() => other.close());
+  const address = `localhost:${(other.address() as AddressInfo).port}`;
+  const token = 'the-secret-of-all-members';
+  const server = await start(t, { joinToken: token, raftJoinAddresses: address }, async ({ locate }) => {
+    await locate?.(1);
+    const member = new FakeMember();
+    member.members = member.members.slice(0, 1);
+    return member;
+  });
+  await waitFor(() => tokens.length >= 2);
+  assert.equal(accessOf(server).token, token);
+  await server.close();
+  const stop = new AbortController();
+  const options = { addresses: [address], found: false, expect: 3, timeoutMs: 5000, log, token, signal: stop.signal };
+  const joining = assert.rejects(joinCluster(request, options));
+  await waitFor(() => tokens.length >= 3);
+  stop.abort();
+  await joining;
+  assert.deepEqual(new Set(tokens), new Set([token]));
 });

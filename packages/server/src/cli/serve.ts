@@ -12,7 +12,7 @@ import type { EtcdOptions } from '../run/etcd-options.js';
 import { createLog, type Log } from '../run/log.js';
 import { watchOver } from '../run/member-watch.js';
 import { type Ending, foundItselfRemoved, setAside } from '../run/rejoin.js';
-import { type OpenMember, type OpenStandalone, type ServerModules, startServer } from '../run/serve.js';
+import { accessOf, type OpenMember, type OpenStandalone, type ServerModules, startServer } from '../run/serve.js';
 import { connectionsWithin, handleLimit } from '../runtime/handle-limit.js';
 import { serverProblem } from '../runtime/node-version.js';
 import { CliFailure, type CliIo, EXIT } from './io.js';
@@ -124,7 +124,7 @@ async function runMember(
   const { log, signal } = modules;
   const server = await startServer(config, modules, etcdOptions);
   const { electionTimeoutMs: electionMs, raftAdvertiseAddress: peerAddress } = config;
-  if (peerAddress !== undefined) watchOver(server.member, log, { electionMs, peerAddress });
+  if (peerAddress !== undefined) watchOver(server.member, log, { electionMs, peerAddress, access: accessOf(server) });
   const { removeAbsentAfterMs: afterMs, expect: keep = KEPT_MEMBERS } = config;
   if (afterMs !== undefined) removeAbsentMembers(server.member, log, { afterMs, keep });
   let wasReady = false;

@@ -1,5 +1,6 @@
 /** Reads another member's `GET /cluster/status`. */
 import type { MemberStatus } from '@quorate/replica';
+import { JOIN_TOKEN_HEADER } from './admission.js';
 import { type ClientRequest, send } from './client.js';
 
 export interface OtherStatus extends MemberStatus {
@@ -7,12 +8,20 @@ export interface OtherStatus extends MemberStatus {
   readonly founders?: unknown;
 }
 
+/** What a member needs to be let in by the others. */
+export interface MemberAccess extends Pick<ClientRequest, 'security'> {
+  /** The join token, which replaces a user while authentication is enabled. */
+  readonly token?: string | undefined;
+}
+
 /** Fetches a member's status. Returns undefined if the request fails or the response is not a status. */
-export async function statusAt(
-  question: Pick<ClientRequest, 'address' | 'timeoutMs' | 'signal' | 'security'>,
-): Promise<OtherStatus | undefined> {
+export async function statusAt({
+  token,
+  ...question
+}: MemberAccess & Pick<ClientRequest, 'address' | 'timeoutMs' | 'signal'>): Promise<OtherStatus | undefined> {
+  const headers = token === undefined ? {} : { [JOIN_TOKEN_HEADER]: token };
   try {
-    const { status, body } = await send({ ...question, method: 'GET', path: '/cluster/status' });
+    const { status, body } = await send({ ...question, headers, method: 'GET', path: '/cluster/status' });
     const content = status === 200 ? (JSON.parse(body) as Partial<OtherStatus> | null) : undefined;
     return Array.isArray(content?.members) ? (content as OtherStatus) : undefined;
   } catch {

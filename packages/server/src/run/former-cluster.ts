@@ -7,15 +7,14 @@
  * Only single-member clusters run this check, so outsiders cannot take a larger, working cluster out of service.
  */
 import type { Member, MemberStatus } from '@quorate/replica';
-import { statusAt } from '../http-api/member-status.js';
-import type { CallSecurity } from '../tls/call-security.js';
+import { type MemberAccess, statusAt } from '../http-api/member-status.js';
 import type { Log } from './log.js';
 
 export interface FormerClusterOptions {
   readonly member: Member;
   /** The join addresses. */
   readonly addresses: readonly string[];
-  readonly security?: CallSecurity | undefined;
+  readonly access: MemberAccess;
   readonly log: Log;
   /** Receives the reason why this member should serve no clients, or undefined when there is none. */
   readonly claimed: (reason: string | undefined) => void;
@@ -48,9 +47,9 @@ export class FormerCluster {
   }
 
   async #look(): Promise<void> {
-    const { member, addresses, security, log, claimed } = this.#options;
+    const { member, addresses, access, log, claimed } = this.#options;
     const own = member.cluster.status();
-    const statuses = own.members.length > 1 ? [] : await statusesAt(addresses, security);
+    const statuses = own.members.length > 1 ? [] : await statusesAt(addresses, access);
     if (this.#isOver) return;
     const reason = statuses.map((other) => other && claimOf(own, other)).find((claim) => claim !== undefined);
     if (reason === this.#reason) return;
@@ -80,7 +79,7 @@ export function claimOf(own: MemberStatus, other: MemberStatus): string | undefi
 /** Status of the members at the addresses, in the same order. */
 export function statusesAt(
   addresses: readonly string[],
-  security?: CallSecurity,
+  access: MemberAccess,
 ): Promise<readonly (MemberStatus | undefined)[]> {
-  return Promise.all(addresses.map((address) => statusAt({ address, timeoutMs: ATTEMPT_TIMEOUT_MS, security })));
+  return Promise.all(addresses.map((address) => statusAt({ address, timeoutMs: ATTEMPT_TIMEOUT_MS, ...access })));
 }

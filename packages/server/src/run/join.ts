@@ -155,7 +155,7 @@ async function ask(address: string, request: JoinRequest, options: JoinOptions, 
     const attempt = judgeAnswer(address, answer.status, answer.body, instance);
     const size = expectedOf(options);
     if (attempt.kind !== 'unclear' || size === undefined) return attempt;
-    const status = await statusAt(common);
+    const status = await statusAt({ ...common, token });
     return status === undefined ? attempt : { ...attempt, isMember: true, founders: readFounders(status.founders) };
   } catch (error) {
     if (!(error instanceof RequestFailure)) throw error;

@@ -4,7 +4,7 @@
  */
 import type { HistogramSnapshot, Member, MemberInfo, MemberStatus } from '@quorate/replica';
 import { memberIdText } from '../common/member-id.js';
-import { statusAt } from '../http-api/member-status.js';
+import { type MemberAccess, statusAt } from '../http-api/member-status.js';
 import type { Log } from './log.js';
 
 const LOOK_EVERY_MS = 3_000;
@@ -31,6 +31,7 @@ export interface WatchOptions {
   readonly electionMs: number;
   /** host:port of this member's Raft transport for the other members. */
   readonly peerAddress: string;
+  readonly access?: MemberAccess;
   readonly nowMs?: () => number;
   /** Returns the status of the member at an HTTP address. Undefined: no answer. */
   readonly ask?: (address: string) => Promise<MemberStatus | undefined>;
@@ -70,7 +71,7 @@ export class MemberWatch {
     this.#log = log;
     this.#options = options;
     this.#nowMs = options.nowMs ?? ((): number => performance.now());
-    this.#ask = options.ask ?? ((address) => statusAt({ address, timeoutMs: ASK_MS }));
+    this.#ask = options.ask ?? ((address) => statusAt({ address, timeoutMs: ASK_MS, ...options.access }));
   }
 
   /** One check; call it every LOOK_EVERY_MS. */

@@ -3,16 +3,16 @@
  * to ask (peer-finder.ts of @quorate/replica).
  */
 import type { MemberPlace } from '@quorate/replica';
-import type { CallSecurity } from '../tls/call-security.js';
+import type { MemberAccess } from '../http-api/member-status.js';
 import { statusesAt } from './former-cluster.js';
 
 /** Each member reports its own address and those of the members that it reaches. Members of other clusters are omitted. */
 export async function locateMembers(
   addresses: readonly string[],
   clusterId: number,
-  security?: CallSecurity,
+  access: MemberAccess,
 ): Promise<readonly MemberPlace[]> {
-  const statuses = await statusesAt(addresses, security);
+  const statuses = await statusesAt(addresses, access);
   const own = statuses.filter((status) => status?.clusterId === clusterId);
   return own.flatMap((status) =>
     Object.entries(status?.reachedAt ?? {}).map(([id, peerAddress]) => ({ id: Number(id), peerAddress })),

@@ -14,6 +14,7 @@ import { ETCD_DEFAULTS } from '../etcd/settings.js';
 import { EtcdEndpoint } from '../etcd-transport/endpoint.js';
 import { Admission } from '../http-api/admission.js';
 import { HttpApi } from '../http-api/api.js';
+import type { MemberAccess } from '../http-api/member-status.js';
 import { HttpServer, type HttpServerOptions } from '../listen/server.js';
 import { Metrics } from '../metrics/metrics.js';
 import type { EtcdOptions } from './etcd-options.js';
@@ -78,6 +79,14 @@ export interface RunningServer {
   readonly stopped: Promise<Error | undefined>;
   /** Can be called more than once. */
   close(): Promise<void>;
+}
+
+/** Kept outside RunningServer, which is public and should not show the join token. */
+const accesses = new WeakMap<RunningServer, MemberAccess>();
+
+/** The TLS settings and join token with which a server asks other members. */
+export function accessOf(server: RunningServer): MemberAccess {
+  return accesses.get(server) ?? {};
 }
 
 /** Resolves when the member is open. It may not be ready yet: see Member.ready(). */
@@ -151,20 +160,20 @@ async function startWith(
     await closeHttp(http, 0);
     throw error;
   }
-  const { raftStoreDir = '' } = config;
-  api.attach(
-    member,
-    config.expect === undefined ? undefined : foundersOf(raftStoreDir, member.cluster.status().clusterId),
-  );
+  const { clusterId } = member.cluster.status();
+  api.attach(member, config.expect === undefined ? undefined : foundersOf(config.raftStoreDir ?? '', clusterId));
   etcd.attach(member);
   announceReady(member, log);
   const claimed = (reason: string | undefined): void => {
     api.health.misplaced = reason;
   };
-  const former = new FormerCluster({ member, addresses: config.raftJoinAddresses, security: tls.calls, log, claimed });
+  const access = { security: tls.calls, token: config.joinToken };
+  const former = new FormerCluster({ member, addresses: config.raftJoinAddresses, access, log, claimed });
   former.watch();
   void member.stopped.then(() => tls.close());
-  return new Server(config, log, { api, http, etcd, former, users }, member, formatAddress(taken));
+  const server = new Server(config, log, { api, http, etcd, former, users }, member, formatAddress(taken));
+  accesses.set(server, access);
+  return server;
 }
 
 async function openMember(
@@ -208,7 +217,7 @@ async function openMember(
     clientAddress,
     found,
     join: addresses.length > 0 ? join : undefined,
-    locate: (clusterId) => locateMembers(addresses, clusterId, security),
+    locate: (clusterId) => locateMembers(addresses, clusterId, { security, token }),
     ...(tls.members && { tls: tls.members.options }),
     // Advertise https only when TLS is required. Clients take endpoints from the member list, and until then some may not support TLS.
     ...(tls.isRequired && { clientUrls: etcdOptions?.member.clientUrls ?? [`https://${clientAddress}`] }),
