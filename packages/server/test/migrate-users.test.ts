@@ -1,10 +1,15 @@
 /** `quorate migrate --users` takes users and roles along, and gives the users new passwords. */
 import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
 import { test } from 'node:test';
 import { Client } from '@quorate/client';
+import { SERVICES } from '@quorate/proto';
 import { copyUsers } from '../src/migrate/users.js';
+import { quorate } from './command-line.js';
 import { guard, PASSWORD } from './etcd/guarded-server.js';
-import { runEtcd } from './etcd/support.js';
+import { call, runEtcd } from './etcd/support.js';
 
 test('users and roles are copied, and a second time nothing changes', async (t) => {
   const [from, to] = [await runEtcd(t), await runEtcd(t)];
@@ -25,4 +30,39 @@ test('users and roles are copied, and a second time nothing changes', async (t) 
   const { revision } = await root.auth.status();
   assert.deepEqual((await copyUsers(source, root, keep)).added, []);
   assert.equal((await root.auth.status()).revision, revision);
+});
+
+test('a target that is refused gets no users', async (t) => {
+  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-migrate-'));
+  t.after(() => rmSync(dir, { recursive: true }));
+  const [from, to] = [await runEtcd(t), await runEtcd(t)];
+  await call(from, SERVICES['etcdserverpb.Auth'].UserAdd, { name: 'anna', options: { noPassword: true } });
+  await to.member.kv.put('a', '1');
+  const { code } = await quorate([
+    'migrate',
+    '--from',
+    from.address,
+    '--to',
+    to.address,
+    '--users',
+    path.join(dir, 'users'),
+  ]);
+  assert.deepEqual([code, to.member.door.rights().auth.users.size], [1, 0]);
+});
+
+test('the answers of etcd 3.4 to logins tell that it asks for users, and who has no password', async (t) => {
+  const [from, to] = [await runEtcd(t), await runEtcd(t)];
+  const [source, target] = [new Client({ endpoints: [from.address] }), new Client({ endpoints: [to.address] })];
+  t.after(() => Promise.all([source.close(), target.close()]));
+  await source.auth.addUser('anna');
+  const unknown = { ...SERVICES['etcdserverpb.Auth'].AuthStatus, path: '/etcdserverpb.Auth/Unknown' };
+  t.mock.method(source.auth, 'status', () => target.call(unknown, {}));
+  assert.equal((await copyUsers(source, source, assert.fail)).isEnabled, false);
+  const refusal = (await target.call(unknown, {}).catch((error: unknown) => error)) as Error;
+  t.mock.method(source, 'call', (_method: unknown, { name }: { name: string }) => {
+    const reason = name === 'anna' ? 'password was given for no password user' : 'invalid user ID or password';
+    return Promise.reject(Object.assign(refusal, { message: `authentication failed, ${reason}` }));
+  });
+  assert.equal((await copyUsers(source, target, assert.fail)).isEnabled, true);
+  assert.equal(to.member.door.rights().auth.users.get('anna')?.passwordHash, '');
 });

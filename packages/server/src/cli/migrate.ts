@@ -3,6 +3,7 @@
  */
 import { appendFileSync } from 'node:fs';
 import { Client, type Credentials } from '@quorate/client';
+import { printable } from '../common/printable.js';
 import { MigrationFailure } from '../migrate/failure.js';
 import { Migration, type Progress } from '../migrate/migration.js';
 import type { Replacement } from '../migrate/replacement.js';
@@ -44,12 +45,14 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
   });
   if (!settings.untilSynced) io.err('copying, then following changes; an interrupt (Ctrl-C) cuts over\n');
   try {
-    if (usersFile !== undefined) await migrateUsers(io, source, target, usersFile);
+    const onAccepted = async (): Promise<void> => {
+      if (usersFile !== undefined) await migrateUsers(io, source, target, usersFile);
+    };
     const onProgress = reporter(io);
     const onReplace = ({ deleted, targetKeys }: Replacement): void =>
       io.err(`deletes ${deleted} of the target's ${targetKeys} keys, and overwrites the others\n`);
     const raiseRevision = raiser(io, new Endpoints(to, DEFAULT_TIMEOUT_MS, toTls, authorizationOf(toUser)));
-    const callbacks = { onProgress, onReplace, raiseRevision };
+    const callbacks = { onAccepted, onProgress, onReplace, raiseRevision };
     const result = await Migration.run({ source, target, cutOver: cutOver.signal, ...callbacks, ...settings });
     const { keys, leases, sourceRevision, targetRevision, hash, writtenSince } = result;
     const text = `migrated: ${keys} keys, ${leases} leases, equal on both sides (SHA-256 ${hash}); source revision ${sourceRevision}, target revision ${targetRevision}\n`;
@@ -81,9 +84,13 @@ async function migrateUsers(io: CliIo, source: Client, target: Client, file: str
   // Check that the file is writable before adding any user.
   keep('');
   const copied = await copyUsers(source, target, (user, password) => keep(`${user}:${password}\n`));
-  const { added, roles, isEnabled } = copied;
-  const where = added.length === 0 ? '' : `; the new passwords are in ${file}`;
+  const { added, withoutPassword, roles, isEnabled } = copied;
+  const where = added.length === withoutPassword.length ? '' : `; the new passwords are in ${file}`;
   io.err(`copied ${roles} roles and ${added.length} new users${where}\n`);
+  if (withoutPassword.length > 0) {
+    const names = withoutPassword.map((name) => printable(name)).join(', ');
+    io.err(`users without a password need QUORATE_TLS_CLIENT_CERT_AUTH at the target: ${names}\n`);
+  }
   if (isEnabled) io.err('the source asks for users: run `quorate auth enable` at the target after the cut-over\n');
 }
 

@@ -42,6 +42,8 @@ export interface MigrationOptions {
   readonly replaceTarget: boolean | number;
   /** Called before any key of the target is deleted. */
   readonly onReplace?: (replacement: Replacement) => void;
+  /** Called when the target has passed all checks, before anything is written to it. */
+  readonly onAccepted?: () => Promise<void>;
   /** Whether to cut over as soon as the target has everything, without waiting for `cutOver`. */
   readonly untilSynced: boolean;
   /** Abort this signal to start the cut-over. */
@@ -90,7 +92,7 @@ export class Migration {
   static async run(options: MigrationOptions): Promise<MigrationResult> {
     const [from, to] = await Promise.all([options.source.maintenance.status(), options.target.maintenance.status()]);
     if (from.clusterId === to.clusterId) throw new MigrationFailure('source and target are the same cluster');
-    const target = await Target.open(options.target, from.clusterId, async (keys) => {
+    const mayReplace = async (keys: number): Promise<void> => {
       const { replaceTarget, source, onReplace } = options;
       if (replaceTarget === false) {
         throw new MigrationFailure(
@@ -100,7 +102,8 @@ export class Migration {
       const deletedMax = replaceTarget === true ? undefined : replaceTarget;
       const replacement = await checkReplacement(source, options.target, deletedMax);
       onReplace?.(replacement);
-    });
+    };
+    const target = await Target.open(options.target, from.clusterId, mayReplace, options.onAccepted);
     return await new Migration(options, target).#run();
   }
 

@@ -43,6 +43,7 @@ export class Target {
     client: Client,
     sourceCluster: bigint,
     mayReplace: (keys: number) => Promise<void>,
+    onAccepted?: () => Promise<void>,
   ): Promise<Target> {
     const sourceClusterId = String(sourceCluster);
     const found = await persistently(() => client.kv.get(MARK_KEY));
@@ -53,10 +54,12 @@ export class Target {
           `the target is being filled from another cluster (${mark.sourceClusterId}); delete its key ${MARK_KEY} to abandon that migration`,
         );
       }
+      await onAccepted?.();
       return new Target(client, mark, found.modRevision, true);
     }
     const { count } = await persistently(() => client.kv.range({ countOnly: true }));
     if (count > 0) await mayReplace(count);
+    await onAccepted?.();
     const mark = { sourceClusterId, revision: 0 };
     const { created, revision } = await client.kv.create(MARK_KEY, JSON.stringify(mark));
     if (!created) throw new MigrationFailure('another migration has begun to fill the target');

@@ -1,10 +1,12 @@
 /**
- * Copies users and roles from one cluster to another. The API does not expose password hashes, so each new user gets a new password.
+ * Copies users and roles from one cluster to another. The API does not expose password hashes, so each new user gets a new password,
+ * unless the source tells that it has none.
  *
  * A second run adds what is missing and changes no password.
  */
 import { randomBytes } from 'node:crypto';
 import { type Client, ClientError, type Permission } from '@quorate/client';
+import { SERVICES } from '@quorate/proto';
 
 const PASSWORD_BYTES = 15;
 const END_OF_KEYS = Buffer.of(0);
@@ -13,6 +15,8 @@ export interface CopiedUsers {
   readonly roles: number;
   /** Names of the users that the target did not have. */
   readonly added: readonly string[];
+  /** Those of `added` that have no password. */
+  readonly withoutPassword: readonly string[];
   /** Whether authentication is enabled in the source. */
   readonly isEnabled: boolean;
 }
@@ -31,24 +35,39 @@ export async function copyUsers(
   }
   const known = new Set(await target.auth.users());
   const added: string[] = [];
+  const withoutPassword: string[] = [];
   for (const user of await source.auth.users()) {
     if (!known.has(user)) {
-      const password = randomBytes(PASSWORD_BYTES).toString('base64url');
-      keep(user, password);
+      const hasNone = isEnabled && (await loginRefusal(source, user)).includes('no password user');
+      const password = hasNone ? undefined : randomBytes(PASSWORD_BYTES).toString('base64url');
+      if (password === undefined) withoutPassword.push(user);
+      else keep(user, password);
       await target.auth.addUser(user, password);
       added.push(user);
     }
     for (const role of await source.auth.rolesOf(user)) await target.auth.grantRole(user, role);
   }
-  return { roles: roles.length, added, isEnabled };
+  return { roles: roles.length, added, withoutPassword, isEnabled };
 }
 
-/** Whether authentication is enabled. Returns false for etcd 3.4, which has no AuthStatus method. */
-async function asksForUsers({ auth }: Client): Promise<boolean> {
+/** Whether authentication is enabled. etcd 3.4 has no AuthStatus method, but tells it in the answer to a login. */
+async function asksForUsers(source: Client): Promise<boolean> {
   try {
-    return (await auth.status()).enabled;
+    return (await source.auth.status()).enabled;
   } catch (error) {
-    if (error instanceof ClientError && error.grpcName === 'UNIMPLEMENTED') return false;
+    if (!(error instanceof ClientError) || error.grpcName !== 'UNIMPLEMENTED') throw error;
+    return !(await loginRefusal(source, '')).includes('authentication is not enabled');
+  }
+}
+
+/** Why a login with an empty password fails; empty if it succeeds. No other call of etcd tells that a user has no password. */
+async function loginRefusal(source: Client, name: string): Promise<string> {
+  try {
+    await source.call(SERVICES['etcdserverpb.Auth'].Authenticate, { name });
+    return '';
+  } catch (error) {
+    if (error instanceof ClientError && /authentication (failed|is not enabled)|failed logins/.test(error.message))
+      return error.message;
     throw error;
   }
 }
