@@ -87,6 +87,7 @@ test('arguments are the bytes that were typed', { skip: LINUX }, async (t) => {
   assert.equal(stdout, 'created\n');
   const found = await member.kv.get(Buffer.from([0x6b, 0xff]));
   assert.deepEqual(found?.value, Buffer.from([0xfe, 0x80, 0xc3, 0xa4, 0x62]));
+  assert.match((await quorate(['history', 'k\udcff', '-e', address])).out, /put/);
   const name = execute('sh', ['-c', script, process.execPath, BIN, 'member', 'add', '-e', address]);
   await assert.rejects(name, { code: 2, stderr: /is not UTF-8\n$/ });
 });

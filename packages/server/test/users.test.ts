@@ -12,6 +12,7 @@ import { CALLER_DEFAULTS, Callers } from '../src/auth/callers.js';
 import { FailedLogins } from '../src/auth/failed-logins.js';
 import { Jwt } from '../src/auth/jwt.js';
 import { SignedTokens } from '../src/auth/signed-tokens.js';
+import { quorate } from './command-line.js';
 import { guard, PASSWORD } from './etcd/guarded-server.js';
 import { call, runEtcd, until } from './etcd/support.js';
 
@@ -280,4 +281,10 @@ describe('the audit log', () => {
       [{ success: [{ requestPut: { key: { base64: '//4=' } } }] }],
     );
   });
+});
+
+test('auth enable tells how a root without a password gets in', async (t) => {
+  const { address } = await runEtcd(t);
+  await quorate(['user', 'add', 'root', '--no-password', '-e', address]);
+  assert.match((await quorate(['auth', 'enable', '-e', address])).out, /QUORATE_TLS_CLIENT_CERT_AUTH/u);
 });

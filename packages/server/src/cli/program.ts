@@ -16,7 +16,7 @@ import { addStoreCommands } from './store-program.js';
 import { addUsers } from './users-program.js';
 
 /** Commands whose arguments may be any bytes. */
-const TAKES_BYTES: ReadonlySet<string> = new Set(['put', 'get', 'del', 'ls', 'watch', 'export']);
+const TAKES_BYTES: ReadonlySet<string> = new Set(['put', 'get', 'del', 'ls', 'watch', 'history', 'export']);
 
 const EXIT_CODES = `
 Exit codes: 0 done; 1 the operation failed; 2 wrong arguments or configuration; 3 not found;

@@ -58,7 +58,11 @@ export async function enable(io: CliIo, options: ClientOptions): Promise<void> {
       await auth.enable();
     }
   });
-  print(io, options, { enabled: true }, 'authentication is enabled: add --user root:PASSWORD to commands\n');
+  // The API does not tell whether a user has a password.
+  const text =
+    'authentication is enabled: add --user root:PASSWORD to commands\n' +
+    'if root has no password, use a client certificate named root, at members with QUORATE_TLS_CLIENT_CERT_AUTH=true\n';
+  print(io, options, { enabled: true }, text);
 }
 
 export async function disable(io: CliIo, options: ClientOptions): Promise<void> {
