@@ -74,13 +74,14 @@ export {
   type WorkMetrics,
   type WriteOptions,
 } from './api/api.js';
+export type { AuthKeys, AuthOptions, AuthRole, AuthUser } from './arguments/auth-options.js';
 export { directDoor } from './arguments/door.js';
 export type { NewCluster, OpenOptions, PeerOptions } from './arguments/options.js';
 export type { RestoredMember, RestoreOptions, SavedState } from './arguments/restore-options.js';
 export { type StaticCluster, type StaticMember, staticIds } from './arguments/static-cluster.js';
 export type { ClusterOptions } from './embedded/addresses.js';
 export type { MemberKv, MemberPutOptions } from './embedded/kv.js';
-export type { AuthKeys, AuthPermission, MemberAuth } from './embedded/member-auth.js';
+export type { AuthPermission, MemberAuth } from './embedded/member-auth.js';
 export { MemberStore, open, openStandalone } from './embedded/member-store.js';
 export { kvThrough } from './member/kv-through.js';
 export type { StandaloneOptions } from './member/standalone.js';

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
-import { open } from '../src/index.js';
+import { type TestContext, test } from 'node:test';
+import { type OpenOptions, open } from '../src/index.js';
 import { waitUntil } from '../src/testing/conditions.js';
 
 test('the calls of the own process need no user, unless they are made as one', async (t) => {
@@ -42,4 +42,67 @@ test('the calls of the own process need no user, unless they are made as one', a
   assert.deepEqual([permission?.access, permission?.rangeEnd.toString()], ['readwrite', 'jobs0']);
   await member.auth.disable();
   await member.auth.kvOf('nobody').put('other', 'everybody may');
+});
+
+const AUTH = {
+  rootPassword: 'a good password',
+  roles: [{ name: 'worker', permissions: [{ access: 'readwrite', prefix: 'jobs/' }] }],
+  users: [{ name: 'ánna', roles: ['worker'] }],
+} as const;
+
+function folderFor(t: TestContext): string {
+  const dir = mkdtempSync(join(tmpdir(), 'quorate-users-'));
+  t.after(() => rmSync(dir, { recursive: true }));
+  return dir;
+}
+
+test('open({ auth }) changes only what differs from the declaration', async (t) => {
+  const dir = folderFor(t);
+  const revisionWith = async (rootPassword: string): Promise<number> => {
+    const member = await open({ dir, auth: { ...AUTH, rootPassword } });
+    try {
+      await member.auth.kvOf('ánna').put('jobs/1', 'x');
+      await assert.rejects(member.auth.kvOf('ánna').get('other'), { code: 'permission-denied' });
+      return (await member.auth.status()).revision;
+    } finally {
+      await member.close();
+    }
+  };
+  await assert.rejects(open({ dir, auth: AUTH, clusterVersionMax: 1, requestTimeoutMs: 100 }), /cluster version/u);
+  const revision = await revisionWith('first');
+  assert.equal(await revisionWith('first'), revision);
+  assert.equal(await revisionWith('second'), revision + 1);
+});
+
+test('members that open at once may declare the same users, and a signal ends the wait for a quorum', async (t) => {
+  const dir = folderFor(t);
+  const placeOf = (name: string): OpenOptions => ({ dir: join(dir, name), name, peer: { listen: 'localhost:0' } });
+  const first = await open(placeOf('a'));
+  const others = await Promise.all(
+    ['b', 'c'].map((name) => open({ ...placeOf(name), auth: AUTH, join: (request) => first.cluster.join(request) })),
+  );
+  try {
+    assert.deepEqual(await first.auth.status(), { enabled: true, revision: 7 });
+  } finally {
+    await Promise.all([first, ...others].map((member) => member.close({ timeoutMs: 100 })));
+  }
+  await assert.rejects(open({ ...placeOf('b'), auth: AUTH, signal: AbortSignal.timeout(200) }), { code: 'stopped' });
+});
+
+test('a wrong declaration is refused without showing a password', async (t) => {
+  const dir = folderFor(t);
+  const permissions = [{}, { key: '' }, { key: 'a', prefix: 'a' }, { prefix: 'a', to: 'b' }, { from: 'b', to: 'a' }];
+  const users = [{ anna: '4711' }, ['anna:4711'], [{ name: 'root' }], [{ name: 'anna', roles: ['missing'] }]];
+  for (const auth of [
+    'root:4711',
+    {},
+    { rootPassword: 4711 },
+    ...users.map((wrong) => ({ rootPassword: 'x', users: wrong })),
+    ...permissions.map((keys) => ({
+      rootPassword: 'x',
+      roles: [{ name: 'r', permissions: [{ access: 'read', ...keys }] }],
+    })),
+  ]) {
+    await assert.rejects(open({ dir, auth: auth as never }), { code: 'invalid-argument', message: /^auth(?!.*4711)/u });
+  }
 });

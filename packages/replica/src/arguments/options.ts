@@ -8,6 +8,7 @@ import type { QuotaOptions } from '../replica/common/options.js';
 import type { Trace } from '../seams/index.js';
 import { SEGMENT_BYTES_DEFAULT } from '../wal/log.js';
 import { VERSIONS } from '../wire/versions.js';
+import { type AuthOptions, authOptions } from './auth-options.js';
 import {
   type Check,
   callback,
@@ -115,6 +116,11 @@ export interface OpenOptions extends Partial<Tuning> {
    * since every certificate that it signs has full access.
    */
   readonly tls?: TlsOptions;
+  /**
+   * Users and roles that the cluster must have. open() waits for a quorum, adds what is missing, sets passwords that differ and enables
+   * authentication; it removes nothing.
+   */
+  readonly auth?: AuthOptions;
   /** host:port of the HTTP interface, published to other members. */
   readonly clientAddress?: string;
   /** URLs published to clients, such as `http://10.0.0.1:2379`; default: the URL of `clientAddress`. */
@@ -264,6 +270,7 @@ const OPEN: Shape<OpenOptions> = {
   name: optional(memberName),
   peer: optional(record(PEER)),
   tls: optional(record(TLS)),
+  auth: optional(authOptions),
   clientAddress: optional(text),
   clientUrls: optional(urls),
   cluster: optional(staticCluster),

@@ -1,8 +1,9 @@
 /** Users and roles of a cluster, for the process of one of its members: `member.auth`. */
 import { randomBytes } from 'node:crypto';
 import { hashPassword, PasswordsBusyError } from '../adapters/passwords.js';
-import { type Bytes, type Kv, type Member, QuorateError } from '../api/api.js';
+import { type Kv, type Member, QuorateError } from '../api/api.js';
 import { settler } from '../api/member-errors.js';
+import type { AuthKeys } from '../arguments/auth-options.js';
 import { directDoor } from '../arguments/door.js';
 import { invalidArgument, oneOf, text } from '../arguments/kinds.js';
 import { boundsOf, expected, toKey } from '../member/key-value.js';
@@ -18,12 +19,6 @@ import {
 } from '../store/index.js';
 
 const TOKEN_KEY_BYTES = 32;
-
-/** One key, or a range of them. */
-export type AuthKeys =
-  | { readonly key: Bytes }
-  | { readonly prefix: Bytes }
-  | { readonly from: Bytes; readonly to?: Bytes };
 
 export interface AuthPermission {
   readonly access: PermissionType;

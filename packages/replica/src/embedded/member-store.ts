@@ -1,11 +1,15 @@
 /** Exposes an in-process member through the generic Store interface. */
 import { type Backend, STORE_CLOSED, Store, systemClock, type Writes } from '@quorate/recipes';
 import type { Cluster, Member, MemberDoor, MemberMetrics } from '../api/api.js';
+import { until } from '../api/cancellation.js';
+import { openError } from '../api/member-errors.js';
 import { closeOptions } from '../arguments/member.js';
+import { memberSettings } from '../arguments/options.js';
 import { open as openMember } from '../member/member.js';
 import { openStandalone as openStandaloneMember, type StandaloneOptions } from '../member/standalone.js';
 import { type ClusterOptions, memberOptions } from './addresses.js';
 import { MemberBackend, type MemberBackendOptions } from './backend.js';
+import { declareAuth } from './declared-auth.js';
 import { MemberKv } from './kv.js';
 import { MemberAuth } from './member-auth.js';
 
@@ -66,5 +70,14 @@ export function openStandalone(options?: StandaloneOptions): MemberStore {
  * `cluster`, or joins one with `join`.
  */
 export async function open(options: ClusterOptions): Promise<MemberStore> {
-  return new MemberStore(await openMember(memberOptions(options)), { clock: systemClock });
+  const given = memberOptions(options);
+  const { auth, signal, requestTimeoutMs } = memberSettings(given);
+  const member = await openMember(given);
+  try {
+    if (auth !== undefined) await until(signal, 'unknown', () => declareAuth(member, auth, requestTimeoutMs));
+  } catch (error) {
+    await member.close();
+    throw openError(error, signal);
+  }
+  return new MemberStore(member, { clock: systemClock });
 }
