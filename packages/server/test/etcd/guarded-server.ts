@@ -1,34 +1,122 @@
-/** A server with authentication and the users of rights-table.ts. */
+/** Servers with authentication and the users of rights-table.ts. */
+import assert from 'node:assert/strict';
+import { scryptSync } from 'node:crypto';
+import type { TestContext } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
-import { CALLERS, type CallerName, LEASE } from './rights-table.js';
-import { bytes, call, type RunningEtcd } from './support.js';
+import { EtcdServers, freePorts, TestCa } from '@quorate/replica/testing';
+import { Jwt } from '../../src/auth/jwt.js';
+import { Doors } from './rights-doors.js';
+import { type CallerName, LEASE, LOCK_LEASE, TOKEN_CALLERS, type TokenCaller } from './rights-table.js';
+import type { RunningEtcd } from './support.js';
 
 const AUTH = SERVICES['etcdserverpb.Auth'];
-const KV = SERVICES['etcdserverpb.KV'];
+const PROGRAM = fileURLToPath(new URL('../../programs/quorate-etcd.js', import.meta.url));
+export const QUORATE_ETCD: readonly string[] = [process.execPath, PROGRAM];
 export const PASSWORD = 'correct horse battery';
+/** A hash states its own cost. With the lowest one, logins take no time. */
+export const CHEAP_HASH: string = `scrypt$1$1$1$$${scryptSync(PASSWORD, '', 32, { N: 2, r: 1, p: 1 }).toString('base64')}`;
+
+export type Tokens = Readonly<Record<TokenCaller, string>>;
+export type DoorsByCaller = ReadonlyMap<CallerName, Doors>;
+
+async function enable(client: Client, addUser: (name: string) => Promise<unknown>): Promise<void> {
+  const { auth } = client;
+  for (const id of [LEASE, LOCK_LEASE]) await client.leases.grant(1000, { id, keepAlive: false });
+  const mine = { key: Buffer.from('mine'), value: Buffer.from('0'), lease: LEASE };
+  await client.call(SERVICES['etcdserverpb.KV'].Put, mine);
+  for (const name of ['root', 'former', 'outsider', 'reader', 'writer']) await addUser(name);
+  await auth.grantRole('root', 'root');
+  for (const [user, role, ofMine, ofShared] of [
+    ['reader', 'reads', 'read', 'read'],
+    ['writer', 'writes', 'write', 'readwrite'],
+  ] as const) {
+    await auth.addRole(role);
+    await auth.grantPermission(role, ofMine, 'mine');
+    await auth.grantPermission(role, ofShared, { prefix: 'shared' });
+    await auth.grantRole(user, role);
+  }
+  await auth.enable();
+}
+
+async function logIn(client: Client): Promise<Tokens> {
+  const tokens: Record<string, string> = { nobody: '', stranger: 'invented.17' };
+  for (const name of TOKEN_CALLERS) {
+    tokens[name] ??= (await client.call(AUTH.Authenticate, { name, password: PASSWORD })).token;
+  }
+  await client.call(AUTH.UserDelete, { name: 'former' }, { metadata: { token: tokens['root'] ?? '' } });
+  return tokens as Tokens;
+}
 
 /** Makes the users of the table and enables authentication. Returns each caller's token. */
-export async function guard(server: RunningEtcd): Promise<Readonly<Record<CallerName, string>>> {
-  await call(server, SERVICES['etcdserverpb.Lease'].LeaseGrant, { ID: LEASE, TTL: 1000 });
-  await call(server, KV.Put, { key: bytes('mine'), value: bytes('0'), lease: LEASE });
-  for (const name of ['root', 'former', 'outsider', 'reader', 'writer']) {
-    await call(server, AUTH.UserAdd, { name, password: PASSWORD });
+export async function guard({ address, member }: RunningEtcd): Promise<Tokens> {
+  const client = new Client({ endpoints: [address] });
+  try {
+    await enable(client, (user) => {
+      const operation = { kind: 'auth', change: 'add-user', user, passwordHash: CHEAP_HASH } as const;
+      return new Promise((resolve) => member.door.execute({ operation, limits: undefined }, resolve));
+    });
+    return await logIn(client);
+  } finally {
+    await client.close();
   }
-  await call(server, AUTH.UserGrantRole, { user: 'root', role: 'root' });
-  for (const [user, role, permType] of [
-    ['reader', 'reads', 'READ'],
-    ['writer', 'writes', 'WRITE'],
-  ] as const) {
-    await call(server, AUTH.RoleAdd, { name: role });
-    await call(server, AUTH.RoleGrantPermission, { name: role, perm: { permType, key: bytes('mine') } });
-    await call(server, AUTH.UserGrantRole, { user, role });
-  }
-  await call(server, AUTH.AuthEnable, {});
-  const tokens: Record<string, string> = { nobody: '', stranger: 'invented.17' };
-  for (const name of CALLERS) {
-    if (name in tokens) continue;
-    tokens[name] = (await call(server, AUTH.Authenticate, { name, password: PASSWORD })).token;
-  }
-  await call(server, AUTH.UserDelete, { name: 'former' }, { token: tokens['root'] ?? '' });
-  return tokens as Record<CallerName, string>;
+}
+
+export function doorsOf(t: TestContext, address: string, tokens: Tokens): DoorsByCaller {
+  return new Map(TOKEN_CALLERS.map((name) => [name, new Doors(t, { address, token: tokens[name] })]));
+}
+
+export interface GuardedProcess {
+  readonly callers: DoorsByCaller;
+  /** The auth revision after the setup. */
+  readonly revision: number;
+}
+
+/** Starts etcd or `quorate-etcd` for the callers with simple tokens. */
+export async function startWithPasswords(t: TestContext, command: readonly string[]): Promise<GuardedProcess> {
+  const servers = await EtcdServers.start({ command, flags: { 'bcrypt-cost': '4' } });
+  const client = new Client({ endpoints: servers.endpoints });
+  t.after(() => Promise.all([client.close(), servers.stop()]));
+  await enable(client, (name) => client.auth.addUser(name, PASSWORD));
+  const callers = doorsOf(t, servers.member(0).address, await logIn(client));
+  return { callers, revision: (await client.auth.status()).revision };
+}
+
+/** Starts etcd or `quorate-etcd` for the callers with certificates and JSON Web Tokens. */
+export async function startWithCertificates(t: TestContext, command: readonly string[]): Promise<GuardedProcess> {
+  const ca = new TestCa(t);
+  // A gateway that called with the server's certificate would make every caller root.
+  const server = ca.issue('root', 'server');
+  const secret = 'the secret that signs the tokens';
+  const [plain = '', secure = ''] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const flags = {
+    'listen-client-urls': `http://${plain},https://${secure}`,
+    'advertise-client-urls': `http://${plain}`,
+    'cert-file': server.certFile,
+    'key-file': server.keyFile,
+    'trusted-ca-file': ca.caFile,
+    'client-cert-auth': 'true',
+    'auth-token': `jwt,sign-method=HS256,priv-key=${ca.write('secret', secret)}`,
+  };
+  const servers = await EtcdServers.create({ command, flags });
+  const client = new Client({ endpoints: [plain] });
+  t.after(() => Promise.all([client.close(), servers.stop()]));
+  servers.run(0);
+  await client.kv.get('ready', { deadlineMs: 60_000 });
+  await enable(client, (name) => client.call(AUTH.UserAdd, { name, options: { noPassword: true } }));
+  const { revision } = await client.auth.status();
+  const jwt = new Jwt({ method: 'HS256', publicKey: undefined, privateKey: Buffer.from(secret), ttlMs: 3_600_000 });
+  const byJwt = (at: number): Doors => new Doors(t, { address: plain, token: jwt.issue('root', at) ?? assert.fail() });
+  const byCertificate = (user: string): Doors => {
+    const { cert, key } = ca.issue(user, 'client');
+    return new Doors(t, { address: secure, tls: { ca: ca.pair.cert, cert, key } });
+  };
+  const callers: DoorsByCaller = new Map([
+    ['certificate of reader', byCertificate('reader')],
+    ['certificate of writer', byCertificate('writer')],
+    ['JWT of root', byJwt(revision)],
+    ['old JWT of root', byJwt(revision - 1)],
+  ]);
+  return { callers, revision };
 }

@@ -1,12 +1,19 @@
 /**
  * Every method of etcd's API with the callers who may use it, as one description: rights.test.ts runs it through each door of a member, and
- * against a real etcd.
+ * foreign/users.test.ts against a real etcd.
  */
 import { type AnyMethod, type MessageInit, type Method, SERVICES } from '@quorate/proto';
 
-/** `reader` may read and `writer` may write `mine`; both have nothing else. */
-export const CALLERS = ['nobody', 'stranger', 'former', 'outsider', 'reader', 'writer', 'root'] as const;
-export type CallerName = (typeof CALLERS)[number];
+/**
+ * `reader` may read `mine` and `writer` may write it; both may read the prefix `shared`, and `writer` may write there. `stranger` has an
+ * invented token, and `former` the token of a deleted user.
+ */
+export const TOKEN_CALLERS = ['nobody', 'stranger', 'former', 'outsider', 'reader', 'writer', 'root'] as const;
+export type TokenCaller = (typeof TOKEN_CALLERS)[number];
+/** An old JWT dates from before the last change of users or roles. */
+export type CallerName = TokenCaller | `certificate of ${'reader' | 'writer'}` | 'JWT of root' | 'old JWT of root';
+
+export type HttpCall = readonly [method: string, path: string, body?: unknown];
 
 export interface Row {
   readonly method: AnyMethod;
@@ -16,24 +23,31 @@ export interface Row {
   readonly name?: string;
   /** A real etcd has no such method, or a hole there. */
   readonly isOurs?: true;
+  /** Calls below `/key` and `/cluster` that need the same right. */
+  readonly http?: readonly HttpCall[];
 }
 
-const USERS: readonly CallerName[] = ['outsider', 'reader', 'writer', 'root'];
-const READER: readonly CallerName[] = ['reader', 'root'];
-const WRITER: readonly CallerName[] = ['writer', 'root'];
-const ROOT: readonly CallerName[] = ['root'];
+const ROOT: readonly CallerName[] = ['root', 'JWT of root'];
+/** As in etcd, administration asks for the role and not for the age of a JWT. */
+const ADMIN: readonly CallerName[] = [...ROOT, 'old JWT of root'];
+const READER: readonly CallerName[] = ['reader', 'certificate of reader', ...ROOT];
+const WRITER: readonly CallerName[] = ['writer', 'certificate of writer', ...ROOT];
+const SHARERS: readonly CallerName[] = [...READER, ...WRITER];
+const USERS: readonly CallerName[] = ['outsider', ...SHARERS];
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);
 const MINE = bytes('mine');
 const OTHER = bytes('other');
 /** A lease with the key `mine`. */
 export const LEASE = 77n;
+/** The lease of all locks and campaigns, so that no caller waits for another. */
+export const LOCK_LEASE = 78n;
 
 function row<Request, Response>(
-  method: Method<Request, Response, 'unary'>,
+  method: Method<Request, Response>,
   request: MessageInit<Request>,
   may: readonly CallerName[],
-  more: Pick<Row, 'name' | 'isOurs'> = {},
+  more: Pick<Row, 'name' | 'isOurs' | 'http'> = {},
 ): Row {
   return { method, request: request as object, may, ...more };
 }
@@ -43,28 +57,58 @@ const LEASES = SERVICES['etcdserverpb.Lease'];
 const CLUSTER = SERVICES['etcdserverpb.Cluster'];
 const MAINTENANCE = SERVICES['etcdserverpb.Maintenance'];
 const AUTH = SERVICES['etcdserverpb.Auth'];
+const WATCH = SERVICES['etcdserverpb.Watch'];
+const LOCK = SERVICES['v3lockpb.Lock'];
+const ELECTION = SERVICES['v3electionpb.Election'];
 
+const POST = bytes('shared/post');
+const pastLeader = { name: POST, key: bytes('shared/post/1'), rev: 1, lease: LOCK_LEASE };
 const putMine = { requestPut: { key: MINE, value: bytes('1') } };
 const putOther = { requestPut: { key: OTHER, value: bytes('1') } };
 
-/** Unary methods. None of the requests changes what a later one needs. */
+/** None of the requests changes what a later one needs. */
 export const ROWS: readonly Row[] = [
   // These come first: later requests take the key from the lease.
   row(KV.Put, { key: MINE, value: bytes('1'), lease: LEASE }, WRITER, { name: 'Put, with a lease' }),
   row(LEASES.LeaseGrant, { TTL: 100 }, USERS),
   row(LEASES.LeaseTimeToLive, { ID: LEASE }, USERS),
   row(LEASES.LeaseTimeToLive, { ID: LEASE, keys: true }, READER, { name: 'LeaseTimeToLive, with keys' }),
+  row(LEASES.LeaseKeepAlive, { ID: LEASE }, WRITER),
   row(LEASES.LeaseLeases, {}, READER),
   row(LEASES.LeaseRevoke, { ID: 4711n }, USERS, { name: 'LeaseRevoke, without keys' }),
-  row(KV.Range, { key: MINE }, READER),
+  row(KV.Range, { key: MINE }, READER, {
+    http: [
+      ['GET', '/key/mine'],
+      ['GET', '/key/mine?history=true'],
+    ],
+  }),
+  row(KV.Range, { key: OTHER }, ROOT, { name: 'Range, another key', http: [['GET', '/key/other']] }),
+  row(KV.RangeStream, { key: MINE }, READER),
+  row(KV.RangeStream, { key: MINE, rangeEnd: bytes('\0') }, ROOT, { name: 'RangeStream, to the end' }),
+  row(WATCH.Watch, { createRequest: { key: MINE } }, READER),
+  row(WATCH.Watch, { createRequest: { key: MINE, rangeEnd: bytes('\0') } }, ROOT, { name: 'Watch, to the end' }),
   row(KV.Range, { key: MINE, serializable: true }, READER, { name: 'Range, serializable' }),
   row(KV.Range, { key: bytes('m'), rangeEnd: bytes('n') }, ROOT, { name: 'Range, wider than the right' }),
   row(KV.Range, { key: MINE, rangeEnd: bytes('\0') }, ROOT, { name: 'Range, to the end' }),
   row(KV.Put, { key: MINE, value: bytes('1') }, WRITER),
   row(KV.Put, { key: OTHER, value: bytes('1') }, ROOT, { name: 'Put, another key' }),
-  row(KV.Put, { key: MINE, value: bytes('1'), prevKv: true }, ROOT, { name: 'Put, with prev_kv' }),
-  row(KV.Put, { key: MINE, value: bytes('1'), change: 'APPEND' }, ROOT, { name: 'Put, with a change' }),
+  row(KV.Put, { key: MINE, value: bytes('1'), prevKv: true }, ROOT, {
+    name: 'Put, with prev_kv',
+    http: [
+      ['PUT', '/key/mine', { value: '1' }],
+      ['POST', '/key', { key: 'mine', value: '1' }],
+    ],
+  }),
+  row(KV.Put, { key: bytes('shared'), prevKv: true }, WRITER, {
+    name: 'Put, with prev_kv and both rights',
+    http: [
+      ['PUT', '/key/shared', { value: '1' }],
+      ['POST', '/key', { key: 'shared', value: '1' }],
+    ],
+  }),
+  row(KV.Put, { key: MINE, value: bytes('1'), change: 'APPEND' }, ROOT, { name: 'Put, with a change', isOurs: true }),
   row(KV.Put, { key: MINE, value: bytes('1'), ttlMs: 60_000 }, WRITER, { name: 'Put, with a time to live' }),
+  row(KV.DeleteRange, { key: MINE }, WRITER, { http: [['DELETE', '/key/mine']] }),
   row(KV.DeleteRange, { key: bytes('mine\0') }, ROOT, { name: 'DeleteRange, another key' }),
   row(KV.Txn, { failure: [{ requestDeleteRange: { key: MINE, prevKv: true } }] }, ROOT, {
     name: 'Txn, delete with prev_kv',
@@ -84,52 +128,52 @@ export const ROWS: readonly Row[] = [
     name: 'Txn, a comparison',
   }),
   row(KV.Txn, { success: [{ requestRange: { key: MINE } }] }, READER, { name: 'Txn, reading' }),
-  row(KV.Compact, { revision: 1_000_000 }, ROOT),
-  row(CLUSTER.MemberList, {}, USERS),
-  row(CLUSTER.MemberAdd, { peerURLs: ['nonsense'] }, ROOT, { isOurs: true }),
-  row(CLUSTER.MemberRemove, { ID: 4711n }, ROOT),
-  row(CLUSTER.MemberUpdate, { ID: 4711n, peerURLs: ['http://127.0.0.1:1'] }, ROOT),
-  row(CLUSTER.MemberPromote, { ID: 4711n }, ROOT),
-  row(MAINTENANCE.Status, {}, USERS),
+  row(KV.Compact, { revision: 1_000_000 }, ADMIN, { http: [['POST', '/cluster/raise-revision', {}]] }),
+  row(LOCK.Lock, { name: bytes('shared/lock'), lease: LOCK_LEASE }, WRITER),
+  row(LOCK.Unlock, { key: bytes('shared/lock/1') }, WRITER),
+  row(ELECTION.Campaign, { name: POST, lease: LOCK_LEASE, value: MINE }, WRITER),
+  row(ELECTION.Leader, { name: POST }, SHARERS),
+  row(ELECTION.Observe, { name: POST }, SHARERS),
+  row(ELECTION.Proclaim, { leader: pastLeader, value: MINE }, WRITER),
+  row(ELECTION.Resign, { leader: pastLeader }, WRITER),
+  row(CLUSTER.MemberList, {}, USERS, { http: [['GET', '/cluster/members']] }),
+  row(CLUSTER.MemberAdd, { peerURLs: ['nonsense'] }, ADMIN, { isOurs: true, http: [['POST', '/cluster/members', {}]] }),
+  row(CLUSTER.MemberRemove, { ID: 4711n }, ADMIN, { http: [['DELETE', '/cluster/members/missing']] }),
+  row(CLUSTER.MemberUpdate, { ID: 4711n, peerURLs: ['http://127.0.0.1:1'] }, ADMIN),
+  row(CLUSTER.MemberPromote, { ID: 4711n }, ADMIN, { http: [['POST', '/cluster/members/missing/promote']] }),
+  row(MAINTENANCE.Status, {}, USERS, { http: [['GET', '/cluster/status']] }),
   row(MAINTENANCE.Alarm, { action: 'GET' }, USERS),
-  row(MAINTENANCE.Alarm, { action: 'DEACTIVATE', alarm: 'NOSPACE', memberID: 1n }, ROOT, { name: 'Alarm, deactivate' }),
-  row(MAINTENANCE.Defragment, {}, ROOT),
-  row(MAINTENANCE.Hash, {}, ROOT),
-  row(MAINTENANCE.HashKV, {}, ROOT),
-  row(MAINTENANCE.MoveLeader, { targetID: 4711n }, ROOT),
-  row(MAINTENANCE.Downgrade, { action: 'VALIDATE', version: '3.6.0' }, ROOT),
-  row(AUTH.AuthStatus, {}, ['nobody', ...USERS]),
-  row(AUTH.AuthEnable, {}, ROOT),
-  row(AUTH.UserAdd, { name: 'root', password: 'long enough' }, ROOT),
-  row(AUTH.UserList, {}, ROOT),
-  row(AUTH.UserGet, { name: 'reader' }, READER),
-  row(AUTH.UserDelete, { name: 'missing' }, ROOT),
-  row(AUTH.UserChangePassword, { name: 'missing', password: 'long enough' }, ROOT),
-  row(AUTH.UserGrantRole, { user: 'missing', role: 'root' }, ROOT),
-  row(AUTH.UserRevokeRole, { name: 'missing', role: 'root' }, ROOT),
-  row(AUTH.RoleAdd, { name: 'reads' }, ROOT),
-  row(AUTH.RoleList, {}, ROOT),
-  row(AUTH.RoleGet, { role: 'reads' }, READER),
-  row(AUTH.RoleDelete, { role: 'missing' }, ROOT),
-  row(AUTH.RoleGrantPermission, { name: 'missing', perm: { key: MINE } }, ROOT),
-  row(AUTH.RoleRevokePermission, { role: 'missing', key: MINE }, ROOT),
+  row(MAINTENANCE.Alarm, { action: 'DEACTIVATE', alarm: 'NOSPACE', memberID: 1n }, ADMIN, {
+    name: 'Alarm, deactivate',
+  }),
+  row(MAINTENANCE.Defragment, {}, ADMIN),
+  row(MAINTENANCE.Snapshot, {}, ADMIN),
+  row(MAINTENANCE.Hash, {}, ADMIN),
+  row(MAINTENANCE.HashKV, {}, ADMIN),
+  row(MAINTENANCE.MoveLeader, { targetID: 4711n }, ADMIN, { http: [['POST', '/cluster/transfer-leadership', []]] }),
+  row(MAINTENANCE.Downgrade, { action: 'VALIDATE', version: '3.6.0' }, ADMIN),
+  row(AUTH.AuthStatus, {}, ['nobody', 'old JWT of root', ...USERS]),
+  row(AUTH.AuthEnable, {}, ADMIN),
+  row(AUTH.UserAdd, { name: 'root', password: 'long enough' }, ADMIN),
+  row(AUTH.UserList, {}, ADMIN),
+  row(AUTH.UserGet, { name: 'reader' }, [...READER, ...ADMIN]),
+  row(AUTH.UserDelete, { name: 'missing' }, ADMIN),
+  row(AUTH.UserChangePassword, { name: 'missing', password: 'long enough' }, ADMIN),
+  row(AUTH.UserGrantRole, { user: 'missing', role: 'root' }, ADMIN),
+  row(AUTH.UserRevokeRole, { name: 'missing', role: 'root' }, ADMIN),
+  row(AUTH.RoleAdd, { name: 'reads' }, ADMIN),
+  row(AUTH.RoleList, {}, ADMIN),
+  row(AUTH.RoleGet, { role: 'reads' }, [...READER, ...ADMIN]),
+  row(AUTH.RoleDelete, { role: 'missing' }, ADMIN),
+  row(AUTH.RoleGrantPermission, { name: 'missing', perm: { key: MINE } }, ADMIN),
+  row(AUTH.RoleRevokePermission, { role: 'missing', key: MINE }, ADMIN),
+  // This comes last, and root is the last caller.
+  row(AUTH.AuthDisable, {}, ADMIN),
 ];
 
-/** Texts of refusals for want of a right or of a name. */
-const REFUSALS: ReadonlySet<string> = new Set([
-  'etcdserver: user name is empty',
-  'etcdserver: permission denied',
-  'etcdserver: invalid auth token',
-]);
-
-export function isRefusal(text: string): boolean {
-  return REFUSALS.has(text);
-}
-
-/** The expected refusal of a caller without the right. */
-export function refusalOf(caller: CallerName): string {
-  if (caller === 'nobody') return 'etcdserver: user name is empty';
-  return caller === 'stranger' || caller === 'former'
-    ? 'etcdserver: invalid auth token'
-    : 'etcdserver: permission denied';
+/** The text with which etcd's API refuses a caller without the right, and the status with which the key API does. */
+export function refusalOf(caller: CallerName): readonly [text: string, status: number] {
+  if (caller === 'nobody') return ['user name is empty', 401];
+  if (caller === 'old JWT of root') return ['revision of auth store is old', 401];
+  return caller === 'stranger' || caller === 'former' ? ['invalid auth token', 401] : ['permission denied', 403];
 }

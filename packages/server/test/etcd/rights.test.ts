@@ -1,58 +1,80 @@
-/** Every call by every kind of caller, over gRPC and the JSON gateway, as rights-table.ts describes it. */
+/** Every call by every kind of caller, over gRPC, the JSON gateway and the key API, as rights-table.ts describes it. */
 import assert from 'node:assert/strict';
 import { describe, it, test } from 'node:test';
-import { type ServiceError, status } from '@grpc/grpc-js';
 import { SERVICES } from '@quorate/proto';
 import { rightOf } from '../../src/etcd/rights.js';
-import { guard, PASSWORD } from './guarded-server.js';
-import { CALLERS, type CallerName, isRefusal, LEASE, ROWS, refusalOf } from './rights-table.js';
-import { bytes, Conversation, call, postJson, refuses, runEtcd, Watching } from './support.js';
+import { type DoorsByCaller, doorsOf, guard, PASSWORD, QUORATE_ETCD, startWithCertificates } from './guarded-server.js';
+import { LEASE, ROWS, refusalOf, type TokenCaller } from './rights-table.js';
+import { bytes, Conversation, call, refuses, runEtcd, Watching } from './support.js';
 
 const AUTH = SERVICES['etcdserverpb.Auth'];
 const KV = SERVICES['etcdserverpb.KV'];
 
-test('every method has a row in the table of rights, and none starts without one', async (t) => {
+test('GHSA-q8m4-xhhv-38mg: every method has a row in the table of rights, and none starts without one', async (t) => {
   const { etcd } = await runEtcd(t);
   for (const { method } of etcd.services) assert.ok(rightOf(method.path));
   assert.throws(() => rightOf('/etcdserverpb.KV/Steal'), /no row in the table of rights/u);
   const tested = new Set(ROWS.map(({ method }) => method.path));
-  const untested = etcd.services.filter(({ kind, method }) => kind === 'unary' && !tested.has(method.path));
-  // Tested below, or as the calls that they consist of.
+  const untested = etcd.services.filter(({ method }) => !tested.has(method.path));
+  // A login needs no right.
   assert.deepEqual(
     untested.map(({ method }) => method.path.replace(/^.*\//, '')),
-    ['AuthDisable', 'Authenticate', 'Lock', 'Unlock', 'Campaign', 'Proclaim', 'Leader', 'Resign'],
+    ['Authenticate'],
   );
 });
 
-test('every call by every caller', async (t) => {
-  const server = await runEtcd(t);
-  const tokens = await guard(server);
+const REFUSAL = /etcdserver: (user name is empty|permission denied|invalid auth token|revision of auth store is old)$/u;
+/** Many rows name something that does not exist, so a caller with the right gets an error too. */
+const ADMITTED: readonly RegExp[] = [
+  /^ok$/u,
+  /^(?:NOT_FOUND|FAILED_PRECONDITION|INVALID_ARGUMENT|OUT_OF_RANGE|UNIMPLEMENTED) /u,
+  /election: not leader$/u,
+  // A standalone member cannot change its cluster.
+  /unhealthy cluster$/u,
+];
+
+const verdictOf = (answer: string): string =>
+  REFUSAL.exec(answer)?.[1] ?? (ADMITTED.some((one) => one.test(answer)) ? 'may' : answer);
+const httpVerdictOf = (status: number): string | number =>
+  [200, 201, 400, 404, 409].includes(status) ? 'may' : status;
+
+/** Lists the answers that differ from the table. */
+async function wrongAnswers(callers: DoorsByCaller): Promise<readonly string[]> {
   const wrong: string[] = [];
-  for (const { method, request, may, name = method.name } of ROWS) {
-    for (const caller of CALLERS) {
-      const expected = may.includes(caller) ? 'may' : refusalOf(caller);
-      const token = tokens[caller];
-      const fields: Record<string, string> = token === '' ? {} : { token };
-      const overGrpc = await call(server, method as unknown as typeof KV.Range, request, fields).then(
-        () => 'may',
-        ({ code, details }: ServiceError) => (isRefusal(details) || code === status.INTERNAL ? details : 'may'),
-      );
-      if (overGrpc !== expected) wrong.push(`gRPC: ${name} by ${caller}: ${overGrpc}, expected ${expected}`);
-      const json = method.request.toJson(request);
-      const headers: Record<string, string> = token === '' ? {} : { authorization: token };
-      const { body } = await postJson(server, method.httpPaths[0] ?? '', json, headers);
-      const overJson = isRefusal(body.message) ? body.message : 'may';
-      if (overJson !== expected) wrong.push(`JSON: ${name} by ${caller}: ${overJson}, expected ${expected}`);
+  for (const row of ROWS) {
+    const { method, may, http = [], name = method.name } = row;
+    for (const [caller, doors] of callers) {
+      const [text, status] = may.includes(caller) ? ['may', 'may'] : refusalOf(caller);
+      const check = (door: string, found: string | number, expected: string | number): void => {
+        if (found !== expected) wrong.push(`${door}: ${name} by ${caller}: ${found}, expected ${expected}`);
+      };
+      check('gRPC', verdictOf(await doors.grpc(row)), text);
+      if (method.httpPaths.length > 0) check('JSON', verdictOf(await doors.gateway(row)), text);
+      // The key API refuses an old JWT for administration too.
+      const httpStatus = caller === 'old JWT of root' ? 401 : status;
+      for (const one of http) check(`${one[0]} ${one[1]}`, httpVerdictOf(await doors.keyApi(one)), httpStatus);
     }
   }
-  assert.deepEqual(wrong, []);
+  return wrong;
+}
+
+describe('every call through every door', () => {
+  it('by callers with a token, a wrong one or none', async (t) => {
+    const server = await runEtcd(t);
+    assert.deepEqual(await wrongAnswers(doorsOf(t, server.address, await guard(server))), []);
+  });
+
+  it('by callers with a JWT or a certificate, never as the server itself (GHSA-h6xx-pmxh-3wgp)', async (t) => {
+    const { callers } = await startWithCertificates(t, QUORATE_ETCD);
+    assert.deepEqual(await wrongAnswers(callers), []);
+  });
 });
 
 describe('streams', () => {
   it('watches are refused in an answer, as etcd does', async (t) => {
     const server = await runEtcd(t);
     const tokens = await guard(server);
-    const expectations: readonly (readonly [CallerName, string])[] = [
+    const expectations: readonly (readonly [TokenCaller, string])[] = [
       ['reader', ''],
       ['root', ''],
       ['writer', 'rpc error: code = PermissionDenied desc = etcdserver: permission denied'],
@@ -70,11 +92,6 @@ describe('streams', () => {
       );
       watching.stream.cancel();
     }
-    // GHSA-xg4h-6gfc-h4m8: an end of \0 is "to the end", not "one key".
-    const greedy = new Watching(server, { token: tokens.reader });
-    greedy.create({ key: bytes('mine'), rangeEnd: bytes('\0') });
-    assert.equal((await greedy.next()).canceled, true);
-    greedy.stream.cancel();
   });
 
   it('watches end when their right has gone', async (t) => {
@@ -127,6 +144,8 @@ describe('a token', () => {
   });
 
   it('lets nobody guess passwords quickly', async (t) => {
+    // The wait must not run out on a slow machine.
+    t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
     const server = await runEtcd(t);
     await guard(server);
     for (let attempt = 0; attempt < 5; attempt += 1) {

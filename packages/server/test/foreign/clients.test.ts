@@ -4,16 +4,17 @@
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 import type { ClientStore } from '@quorate/client';
 import { type Issued, waitUntil } from '@quorate/replica/testing';
+import { Etcd3 } from 'etcd3';
 import { type Guarded, guarded, PASSWORD } from './support/guarded.js';
 import { ClientProgram, GO, JAVA, type Language, PYTHON } from './support/languages.js';
-import { isToolThere, optionalTool } from './support/tools.js';
+import { isToolThere, newEtcdTool, optionalTool } from './support/tools.js';
 
 /** Calls and their answers, the same in each language. */
 const SCRIPT: readonly (readonly [call: string, answer: string])[] = [
@@ -173,37 +174,61 @@ const CASES: readonly Case[] = [
   },
 ];
 
-/** `ETCDCTL=<path>` runs another etcdctl than the installed one. */
-const { ETCDCTL = 'etcdctl' } = process.env;
-
-async function etcdctl(login: Login, caFile: string, line: string): Promise<string> {
+async function etcdctl(file: string, login: Login, caFile: string, line: string): Promise<string> {
   const { endpoint, certificate, password } = login;
-  const flags = [`--endpoints=${endpoint}`, `--cacert=${caFile}`];
+  const flags = [`--endpoints=${endpoint}`, `--cacert=${caFile}`, '--dial-timeout=30s', '--command-timeout=30s'];
   if (certificate !== undefined) flags.push(`--cert=${certificate.certFile}`, `--key=${certificate.keyFile}`);
   if (password !== undefined) flags.push(`--user=worker:${password}`);
-  const { stdout } = await promisify(execFile)(ETCDCTL, [...flags, ...line.split(' ')], {
+  const { stdout } = await promisify(execFile)(file, [...flags, ...line.split(' ')], {
     env: { ...process.env, ETCDCTL_API: '3' },
   });
   return stdout;
+}
+
+async function checkEtcdctl(file: string, members: Guarded): Promise<void> {
+  const { caFile, byPassword } = members;
+  for (const login of loginsOf(members)) {
+    assert.equal(await etcdctl(file, login, caFile, 'put jobs/colour blue'), 'OK\n');
+    assert.equal(await etcdctl(file, login, caFile, 'get jobs/colour'), 'jobs/colour\nblue\n');
+    assert.equal(await etcdctl(file, login, caFile, 'lock jobs/lock echo held'), 'held\n');
+    await assert.rejects(etcdctl(file, login, caFile, 'get other'), /etcdserver: permission denied/);
+  }
+  const wrong = { endpoint: byPassword, password: 'wrong' };
+  await assert.rejects(
+    etcdctl(file, wrong, caFile, 'get jobs/colour'),
+    /authentication failed, invalid user ID or password/,
+  );
+}
+
+function etcd3({ endpoint, certificate, password }: Login, caFile: string): Etcd3 {
+  const pair = certificate && { certChain: Buffer.from(certificate.cert), privateKey: Buffer.from(certificate.key) };
+  return new Etcd3({
+    hosts: endpoint,
+    credentials: { rootCertificate: readFileSync(caFile), ...pair },
+    ...(password && { auth: { username: 'worker', password } }),
+  });
 }
 
 test('clients with certificates, passwords and both', async (t) => {
   const members = await guarded(t);
 
   await t.test('etcdctl', async (t) => {
-    if (!(await optionalTool(t, 'etcdctl'))) return;
-    const { caFile, byPassword } = members;
-    for (const login of loginsOf(members)) {
-      assert.equal(await etcdctl(login, caFile, 'put jobs/colour blue'), 'OK\n');
-      assert.equal(await etcdctl(login, caFile, 'get jobs/colour'), 'jobs/colour\nblue\n');
-      assert.equal(await etcdctl(login, caFile, 'lock jobs/lock echo held'), 'held\n');
-      await assert.rejects(etcdctl(login, caFile, 'get other'), /etcdserver: permission denied/);
+    if (await optionalTool(t, 'etcdctl')) await checkEtcdctl('etcdctl', members);
+  });
+
+  await t.test('etcdctl 3.7', async (t) => {
+    const file = newEtcdTool(t, 'etcdctl');
+    if (file !== undefined) await checkEtcdctl(file, members);
+  });
+
+  await t.test('Node.js: etcd3', async (t) => {
+    for (const [index, login] of loginsOf(members).entries()) {
+      const client = etcd3(login, members.caFile);
+      t.after(() => client.close());
+      await client.put('jobs/login').value(index);
+      assert.equal(await client.get('jobs/login').number(), index);
+      await assert.rejects(client.get('other').string(), /etcdserver: permission denied/);
     }
-    const wrong = { endpoint: byPassword, password: 'wrong' };
-    await assert.rejects(
-      etcdctl(wrong, caFile, 'get jobs/colour'),
-      /authentication failed, invalid user ID or password/,
-    );
   });
 
   for (const { name, language, refusals, sharesTurns } of CASES) {

@@ -2,27 +2,22 @@
  * Users as etcd's own clients know them: etcdctl and the package etcd3 with passwords.
  *
  * `ETCD=<path of etcd 3.7> node --test packages/server/dist/test/foreign/users.test.js` also compares every call of rights-table.ts by every
- * caller with that etcd. Older ones have holes there.
+ * caller with that etcd. Older ones have holes there. CI builds its own.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
+import { readdirSync, readFileSync } from 'node:fs';
+import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { fileURLToPath } from 'node:url';
-import { Client, ClientError } from '@quorate/client';
-import { SERVICES } from '@quorate/proto';
+import { Client } from '@quorate/client';
 import { EtcdServers } from '@quorate/replica/testing';
 import { Etcd3 } from 'etcd3';
-import { CALLERS, LEASE, ROWS } from '../etcd/rights-table.js';
-import { optionalTool } from './support/tools.js';
-
-const QUORATE_ETCD = [process.execPath, fileURLToPath(new URL('../../programs/quorate-etcd.js', import.meta.url))];
-const { ETCD = '' } = process.env;
-const PASSWORD = 'correct horse battery';
-const KV = SERVICES['etcdserverpb.KV'];
-const MINE = Buffer.from('mine');
+import { PASSWORD, QUORATE_ETCD, startWithCertificates, startWithPasswords } from '../etcd/guarded-server.js';
+import { ROWS, type Row } from '../etcd/rights-table.js';
+import { newEtcdTool, optionalTool } from './support/tools.js';
 
 function etcdctl(address: string, line: string): string {
-  const args = ['--endpoints', address, ...line.split(' ')];
+  const args = ['--endpoints', address, '--dial-timeout=30s', '--command-timeout=30s', ...line.split(' ')];
   return execFileSync('etcdctl', args, { env: { ...process.env, ETCDCTL_API: '3' }, stdio: 'pipe' }).toString();
 }
 
@@ -31,7 +26,7 @@ describe('with passwords', () => {
   let address = '';
 
   before(async () => {
-    servers = await EtcdServers.start({ command: QUORATE_ETCD });
+    servers = await EtcdServers.start({ command: QUORATE_ETCD, flags: { 'log-level': 'debug' } });
     [address = ''] = servers.endpoints;
   });
   after(() => servers?.stop());
@@ -81,55 +76,50 @@ describe('with passwords', () => {
       await Promise.all([client.close(), boss.close()]);
     }
   });
+
+  it('GHSA-528j-9r78-wffx: the data folder has these users, but not their password', () => {
+    const stored = readdirSync(servers.folder, { recursive: true, withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .map((entry) => readFileSync(path.join(entry.parentPath, entry.name)));
+    assert.deepEqual(
+      ['bert', PASSWORD].map((text) => stored.some((file) => file.includes(text))),
+      [true, false],
+    );
+  });
+
+  it('CVE-2021-28235: the debug log does not have their password', () => {
+    const log = servers.member(0).logText(100_000);
+    assert.deepEqual([log.includes(address), log.includes(PASSWORD)], [true, false]);
+  });
 });
 
-/** The answer to each call of the table by each caller. */
-async function answersOf(command: readonly string[]): Promise<Readonly<Record<string, string>>> {
-  const servers = await EtcdServers.start({ command });
-  const client = new Client({ endpoints: servers.endpoints });
-  const answers: Record<string, string> = {};
-  try {
-    const { auth } = client;
-    await client.leases.grant(1000, { id: LEASE, keepAlive: false });
-    await client.call(KV.Put, { key: MINE, value: MINE, lease: LEASE });
-    for (const name of ['root', 'former', 'outsider', 'reader', 'writer']) await auth.addUser(name, PASSWORD);
-    await auth.grantRole('root', 'root');
-    for (const [user, role, access] of [
-      ['reader', 'reads', 'read'],
-      ['writer', 'writes', 'write'],
-    ] as const) {
-      await auth.addRole(role);
-      await auth.grantPermission(role, access, MINE);
-      await auth.grantRole(user, role);
-    }
-    await auth.enable();
-    const tokens: Record<string, string> = { nobody: '', stranger: 'invented.17' };
-    for (const name of CALLERS) {
-      const login = { name, password: PASSWORD };
-      tokens[name] ??= (await client.call(SERVICES['etcdserverpb.Auth'].Authenticate, login)).token;
-    }
-    const byRoot = { metadata: { token: tokens['root'] ?? '' } };
-    await client.call(SERVICES['etcdserverpb.Auth'].UserDelete, { name: 'former' }, byRoot);
-    for (const { method, request, isOurs, name = method.name } of ROWS) {
-      if (isOurs === true) continue;
-      for (const caller of CALLERS) {
-        const token = tokens[caller] ?? '';
-        const metadata: Record<string, string> = token === '' ? {} : { token };
-        const answer = client.call(method as typeof KV.Range, request, { metadata });
-        answers[`${name} by ${caller}`] = await answer.then(
-          () => 'ok',
-          (error: unknown) => (error instanceof ClientError ? `${error.grpcName} ${error.message}` : String(error)),
-        );
-      }
-    }
-    answers['auth revision'] = String((await auth.status()).revision);
-  } finally {
-    await client.close();
-    await servers.stop();
-  }
-  return answers;
+function isKnownDifference({ method }: Row, ours: string, etcds: string): boolean {
+  // etcd ends a refused observation without a reason.
+  if (method.name === 'Observe') return etcds === 'no answer' && ours.includes('etcdserver: ');
+  // etcd's locks and elections lose the status of this error.
+  if (etcds === 'UNKNOWN etcdserver: invalid auth token')
+    return ours === 'UNAUTHENTICATED etcdserver: invalid auth token';
+  // etcd accepts an old JWT in these calls.
+  return /^(?:Lease|MemberList|Status|Alarm)/u.test(method.name) && ours.endsWith('revision of auth store is old');
 }
 
-it('every call by every caller is answered as by etcd 3.7', { skip: ETCD === '' }, async () => {
-  assert.deepEqual(await answersOf(QUORATE_ETCD), await answersOf([ETCD]));
-});
+for (const [name, start] of [
+  ['tokens', startWithPasswords],
+  ['certificates and JWTs', startWithCertificates],
+] as const) {
+  it(`every call by callers with ${name} is answered as by etcd 3.7`, async (t) => {
+    const etcd = newEtcdTool(t, 'etcd');
+    if (etcd === undefined) return;
+    const [ours, theirs] = [await start(t, QUORATE_ETCD), await start(t, [etcd])];
+    assert.equal(ours.revision, theirs.revision);
+    const differences: string[] = [];
+    for (const row of ROWS.filter(({ isOurs }) => !isOurs)) {
+      for (const [caller, doors] of ours.callers) {
+        const [found, expected = ''] = await Promise.all([doors.grpc(row), theirs.callers.get(caller)?.grpc(row)]);
+        if (found === expected || isKnownDifference(row, found, expected)) continue;
+        differences.push(`${row.name ?? row.method.name} by ${caller}: ${found}; etcd: ${expected}`);
+      }
+    }
+    assert.deepEqual(differences, []);
+  });
+}

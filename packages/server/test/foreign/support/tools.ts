@@ -1,7 +1,9 @@
 /** Programs that tests drive when they are installed (tools/install-test-tools.sh). */
+import { existsSync } from 'node:fs';
 import { access, constants } from 'node:fs/promises';
 import path from 'node:path';
 import type { TestContext } from 'node:test';
+import { fileURLToPath } from 'node:url';
 
 export async function isToolThere(name: string): Promise<boolean> {
   for (const folder of (process.env['PATH'] ?? '').split(path.delimiter)) {
@@ -22,4 +24,13 @@ export async function optionalTool(t: TestContext, name: string): Promise<boolea
   if ((process.env['CI'] ?? '') !== '') throw new Error(message);
   t.skip(message);
   return false;
+}
+
+/** The path of a program of etcd 3.7: from `ETCD` or `ETCDCTL`, or as CI has built it. Without it the test is skipped, also in CI. */
+export function newEtcdTool(t: TestContext, name: 'etcd' | 'etcdctl'): string | undefined {
+  const variable = name.toUpperCase();
+  const built = fileURLToPath(new URL(`../../../../../../node_modules/.tools/etcd-3.7/${name}`, import.meta.url));
+  const file = process.env[variable] || (existsSync(built) ? built : undefined);
+  if (file === undefined) t.skip(`set ${variable} to the path of ${name} 3.7`);
+  return file;
 }
