@@ -39,6 +39,12 @@ test('one folder secures both ports, and single files have priority', () => {
   );
 });
 
+test('allowed names and hosts apply to their own port', () => {
+  const { clients, members } = planned({ tlsDir: 'tls', tlsAllowedHosts: 'a', peerTlsAllowedHosts: 'b' });
+  assert.deepEqual([clients?.allowedHosts, members?.allowedHosts], [['a'], ['b']]);
+  assert.deepEqual(planned({ tlsDir: 'tls', peerTlsAllowedNames: 'c,d' }).members?.allowedNames, ['c', 'd']);
+});
+
 test('settings that contradict each other are refused, and weak ones cause a warning', () => {
   const rows: readonly (readonly [Partial<Record<SettingKey, string>>, RegExp])[] = [
     [{ tlsCertFile: 'a' }, /QUORATE_TLS_CERT_FILE needs QUORATE_TLS_KEY_FILE too/],

@@ -102,6 +102,31 @@ test('a client without a certificate, or with one of another CA, is refused', as
   assert.match(refusals[1] ?? '', /^its certificate is not valid: /);
 });
 
+const RULES: readonly (readonly [rule: Partial<TlsOptions>, refusal: RegExp])[] = [
+  [{ allowedNames: ['n1', 'n2'] }, /^its certificate has the common name "n22", which is not allowed$/],
+  [{ allowedHosts: ['n1.test', 'n2.test'] }, /^its certificate is for no allowed host name$/],
+  [{ allowedHosts: ['127.0.0.1'] }, /^its certificate is for no allowed host name$/],
+  [{ checkSource: true }, /^its certificate is not for (127\.0\.0\.1|::1)$/],
+];
+
+for (const [rule, refusal] of RULES) {
+  test(`a certificate of the right CA must also satisfy ${JSON.stringify(rule)}`, async (t) => {
+    const ca = new TestCa(t);
+    const { address, requests, refusals } = await secured(t, {
+      ...ca.issue('n1', 'server'),
+      caFile: ca.caFile,
+      ...rule,
+    });
+    const fitting = ca.issue('n2', 'server', ['n2.test', '127.0.0.1', '::1']);
+    // With a host name here, the source check would ask DNS.
+    const other = ca.issue('n22', 'server', ['127.0.0.2']);
+    assert.equal(await get(address, '/a', presenting(fitting, ca)), 200);
+    await assert.rejects(get(address, '/b', presenting(other, ca)));
+    assert.equal(requests.length, 1);
+    assert.match(refusals.join(), refusal);
+  });
+}
+
 test('without TLS, a client gets the advice to use it', async (t) => {
   const ca = new TestCa(t);
   const { address, requests } = await secured(t, ca.issue('n1', 'server'), {
@@ -171,7 +196,7 @@ test('clients of gRPC get HTTP/2, all others HTTP/1.1', async (t) => {
   assert.deepEqual(protocols, ['h2', 'http/1.1', 'http/1.1', false]);
 });
 
-test('a revoked certificate is refused over every protocol, also after a session was resumed', async (t) => {
+test('GHSA-3wh4-j44w-pg92: a revoked certificate is refused over every protocol, also after a session was resumed', async (t) => {
   const ca = new TestCa(t);
   const crlFile = ca.write('revoked.pem', ca.revoke());
   const { address, credentials } = await secured(t, { ...ca.issue('n1', 'server'), caFile: ca.caFile, crlFile });

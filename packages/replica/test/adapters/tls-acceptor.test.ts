@@ -35,7 +35,7 @@ function silent(port: number, head: readonly number[]): Promise<Socket> {
   return new Promise((resolve) => socket.once('close', () => resolve(socket)).resume());
 }
 
-test('a client that does not finish its handshake is closed, also while it waits for a place', async (t) => {
+test('GHSA-6vch-q96h-7gc3: a client that does not finish its handshake is closed, also while it waits for a place', async (t) => {
   const [port] = await accepting(t, 1, 100);
   await Promise.all([silent(port, []), silent(port, [0x16, 3, 1]), silent(port, [0x16, 3, 1, 0, 200])]);
 });
@@ -51,7 +51,7 @@ test('clients beyond the places wait, and all of them are served', async (t) => 
   assert.deepEqual(new Set(await Promise.all(greetings)), new Set(['hello']));
 });
 
-test('a cipher suite without forward secrecy is refused by its name', async (t) => {
+test('GHSA-5x4g-q5rc-36jp: a cipher suite without forward secrecy is refused by its name', async (t) => {
   const ca = new TestCa(t);
   const { certFile, keyFile } = ca.issue('a', 'server');
   for (const name of ['TLS_RSA_WITH_AES_128_CBC_SHA', 'TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA']) {
