@@ -158,7 +158,7 @@ export class Connections implements ConnectionOwner {
   }
 }
 
-/** Throws the error where nothing catches it, so that a bug in a handler ends the process. */
+/** Rethrows the error as an uncaught exception, so that a bug in a handler ends the process. */
 function throwOutside(error: unknown): void {
   setImmediate(() => {
     throw error;

@@ -7,7 +7,7 @@ import type { ServerStreamHandler, StreamHandler, UnaryHandler } from './grpc/ap
 export class GrpcServer {
   readonly #connections: Connections;
 
-  /** Throws a RangeError for limits that make no sense. */
+  /** Throws a RangeError for invalid or contradictory limits. */
   constructor(options: GrpcServerOptions = {}) {
     this.#connections = new Connections(options);
   }
@@ -40,8 +40,8 @@ export class GrpcServer {
   }
 
   /**
-   * Asks every client to begin no more calls, and ends the calls that are open after `graceMs` as UNAVAILABLE. Resolves when every
-   * connection is closed.
+   * Shuts down gracefully: asks clients to start no new calls, and fails calls still open after `graceMs` with UNAVAILABLE. Resolves when
+   * every connection is closed.
    */
   close(graceMs: number): Promise<void> {
     return this.#connections.close(graceMs);

@@ -32,7 +32,7 @@ export interface GrpcServerOptions {
    * longest stalled first. Default 512 MiB.
    */
   readonly serverQueueBytesMax?: number;
-  /** A call ends when its client reads nothing of its response for this time. Default 60 s. */
+  /** Timeout after which a call is aborted if its client has stopped reading the response. Default 60 s. */
   readonly unreadMs?: number;
   /** Bytes in a socket's queue above which the server sends no DATA. Default 256 KiB. */
   readonly socketQueueBytesHigh?: number;
@@ -54,7 +54,7 @@ export interface GrpcServerOptions {
   /** Rate limit for frames that carry no request or data, such as settings and pings. Default: a burst of 100,000, then 20,000/s. */
   readonly idleFrameBurst?: number;
   readonly idleFramesPerSecond?: number;
-  /** Time for the client to read the reason of a connection error before the socket is destroyed. Default 1 s. */
+  /** How long to keep the socket open after a connection error, so that the client can read the reason. Default 1 s. */
   readonly lingerMs?: number;
   /** Receives the error that a handler threw, after its call has ended as INTERNAL. Default: it becomes an uncaught exception. */
   readonly onHandlerError?: (error: unknown) => void;

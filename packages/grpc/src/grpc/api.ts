@@ -19,11 +19,11 @@ interface Call {
   readonly certificateName: string | undefined;
   /** Milliseconds on the clock of `performance.now()`; Infinity if the client sent no `grpc-timeout`. */
   readonly deadlineMs: number;
-  /** The call has ended before its handler ended it. Later messages and statuses are dropped. */
+  /** True if the call was cancelled before its handler finished. Any messages or status sent afterwards are dropped. */
   readonly isCancelled: boolean;
 
   readonly cancelReason: CancelReason | undefined;
-  /** Calls `fn` once when the call is cancelled, or at once if it already is. A later function replaces an earlier one. */
+  /** Calls `fn` once on cancellation, or immediately if the call is already cancelled. Replaces any previous callback. */
   onCancel(fn: (reason: CancelReason) => void): void;
   /** Sends the response headers with this metadata. Must be called before the first message. */
   sendMetadata(metadata: MetadataFields): void;
@@ -42,7 +42,7 @@ export interface UnaryCall extends Call {
   replyPart(part: Uint8Array): void;
   readonly isFull: boolean;
   readonly bytesQueued: number;
-  /** Calls `fn` once: when there is room again after `isFull` was true, or when the call is cancelled. */
+  /** Calls `fn` once, when the full send queue has drained or the call is cancelled. */
   onDrain(fn: () => void): void;
   end(code: GrpcStatus): void;
   /**
@@ -63,8 +63,8 @@ export interface StreamCall extends Call {
   /** Calls `fn` when the client has sent its last message. The call stays open until end(). */
   onHalfClose(fn: () => void): void;
   /**
-   * Sends or queues a message. Returns false when more than `callQueueBytesHigh` is queued: wait for onDrain. The bytes must not change
-   * afterwards; several calls may share them. `head`: the message's first bytes, which send() copies.
+   * Sends or queues a message. Returns false if more than `callQueueBytesHigh` is queued; the caller should then wait for onDrain. Do not
+   * modify `message` afterwards (several calls may share it). The optional `head` is copied and prepended to the message.
    */
   send(message: Uint8Array, head?: Uint8Array): boolean;
   /** Like send(), for a message in parts. Concatenate small parts first. */
@@ -80,7 +80,7 @@ export interface StreamCall extends Call {
   onDrain(fn: () => void): void;
   /** Ends the call after the queued messages. */
   end(code: GrpcStatus, message?: string, trailers?: MetadataFields): void;
-  /** Delivers no message until resume(). The client waits when its window is full. */
+  /** Stops delivering messages until resume(). The client blocks once it has used up its flow-control window. */
   pause(): void;
   resume(): void;
 }

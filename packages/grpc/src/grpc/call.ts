@@ -65,7 +65,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   private readonly owner: CallOwner;
 
   // Sending.
-  /** Bytes that WINDOW_UPDATE has added, minus bytes sent. The stream's window is the client's initial window plus this. */
+  /** Bytes granted by WINDOW_UPDATE minus bytes sent. The stream's send window is the client's initial window plus this value. */
   sendCredit = 0;
   hasSentHead = false;
   /** The final status is known, and is sent after the queued messages. */
@@ -82,7 +82,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   isQueueLong = false;
   /** The handler is waiting for backpressure to ease. */
   awaitsRoom = false;
-  /** Ticks since bytes last left the queue. */
+  /** Ticks since any queued data was last sent. */
   stalledTicks = 0;
   isReady = false;
   readyPrevious: ServerCall | undefined = undefined;
@@ -342,7 +342,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     this.isCancelled = true;
     this.cancelReason = reason;
     if (this.cancelHandler !== undefined) this.run(this.cancelHandler, reason);
-    // A handler that waits in whenRoom() must run once more to see that its call is cancelled.
+    // Wake a handler that is waiting in whenRoom(), so that it notices the cancellation.
     if (this.head.method?.kind === 'unary' && this.roomHandler !== undefined) this.run(this.roomHandler, undefined);
   }
 

@@ -7,7 +7,7 @@
 const SLOT_MS = 8;
 const SLOTS = 1024;
 
-/** The fields `deadline...` link an entry into the list of its slot. */
+/** An entry in the timing wheel. Entries in the same slot form a doubly linked list. */
 export interface DeadlineEntry {
   readonly deadlineMs: number;
   deadlinePrevious: DeadlineEntry | undefined;
@@ -36,7 +36,7 @@ export class DeadlineWheel {
   }
 
   add(entry: DeadlineEntry): void {
-    // Round up, so that every deadline of a slot has passed when it is visited. A past deadline belongs to the next slot.
+    // Round up, so that no entry expires early. A deadline that has already passed goes into the next slot.
     const tick = Math.max(Math.ceil(entry.deadlineMs / SLOT_MS), this.#visitedTick + 1);
     const slot = tick % SLOTS;
     const first = this.#slots[slot];

@@ -18,10 +18,10 @@ export interface Refusal {
 interface RequestHeadInit {
   readonly path: string;
   readonly authority: string;
-  /** Infinity: no deadline. */
+  /** Timeout in milliseconds, or Infinity if the call has no deadline. */
   readonly timeoutMs: number;
   readonly isGzip: boolean;
-  /** -1: the request has no `content-length`. */
+  /** Value of `content-length`, or -1 if the header is absent. */
   readonly contentLength: number;
   readonly method: MethodEntry | undefined;
   readonly refusal: Refusal | undefined;
@@ -70,7 +70,7 @@ function requestHead(fields: readonly string[], request: RequestFields, methods:
   });
 }
 
-/** The head of a request whose fields exceeded the limit, so that the decoder dropped some. */
+/** Returns a RequestHead that rejects the request because its headers exceed the size limit. */
 export function tooLargeHead(listBytes: number, listBytesMax: number): RequestHead {
   return new RequestHead([], {
     path: '',

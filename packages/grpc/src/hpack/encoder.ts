@@ -110,7 +110,7 @@ export class ResponseEncoder {
     return this.begin(literalFields(fields));
   }
 
-  /** Puts a pending update of the table's size before the block. */
+  /** Prepends a dynamic table size update to the block, if an update is pending. */
   begin(block: Uint8Array): Uint8Array {
     if (!this.#mustUpdateSize) return block;
     this.#mustUpdateSize = false;

@@ -1,10 +1,9 @@
 /**
- * The calls of a connection by stream id: a hash table with linear probing, whose removal closes the gap (Knuth, TAOCP 3, 6.4, algorithm
- * R).
+ * Maps stream ids to calls, using a hash table with linear probing and backward-shift deletion (Knuth, TAOCP 3, 6.4, algorithm R).
  *
- * A Map would cost much garbage collection. V8 copies a Map whose entries come and go to a new table again and again, and each old table
- * refers to the next one. Once an old table is in the old generation, it keeps every later call alive until the next full collection, and
- * each collection of the young generation copies all of them.
+ * A Map would put pressure on the garbage collector. Under churn, V8 keeps rehashing a Map into new tables, and each old table points to
+ * its successor. Once an old table is promoted to the old generation, this chain keeps all later calls alive until the next full GC, and
+ * every minor GC has to copy them.
  */
 import type { ServerCall } from '../grpc/call.js';
 

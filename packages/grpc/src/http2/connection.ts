@@ -32,7 +32,7 @@ import { Receiver, type ReceiverOwner } from './receiver.js';
 import { Sender, type SenderOwner } from './sender.js';
 import { type PeerSettings, serverSettings } from './settings.js';
 
-/** Counts since the server began. */
+/** Cumulative counters since the server started. */
 export interface Counters {
   callsStarted: number;
   callsRefused: number;
@@ -73,13 +73,13 @@ const LINGER_TICKS = 2;
 /** Metadata up to this size does not count towards `heldBytesMax`: every call has some. */
 const FREE_HEAD_BYTES = 1024;
 
-/** Control frames that a client earns per DATA frame: one WINDOW_UPDATE for the stream and one for the connection. */
+/** Control frames added to the client's budget per DATA frame sent: a WINDOW_UPDATE each for the stream and the connection. */
 const FRAMES_PER_DATA = 2;
 
 /** Cancelling a call at least this old is not rate-limited, because well-behaved clients cancel slow calls. */
 const CANCEL_FREE_MS = 10;
 
-/** A client cancellation counts as a timeout from this many milliseconds before the deadline. */
+/** A client cancellation within this many milliseconds of the deadline is treated as a timeout. */
 const DEADLINE_SLACK_MS = 20;
 
 /** Applying a SETTINGS frame may iterate over many calls. Each group of this many calls is charged as one extra idle frame. */
@@ -121,7 +121,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   #pingedMs = 0;
   #blockedSinceMs = 0;
   #closingSinceMs = 0;
-  /** The connection ends gracefully: the client gets `keepAliveTimeoutMs` instead of `lingerMs` to read what is queued. */
+  /** True during a graceful close, when the client gets `keepAliveTimeoutMs` instead of `lingerMs` to read the remaining output. */
   #isPatient = false;
   #drainingSinceMs = 0;
   #isDrainAnnounced = false;
@@ -130,7 +130,10 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   #countedBytes = 0;
   /** Calls that have sent their response while their client has not closed its side. */
   readonly #lingering = new CallQueue();
-  /** RST_STREAM frames exempt from the rate limit: one per call that ended without a client reset, as a reset may still be in flight. */
+  /**
+   * Number of RST_STREAM frames to exempt from the rate limit. Each call that ends without a client reset adds one, because a reset for
+   * that call may still be in flight.
+   */
   #resetsDue = 0;
   #isChangingWindows = false;
 
@@ -156,7 +159,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.#pings = new PingRule(owner.limits.pingIntervalMsMin);
   }
 
-  /** `head`: bytes that were read from the socket before. */
+  /** Starts serving the connection. `head` contains any bytes that the caller has already read from the socket. */
   start(head: Uint8Array | undefined): void {
     const socket = this.#socket;
     socket.setNoDelay(true);
@@ -296,7 +299,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   dataSent(): void {
-    // Sending data refills the idle-frame budget, unless a SETTINGS change triggered the send: SETTINGS must not pay for itself.
+    // Sending data refills the idle-frame budget. Sends triggered by SETTINGS do not, or a SETTINGS flood would never hit the limit.
     if (!this.#isChangingWindows) this.#idleFrames.give(FRAMES_PER_DATA);
     // Allow another ping: grpc-go pings once per round trip during a long response to estimate bandwidth.
     this.#pings.forgive();
@@ -477,7 +480,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.#finish();
   }
 
-  /** Writes the output and closes the server's side. Then discards what the client sends until it closes its own side, or for `lingerMs`. */
+  /** Flushes the output and half-closes the socket. Further input is discarded until the client closes too or `lingerMs` elapses. */
   #finish(): void {
     if (this.#state === 'closing' || this.#state === 'gone') return;
     this.#state = 'closing';

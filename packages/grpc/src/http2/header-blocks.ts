@@ -59,7 +59,7 @@ export class HeaderBlocks {
     this.#listBytesMax = limits.headerListBytesMax;
   }
 
-  /** Decodes the block of a request; undefined if it is malformed. */
+  /** Decodes a request's header block. Returns undefined if the request is malformed. */
   request(block: Buffer, start: number, end: number): RequestHead | undefined {
     const decoder = this.#decoder;
     const cache = this.#cache;

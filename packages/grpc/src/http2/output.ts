@@ -73,7 +73,7 @@ export class Output {
     return this.#block;
   }
 
-  /** Makes the owner call flush() at the end of the turn. */
+  /** Schedules flush() for the end of this event-loop turn, unless already scheduled. */
   schedule(): void {
     if (this.isScheduled) return;
     this.isScheduled = true;

@@ -179,7 +179,7 @@ export class Receiver implements FrameSink {
     const ending = this.#owner.closed.ending(streamId);
     if (ending === Ending.resetByUs) return;
     if (ending === Ending.resetByPeer) return this.#owner.resetClosedStream(streamId, ErrorCode.streamClosed);
-    // Stream ids ascend (RFC 9113 5.1.1), so a lower unknown id is a mistake, whether or not the stream has existed.
+    // Stream ids must increase (RFC 9113 5.1.1), so an unknown lower id is an error even if that id was never used.
     throw ending === Ending.complete ? streamClosed() : protocolError(`HEADERS on stream ${streamId}, which is past`);
   }
 

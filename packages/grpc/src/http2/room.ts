@@ -34,7 +34,7 @@ export class Room {
   readonly #limits: Limits;
   readonly #memory: QueuedMemory;
   #bytesQueued = 0;
-  /** Bytes queued since the connection began, sent ones included. */
+  /** Total bytes ever queued on this connection, including those already sent. */
   #bytesAdded = 0;
   #bytesStalled = 0;
   /** Unary calls waiting for queue space before they build their response. */
@@ -70,7 +70,7 @@ export class Room {
     return this.#memory.bytes * 2 > serverQueueBytesMax ? queueBytesMax : STREAMS_FACTOR * queueBytesMax;
   }
 
-  /** Whether a unary call may make its response now. If not, its handler is called when there is room. */
+  /** Whether a unary call may build its response now. If not, its handler is called back when the send queues have space. */
   mayRespond(call: ServerCall): boolean {
     if (this.#unary.size === 0 && this.#hasRoomForResponses) return true;
     call.awaitsRoom = true;
@@ -79,7 +79,7 @@ export class Room {
   }
 
   get #hasRoomForResponses(): boolean {
-    // Over the server-wide limit. Connections aborts stalled calls until memory use is back within the limit.
+    // Wait while the server is over its memory limit. Stalled calls are aborted to free memory (see connections.ts).
     if (this.#memory.bytes > this.#limits.serverQueueBytesMax) return false;
     return this.#bytesQueued - this.#bytesStalled <= this.#limits.queueBytesMax;
   }
@@ -119,7 +119,7 @@ export class Room {
     return this.#unary.size + this.#streams.size + this.#shortened.size > 0;
   }
 
-  /** Calls some of the handlers that wait for room. Returns whether to call serve() again in another turn. */
+  /** Resumes a batch of handlers blocked by backpressure. Returns true if serve() should run again in a later event-loop turn. */
   serve(): boolean {
     const bytesEnd = this.#bytesAdded + SERVED_BYTES_MAX;
     for (let served = 0; served < SERVED_CALLS_MAX && this.#bytesAdded < bytesEnd; served++) {
@@ -131,7 +131,7 @@ export class Room {
     return true;
   }
 
-  /** Takes the next call that need not wait any longer. */
+  /** Dequeues the next waiting call that can be resumed. */
   #next(): ServerCall | undefined {
     const [shortened] = this.#shortened;
     if (shortened !== undefined) {

@@ -1,11 +1,11 @@
 /**
- * Sends on the streams of a connection: response heads, DATA within both flow-control windows, and trailers.
+ * Sends response headers, DATA and trailers on a connection's streams, subject to flow control.
  *
- * The usual response fits the windows, and is written to the output as three frames at once. Messages that do not fit are queued in their
- * call. While the call's own window is open the call is in `ready`, and pump() sends one frame of each ready call in turn, as long as the
- * connection's window and the socket have room. A call whose window is exhausted is not in `ready`, so pump() never visits it.
+ * A typical response fits the flow-control windows and is written immediately as three frames. Other messages are queued per call. `ready`
+ * lists the calls that have queued data and an open stream window. pump() serves them round-robin, one frame at a time, until the
+ * connection window is exhausted or the socket is full.
  *
- * A message is never refused for lack of room: handlers with much to send wait before they make it (room.ts).
+ * A full queue never rejects a message. Instead, handlers with a lot to send wait for space before producing their next message (room.ts).
  */
 
 import type { Limits } from '../common/options.js';
@@ -242,7 +242,7 @@ export class Sender implements CallSender {
     return callsVisited;
   }
 
-  /** Sends as much as the windows and the socket allow, one frame of each ready call in turn. */
+  /** Sends frames from the ready calls round-robin, until flow control or socket backpressure prevents it. */
   pump(): void {
     if (this.#isPumping) return;
     this.#isPumping = true;
@@ -295,7 +295,7 @@ export class Sender implements CallSender {
     this.pump();
   }
 
-  /** Replaces the unsent rest of `message` in the queue by a copy, because the handler may reuse its buffer. */
+  /** Copies the part of `message` that is still queued, because the handler may reuse its buffer. */
   #keepCopy(call: ServerCall, message: Uint8Array): void {
     const { queue } = call;
     if (queue === undefined || queue.at(-1) !== message) return;

@@ -17,7 +17,7 @@ export interface Codec<T> {
    * set, and MessageTooLargeError above 2^31 - 1 bytes.
    */
   encode(message: MessageInit<T>): Uint8Array;
-  /** Appends the message to a writer. If it throws, the writer is as it was before. */
+  /** Appends the message to a writer. On error, the writer is left unchanged. */
   encodeInto(writer: Writer, message: MessageInit<T>): void;
   /**
    * Reads the one message in `bytes`. The message's byte fields are views into `bytes`: copy them before you reuse `bytes`. Throws

@@ -1,7 +1,7 @@
 /** A method of a service, with the codecs of its messages. */
 import type { Codec } from './codec.js';
 
-/** Which sides send a stream: none, the server, or both. */
+/** A method's streaming mode: unary, server streaming or bidirectional. */
 export type MethodKind = 'unary' | 'server-stream' | 'duplex';
 
 export interface Method<Request, Response, Kind extends MethodKind = MethodKind> {

@@ -1,4 +1,4 @@
-/** The form of the tables that describe messages and enumerations. */
+/** Types for the descriptor tables of protobuf messages and enums. */
 
 export interface FieldDescriptor {
   /** The field's number in the wire format. */
@@ -10,9 +10,11 @@ export interface FieldDescriptor {
   /** Whether values beyond 2^53 are decoded as bigint, even though the field's TypeScript type is number. */
   readonly exact?: true;
   readonly repeated?: true;
-  /** Whether JSON has the field even if it is 0. */
+  /** Whether JSON output includes the field even when its value is 0. */
   readonly shownAtZero?: true;
-  /** The oneof of the field. At most one of a oneof's members is set, and a set member is sent even at its default. */
+  /**
+   * Name of the oneof that contains this field. At most one field of a oneof is set, and it is encoded even if it has the default value.
+   */
   readonly oneof?: string;
 }
 

@@ -112,7 +112,7 @@ export class MessageJson {
       length.add(field.name.length + NAME_CHARACTERS);
       const elements = field.isRepeated ? (value as unknown[]) : [value];
       for (const element of elements) {
-        // Quotation marks or braces.
+        // Count the enclosing quotes or braces.
         length.add(2);
         if (field.message !== undefined) field.message.#measure(element, length);
         else length.add(element instanceof Uint8Array ? base64Length(element.length) : String(element).length);
@@ -184,7 +184,7 @@ function singleFromJson(field: JsonField, json: unknown, path: string, depth: nu
 
 const SHOWN_CHARACTERS_MAX = 64;
 
-/** Returns the invalid value as JSON, cut for an error's message. */
+/** Formats an invalid value for an error message, truncating it if necessary. */
 function show(json: unknown): string {
   if (Array.isArray(json)) return 'an array';
   if (typeof json === 'object' && json !== null) return 'an object';

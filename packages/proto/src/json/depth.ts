@@ -1,4 +1,4 @@
-/** The limit of JSON's nesting. JSON.parse takes seconds for megabytes of brackets, and blocks the process meanwhile. */
+/** Limits JSON nesting depth. Megabytes of nested brackets would make JSON.parse block the process for seconds. */
 
 /** Largest depth of nested arrays and objects, as in Go's decoders. */
 export const JSON_DEPTH_MAX = 10_000;

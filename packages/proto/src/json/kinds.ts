@@ -21,7 +21,7 @@ export interface JsonKind {
   isMissing(value: unknown): boolean;
 }
 
-/** A decimal integer. The limit of digits keeps BigInt() from spending long on values that are too large anyway. */
+/** Matches a decimal integer. The length is capped so that BigInt() wastes no time on values that are out of range anyway. */
 const INTEGER = /^-?\d{1,32}$/;
 
 function integer(json: unknown, least: bigint, most: bigint): bigint | undefined {
@@ -99,7 +99,7 @@ export const SCALAR_KINDS: Readonly<Record<string, JsonKind>> = {
   'uint64 bigint': integerKind('uint64', ...UINT64, true, true),
 };
 
-/** Makes the conversion of an enumeration: unknown numbers are valid, unknown names are not. */
+/** Creates the JSON converter for an enum. It accepts unknown numbers but rejects unknown names. */
 export function enumKind(names: EnumNames<string>): JsonKind {
   const int32 = SCALAR_KINDS['int32'] as JsonKind;
   const missing = names.name(0);

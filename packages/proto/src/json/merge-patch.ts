@@ -19,7 +19,7 @@ const SPACE = /\s*/y;
 const LITERAL = /[^\s,\]}]*/y;
 
 interface Member {
-  /** The name with its quotation marks, as in the text. */
+  /** The property name as written in the source text, including its quotes. */
   readonly name: string;
   readonly value: JsonPlace;
 }
@@ -132,7 +132,7 @@ function write(parts: string[], target: JsonPlace | undefined, patch: JsonPlace)
   parts.push(separator === '{' ? '{}' : '}');
 }
 
-/** Returns the patched value, or undefined if `target` or `patch` is no JSON. A missing target counts as {}. */
+/** Returns the patched value, or undefined if `target` or `patch` is not valid JSON. A missing target is treated as {}. */
 export function mergePatch(target: Uint8Array | undefined, patch: Uint8Array): Uint8Array | undefined {
   const before = target && jsonIn(target);
   const change = jsonIn(patch);

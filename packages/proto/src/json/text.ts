@@ -11,9 +11,9 @@ export interface JsonPart {
   readonly isBase64: boolean;
 }
 
-/** Longest byte string that is converted at once, in bytes. */
+/** Byte strings up to this length are base64-encoded immediately. Longer ones are encoded when sent. */
 const SHORT_BYTES_MAX = 4096;
-/** Number of characters after which a part ends. */
+/** Number of buffered characters at which a new part is started. */
 const PIECE_CHARACTERS = 65_536;
 
 export class JsonText {
@@ -25,7 +25,7 @@ export class JsonText {
     if (this.#text.length >= PIECE_CHARACTERS) this.#cut();
   }
 
-  /** Adds a string of base64. */
+  /** Appends bytes as a base64 JSON string. */
   bytes(value: Uint8Array): void {
     if (value.length <= SHORT_BYTES_MAX) {
       this.add(`"${toBase64(value)}"`);
@@ -48,7 +48,7 @@ export class JsonText {
   }
 }
 
-/** Returns the number of bytes that a part has in the JSON text. */
+/** Returns a part's length in bytes, after any base64 encoding. */
 export function jsonPartLength({ bytes, isBase64 }: JsonPart): number {
   return isBase64 ? base64Length(bytes.length) : bytes.length;
 }

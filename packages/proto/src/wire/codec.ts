@@ -2,7 +2,7 @@
 import type { Reader } from './reader.js';
 import type { Writer } from './writer.js';
 
-/** A number that came over the wire and for which the enumeration has no name. */
+/** A decoded enum value that the schema does not define. */
 export type UnknownEnum = number;
 
 /** A message without fields. */

@@ -148,7 +148,7 @@ export class Reader {
     this.end = outer;
   }
 
-  /** Skips an unknown field. A field number in `known` means that the wire type is wrong, which is an error, as in etcd. */
+  /** Skips an unknown field. Throws, as etcd does, if the field number is in `known`: such a field has the wrong wire type. */
   skip(tag: number, known: readonly number[]): void {
     const number = tag >>> 3;
     const wireType = tag & 7;
@@ -162,7 +162,7 @@ export class Reader {
     else throw new ProtoError(`field ${number} has wire type ${wireType}, which is a group or none at all`);
   }
 
-  /** Reads a length and checks that as many bytes follow. */
+  /** Reads a length prefix and checks that it does not exceed the remaining input. */
   #length(): number {
     const byte = this.#bytes[this.position] as number;
     let length: number;

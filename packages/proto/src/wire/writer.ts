@@ -117,7 +117,7 @@ export class Writer {
     if (length > this.#position) throw new RangeError('a writer cannot be truncated to more than its length');
     this.#position = length;
     this.#depth = 0;
-    // Keep a reference at exactly `length`: its tag precedes the cut, so it belongs to the retained data.
+    // Drop the uncopied byte strings positioned after `length`. A string at exactly `length` stays, because its field tag is kept.
     for (let last = this.#references.at(-1); last !== undefined && last.at > length; last = this.#references.at(-1)) {
       this.#references.pop();
       this.#referencedBytes -= last.bytes.length;
@@ -155,7 +155,7 @@ export class Writer {
     this.#position += 1;
   }
 
-  /** Writes a bool even if it is false, as for a member of a oneof. */
+  /** Writes a bool even if it is false, as oneof fields require. */
   boolValue(tag: number, value: boolean): void {
     this.uint32(tag, value ? 1 : 0);
   }
@@ -194,7 +194,7 @@ export class Writer {
     else this.#halves(value >>> 0, Math.floor(value / TWO_TO_32) >>> 0);
   }
 
-  /** Writes a number, or a bigint that exactInt64() of the reader returned. */
+  /** Writes an int64 given as a number, or as a bigint from the reader's exactInt64(). */
   exactInt64(tag: number, value: number): void {
     if (typeof value === 'bigint') this.int64Bigint(tag, value);
     else this.int64(tag, value);

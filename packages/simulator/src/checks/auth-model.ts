@@ -56,7 +56,7 @@ export class AuthModel {
     this.#platform = platform;
   }
 
-  /** Takes each committed entry once, in any order. */
+  /** Feeds a committed entry to the model. Call it once per entry; entries may arrive out of order. */
   decided(entry: Entry): void {
     this.#waiting.set(entry.index, entry);
     for (let next = this.#waiting.get(this.#index + 1); next !== undefined; next = this.#waiting.get(this.#index + 1)) {

@@ -1,19 +1,19 @@
 /**
- * Checks the claims of members against the truth. The simulation sees all logs at once, so it finds a wrong belief when a member forms
- * it, and not only when a client happens to notice the consequence.
+ * Checks each member's view against the cluster's actual state. The simulation sees all logs, so it detects an error as soon as it
+ * occurs, even if no client ever notices.
  *
- *   committed index     a member's commit index names an entry that some leader has committed by counting
+ *   committed index     a member's commit index names an entry that some leader has committed by reaching a quorum
  *   committed entry     a member never drops a committed entry
  *   early durability    a member's persisted index advances only when one of its writes completes
  *   matched log         a follower in the leader's term has all entries up to its match index on disk
- *   configuration       the core uses the configuration of its member's state
+ *   configuration       the Raft core and the state machine have the same configuration
  *   farewell            members that acknowledged a leader's removal still know of it after a restart
  *   honest vote         a member votes only for candidates whose log is at least as up to date as its own
  *   fit to campaign     a candidate has applied every committed configuration that it knows, and the start of its log is durable
  *   newest snapshot     an older snapshot never replaces a member's newest one
- *   kept for transfer   a leader keeps the log after a snapshot that it is sending to a member that answers
+ *   kept for transfer   a leader that is sending a snapshot to a responsive member retains the entries after that snapshot
  *   fresh read          a linearizable read sees everything that any leader had committed when the read began
- *   at most once        no write of a client is committed at two indexes
+ *   at most once        no client write is committed at two indexes
  */
 import type { MemberId, Message, Raft, VoteResponseMessage } from '@quorate/raft';
 import type { Replica } from '@quorate/replica/internal';
@@ -40,7 +40,7 @@ export interface Seen {
   persisted: number;
   persistedId: number;
   snapshot: number;
-  /** The member's queue of messages that wait for the disk, and the number of messages already checked. */
+  /** The member's outgoing messages that await a disk write, and how many of them have been checked. */
   queue: readonly Message[];
   queueLength: number;
   readonly matches: Map<MemberId, number>;
@@ -71,13 +71,13 @@ export class Claims {
     return this.#highestCommit;
   }
 
-  /** Returns the observations to pass to step(). */
+  /** Starts tracking a new member process. Returns the tracking state to pass to step(). */
   watch(id: MemberId, replica: Replica): Seen {
     const { raft } = replica;
     const told = this.#farewells.get(id) ?? 0;
     require(raft.commit >= told, 'farewell', () =>
       `member ${id} has said that it knows ${told} to be committed, and starts with ${raft.commit}`);
-    // The founder's first entry is committed without counting, because the founder is the only member.
+    // The founder's first entry commits without acknowledgements, because the founder is the only member.
     if (this.#highestCommit === 0) this.#commits(raft, 0);
     this.#checkCommit(id, raft);
     checkConfig(id, replica);
@@ -145,7 +145,7 @@ export class Claims {
     }
   }
 
-  /** Checks the answer to a read that began when the highest commit index was `begun`. */
+  /** Checks that a read is not stale. `begun` is the cluster's highest commit index at the time the read started. */
   read(id: MemberId, begun: number, applied: number): void {
     require(applied >= begun, 'fresh read', () =>
       `member ${id} answers a read at ${applied}; when it began, ${begun} was committed`);

@@ -1,17 +1,17 @@
 /**
- * Checks the rules that hold across members, after every step of any member. It reads the members' consensus cores and keeps its own
- * record of promises and committed entries, which survives the crash of a member.
+ * Checks cluster-wide invariants, after every step of any member. It reads the members' consensus cores and keeps its own
+ * record of durable state and committed entries, which survives the crash of a member.
  *
  *   election safety        at most one leader in a term
  *   leader completeness    a leader has every entry that an earlier term committed
  *   state machine safety   the entry applied at an index is the same at every member, across restarts
- *   commit of own term     a leader commits by counting only entries of its own term (Raft paper 5.4.2, figure 8)
+ *   commit of own term     a leader counts replicas only to commit entries of its own term (Raft paper 5.4.2, figure 8)
  *   durable quorum         committed entries are durable at a majority of each half of the leader's configuration
- *   kept promises          what a member counted as durable is there after its restart
+ *   kept promises          everything that a member considered durable survives its restart
  *   early promise          no vote and no acknowledgement is sent before it is durable
  *   monotonic              term, commit index, applied index and revision never decrease while a process runs
  *
- * claims.ts checks what members believe of each other and of themselves.
+ * claims.ts checks each member's view of itself and of its peers.
  */
 import {
   type ConfigState,
@@ -35,7 +35,7 @@ import {
 import { Claims, type Seen } from './claims.js';
 import { require, violated } from './violation.js';
 
-/** The entry at an index, as the first member applied it. */
+/** A committed entry, as recorded when it was first applied by any member. */
 interface Decided {
   readonly term: number;
   readonly checksum: number;
@@ -83,7 +83,7 @@ export class ClusterRules {
   #lastDecided = 0;
   #lastConfig = 0;
   readonly claims: Claims;
-  /** Called once for each committed entry, when the first member has applied it: mostly in the log's order. */
+  /** Called once per committed entry, when it is first applied by any member. Calls are usually, but not always, in log order. */
   onDecided: (entry: Entry) => void = () => {};
   /** Called after each step that has advanced a member's state. */
   onPosition: (id: MemberId, state: StateMachine) => void = () => {};
@@ -193,7 +193,7 @@ export class ClusterRules {
     watched.before = after;
   }
 
-  /** Messages that are sent at once must not promise anything that a crash could take back. Other messages wait for the disk. */
+  /** Checks that messages sent without waiting for the disk depend only on state that is already durable. */
   #checkPromises(id: MemberId, { core }: Raft): void {
     const { messages } = core;
     if (messages.length === 0) return;

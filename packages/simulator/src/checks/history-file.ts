@@ -4,15 +4,15 @@
  *     {"client":1,"key":"a","kind":"put","value":"1.7","invokedMs":10.5,"endedMs":12.25,"outcome":"ok","existed":false}
  *
  *     kind       get | put | delete | swap (compare-and-set; one that expects null creates the key)
- *     value      the value that a put or swap writes; unique values make the judgement stronger
- *     expected   of a swap: the expected value, or null for no key
- *     outcome    ok | rejected (without effect) | unknown (perhaps with an effect, perhaps later)
- *     found      of an answered get: the value, or null for no key; of others: the former value, if the answer has it
- *     existed    of an answered put or delete, instead of `found`: whether the key existed
- *     swapped    of an answered swap: whether it happened
- *     revision   the store's revision in the answer, if it has one; then revisions are judged as well
+ *     value      the value that a put or swap writes; unique values make the check stronger
+ *     expected   for a swap: the expected value, or null for no key
+ *     outcome    ok | rejected (had no effect) | unknown (may take effect, even after endedMs)
+ *     found      for a successful get: the value, or null for no key; otherwise the previous value, if returned
+ *     existed    for a successful put or delete, instead of `found`: whether the key existed
+ *     swapped    for a completed swap: whether the value was replaced
+ *     revision   the store's revision in the response (optional); checked if present
  *
- * invokedMs and endedMs are times of one clock for all clients. Other fields are ignored.
+ * invokedMs and endedMs must come from a clock shared by all clients. Other fields are ignored.
  */
 import {
   checkRevisions,
@@ -34,7 +34,7 @@ export class HistoryFormatError extends Error {
 export interface JudgedHistory {
   readonly operations: number;
   readonly keys: number;
-  /** Descriptions of answers that no map could have given; empty if there are none. */
+  /** Descriptions of the consistency violations found, if any. */
   readonly violations: readonly string[];
 }
 

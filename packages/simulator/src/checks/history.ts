@@ -1,6 +1,6 @@
 /**
- * Records the operations of clients, and checks whether their answers fit one map that carries out one operation at a time.
- * linearizability.ts searches an order for each key; this file checks all keys together.
+ * Records client operations and checks that they are linearizable. linearizability.ts searches for a valid order per key; this file checks
+ * revisions across all keys.
  */
 export type OperationKind = 'get' | 'put' | 'delete' | 'swap';
 export type OperationOutcome = 'ok' | 'rejected' | 'unknown';
@@ -21,13 +21,13 @@ export interface Operation {
    * for puts, deletes and successful swaps.
    */
   found: string | null | undefined;
-  /** Whether the key existed, for puts and deletes whose answer says only that. */
+  /** Whether the key existed. Set for puts and deletes whose response omits the previous value. */
   readonly existed?: boolean | undefined;
   /** Whether a swap happened. */
   swapped: boolean;
   /** The store's revision in the answer. */
   revision: number;
-  /** The member that was asked. */
+  /** The member that the request was sent to. */
   readonly via: string;
 }
 

@@ -1,18 +1,18 @@
 /**
  * Checks leases against true time. The members' clocks run at most `clockSkew` faster or slower.
  *
- *   too early     no lease ends by itself before its time to live has passed since its last renewal was requested
- *   cluster time  between two time stamps, cluster time advances at most by the time between the first request and the second commit
+ *   too early     a lease never expires less than one TTL after its last renewal was requested
+ *   cluster time  the timestamps of commands A and B differ by at most the time from A's request to B's commit
  *   standstill    a paused leader processes renewals that arrived in time before it ends any lease [B71]
  *
  * The model (oracle.ts) checks that a lease ends in one revision together with its keys. swarm/lease-finale.ts checks that every lease
- * ends at all.
+ * eventually expires.
  */
 import type { Command, LeaseId } from '@quorate/replica/internal';
 import { describe, type Question } from './questions.js';
 import { require } from './violation.js';
 
-/** Time stamps are whole milliseconds. */
+/** Rounding tolerance, since timestamps are whole milliseconds. */
 const ROUNDING_MS = 1;
 /** Missed heartbeats after which a member counts as paused: see lessor.ts of @quorate/replica. */
 const STANDSTILL_HEARTBEATS = 3;

@@ -65,8 +65,8 @@ export function checkKey(history: readonly Operation[]): KeyVerdict {
 interface Moment {
   readonly atMs: number;
   /**
-   * Tie-breaker for equal times: 0 begins a step, 1 ends it, 2 discards a step of unknown outcome. Operations that touch thus overlap, and
-   * a step is discarded only after the operations that may need it have ended.
+   * Sort order for events at the same time: 0 begins a step, 1 ends a step, 2 discards a step of unknown outcome. An operation that begins
+   * just as another ends thus counts as concurrent, and no step is discarded while it may still be needed.
    */
   readonly order: 0 | 1 | 2;
   readonly position: number;

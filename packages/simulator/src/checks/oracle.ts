@@ -1,11 +1,9 @@
 /**
- * Checks the store against a simple model (StoreModel of @quorate/replica). All members apply the same entries. So a single model that
- * applies the committed log knows the right answer to every client, the events for every watcher, and the state of every member.
+ * Checks the store against a reference model (StoreModel of @quorate/replica). The model applies the committed log, which yields the
+ * expected client responses, watch events and member states.
  *
- *     committed entry -> model -> response to its request, events, revision    leases.ts checks the times
- *     answer          == response to the request's entry
- *     member          == revision, compaction, time and leases at its position
- *     order of requests: one that ended before another began comes before it in the log
+ * Each response must match the model's response to the same entry. Each member's revision, compaction, time and leases must match the
+ * model's at the same log index. A request that ended before another began must come first in the log. leases.ts checks lease timing.
  */
 import type { Entry, MemberId } from '@quorate/raft';
 import {
@@ -110,7 +108,7 @@ export class Oracle {
     this.#marks[index] = { revision, compactRevision, timeMs, leases: leases.size };
   }
 
-  /** Compares a member's position and state with the model. */
+  /** Compares a member's state summary with the model's summary at the same log index. */
   position(id: MemberId, { position, store }: StateMachine): void {
     const mark = this.#marks[position.index];
     if (mark === undefined) return;
@@ -126,7 +124,7 @@ export class Oracle {
     });
   }
 
-  /** Compares the whole present state of a member. */
+  /** Compares a member's entire current state with the model. */
   state(name: string, { position, store }: StateMachine): void {
     if (position.index !== this.#index) return;
     const { model } = this;
@@ -144,7 +142,7 @@ export class Oracle {
 
   // ---- event history ---------------------------------------------------------------------------------------------
 
-  /** Returns the changes of a range between two revisions, in order. `previous` is set even where it is compacted. */
+  /** Returns the events in a key range between two revisions, in order. `previous` is set even if that version has been compacted. */
   history(range: KeyRange, from: number, to: number): ModelEvent[] {
     const found: ModelEvent[] = [];
     for (let i = this.#firstAt(from); i < this.#events.length; i += 1) {

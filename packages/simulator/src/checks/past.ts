@@ -16,11 +16,11 @@ interface View {
   readonly modRevision: number;
 }
 
-/** Known changes and views of one key. */
+/** The writes and read results observed for one key. */
 interface Known {
-  /** Values by the revision of the change. */
+  /** Written values, by modification revision. */
   readonly changes: Map<number, string>;
-  /** Views by the revision of the read. */
+  /** Read results, by the revision that was read. */
   readonly views: Map<number, View>;
 }
 
@@ -40,7 +40,7 @@ export class PastReads {
     this.#note(who, key, revision, store.get(key));
   }
 
-  /** Records a member's answer for a key at revision `at`. `revision` and `compacted` are the member's own. */
+  /** Records the result of reading a key at revision `at`. `revision` and `compactRevision` describe the responding member's store. */
   view(
     who: string,
     key: string,

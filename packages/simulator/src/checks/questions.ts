@@ -12,17 +12,17 @@ export type Outcome = 'ok' | 'pending' | 'rejected' | 'unknown';
 
 export interface Question {
   readonly client: number;
-  /** The member that was asked. */
+  /** The member that the request was sent to. */
   readonly via: string;
   readonly operation: Command['operation'];
   readonly invokedMs: number;
   endedMs: number;
   outcome: Outcome;
-  /** The answer in the form of the model. */
+  /** The response, converted to the model's format. */
   answer: unknown;
   /** Index of the command in the log. */
   index: number | undefined;
-  /** Answer of the model. */
+  /** The response that the model expects. */
   expected: unknown;
   /** Set if the request reached a paused leader: see leases.ts. */
   arrival?: Arrival;

@@ -1,17 +1,17 @@
 /**
- * Settings of V8 for a process that only simulates.
+ * Tunes V8 for a process that only runs simulations.
  *
- * A simulation calls thousands of small functions, none of them very often. Two things then cost more than they save:
+ * A simulation calls thousands of small functions, none of them very often. Two of V8's defaults suit this workload poorly:
  *
- * - The optimising compiler shares the processor and took a fifth to a third of the time, mostly to inline functions. The code is hardly
+ * - The optimising compiler competes for CPU and took a fifth to a third of the time, mostly to inline functions. The code is hardly
  *   slower with less inlining.
- * - Few objects survive a run. So V8 collects the whole heap every few runs, and with the closures of a run their compiled code is lost
- *   and compiled again. A faster growing heap makes that rare.
+ * - The live heap is small, so V8 does a full GC every few runs. Collecting a run's closures also discards their compiled code, which
+ *   must then be recompiled. Letting the heap grow faster makes full GCs rare.
  */
 import { setFlagsFromString } from 'node:v8';
 
 const SETTINGS = [
-  // Bytes of bytecode that V8 inlines: of one function (default 460), and of all functions in one caller (default 920).
+  // V8's inlining limits in bytes of bytecode: per inlined function (default 460), and in total per caller (default 920).
   '--max-inlined-bytecode-size=150',
   '--max-inlined-bytecode-size-cumulative=300',
   // Percentage by which the heap may grow before a collection.

@@ -15,7 +15,7 @@ import { describeBytes, describeDetails, describeSummary, Totals } from './total
 
 export { tuneEngine } from './engine.js';
 
-/** Output of the command, and its name in the help text. */
+/** The command's output streams, and the command name to show in the help text. */
 export interface SimulateIo {
   readonly command: string;
   out(text: string): void;
@@ -127,7 +127,7 @@ function runOne(recipe: RecipeName | undefined, options: RunOptions): RunResult 
   return recipe === undefined ? run(options) : runRecipe(recipe, options);
 }
 
-/** Judges a recorded history. */
+/** Checks a recorded history for linearizability. */
 function checkHistory(file: string, asJson: boolean, io: SimulateIo): number {
   let judged: JudgedHistory;
   try {

@@ -66,7 +66,7 @@ export class Group implements HostOwner {
     return this.hosts.filter((host) => host.isUp);
   }
 
-  /** The host that leads the highest term. */
+  /** The leader with the highest term, if any. */
   get leader(): Host | undefined {
     return this.up
       .filter(({ member }) => member.raft.role === 'leader')
@@ -100,7 +100,7 @@ export class Group implements HostOwner {
     return this.isStorm ? random.between(latencyMinMs, latencyMaxMs + this.slowMs) : latencyMinMs;
   }
 
-  /** Like Cluster.deliver(), but the message and the report to its sender have different latencies. */
+  /** Delivers a message unless it is lost or its receiver is down. For a snapshot, also reports the outcome to the sender. */
   #arrive({ message, state }: Envelope, isLost: boolean): void {
     const receiver = this.hosts[message.to - 1];
     const isThere = !isLost && receiver?.isRunning === true;
@@ -120,7 +120,7 @@ export class Group implements HostOwner {
     this.#snapshots.set(state, snapshot.slice());
   }
 
-  /** The bytes of a snapshot; undefined for the state that the group was founded with. */
+  /** Returns a snapshot's bytes, or undefined for the group's initial state. */
   snapshotOf(state: MachineState): Uint8Array | undefined {
     return this.#snapshots.get(state)?.slice();
   }

@@ -3,8 +3,8 @@
  * written before a crash, and applies committed entries to the user's machine.
  *
  *   turn    takes one Ready: sends its messages, starts its write, queues its committed entries
- *   write   the oldest write is durable: messages that waited for it are sent
- *   apply   some time later: the machine responds, and clients get their answers
+ *   write   completes the oldest disk write and sends the messages that were waiting for it
+ *   apply   applies committed entries after a delay and responds to the clients
  */
 import { describeEntries, type MemberId } from '@quorate/raft';
 import type { Cluster, MachineState, TestMember } from '@quorate/raft/testing';
@@ -37,7 +37,7 @@ export interface HostOwner {
   /** Sends the messages that the host's core has produced. Snapshot messages carry the machine's current state. */
   flush(host: Host): void;
   keep(state: MachineState, snapshot: Uint8Array): void;
-  /** The bytes of a snapshot; undefined for the state that the group was founded with. */
+  /** Returns a snapshot's bytes, or undefined for the group's initial state. */
   snapshotOf(state: MachineState): Uint8Array | undefined;
   /** Checks that the entry at `index` produces the same response on every member, including after restarts. */
   responded(host: Host, index: number, response: Uint8Array): void;
@@ -54,9 +54,9 @@ export class Host {
   #isPaused = false;
   #backlog: (() => void)[] = [];
   #turnRequested = false;
-  /** Time until which the disk does not answer. */
+  /** Time until which the disk hangs. */
   #hangsUntilMs = 0;
-  /** Clients that wait, by the index of their entry. */
+  /** Pending client requests, by log index. */
   readonly #pending = new Map<number, Pending>();
 
   constructor(owner: HostOwner, member: TestMember) {
@@ -82,7 +82,7 @@ export class Host {
     return this.isRunning && !this.#isPaused;
   }
 
-  // ---- lifecycle ---- --------------------------------------------------------------------------------------------
+  // ---- lifecycle -------------------------------------------------------------------------------------------------
 
   crash(): void {
     if (!this.isRunning) return;
@@ -125,7 +125,7 @@ export class Host {
     if (snapshot !== undefined) this.#machine.restore(snapshot);
   }
 
-  // ---- inputs ------ ---------------------------------------------------------------------------------------------
+  // ---- inputs ----------------------------------------------------------------------------------------------------
 
   /** Runs a callback in the member's process. The callback is deferred while the process is paused, and dropped if `life` has ended. */
   enter(run: () => void, life: number = this.#life): void {
@@ -230,7 +230,7 @@ export class Host {
     this.#compactIfDue();
   }
 
-  /** Takes a snapshot after a number of entries, when no write is in progress. */
+  /** Takes a snapshot once `snapshotEntries` new entries have been applied and no write is in progress. */
   #compactIfDue(): void {
     const { member } = this;
     const { log, scenario } = this.#owner;

@@ -41,7 +41,7 @@ export interface MachineScenario
     | 'limits'
   > {
   readonly faults: Readonly<Partial<Record<MachineFault, number>>>;
-  /** Entries after which a snapshot replaces the log. */
+  /** Number of applied entries between snapshots. */
   readonly snapshotEntries: number;
 }
 

@@ -27,7 +27,7 @@ export class MachineStorm {
     });
   }
 
-  /** Ends every fault for good. */
+  /** Ends all active faults and stops injecting new ones. */
   heal(): void {
     this.#group.isStorm = false;
     for (const end of this.#ends) end();
@@ -45,7 +45,7 @@ export class MachineStorm {
     return this.#random.between(0, 2 * this.#group.scenario.faultDurationMs);
   }
 
-  /** Ends the fault when its time is up or the storm is over. */
+  /** Ends the fault when its duration has elapsed or fault injection stops. */
   #during(end: () => void): void {
     const once = (): void => {
       if (this.#ends.delete(once)) end();

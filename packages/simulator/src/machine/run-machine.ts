@@ -1,8 +1,8 @@
 /**
- * One run of a user's machine. Members replicate it while clients make calls and faults happen. Then all faults end, and the members must
- * recover, answer and agree within a time limit. At the end, the user's own check judges the calls.
+ * Runs one simulation of a user's state machine. Members replicate the machine while clients make calls and faults are injected. After
+ * faults stop, the members must recover, serve calls and converge within a time limit. Finally, the user's check verifies the calls.
  *
- * Everything follows from the seed, the scenario and the user's functions.
+ * The seed, the scenario and the user's functions fully determine the run.
  */
 import { require, Violation } from '../checks/violation.js';
 import { failureOf, type RunResult } from '../swarm/run.js';
@@ -15,9 +15,9 @@ import { MachineStorm } from './machine-storm.js';
 
 export interface MachineRunOptions<M extends Machine = Machine> extends MachineUnderTest<M> {
   readonly seed: number;
-  /** Replaces parts of the drawn scenario. */
+  /** Overrides for the scenario generated from the seed. */
   readonly change?: Partial<MachineScenario>;
-  /** Lines of the event log that are kept; default 0. */
+  /** Number of event log lines to keep. Default 0. */
   readonly linesMax?: number;
 }
 
@@ -27,7 +27,7 @@ export interface MachineRun extends Omit<RunResult, 'scenario'> {
 
 /** Time limit for recovery after faults stop, in election timeouts. */
 const RECOVERY_ELECTIONS = 200;
-/** Calls of each client that must be answered after the storm. */
+/** Number of calls that each client must complete after faults stop. */
 const SERVED_MIN = 2;
 /** Maximum number of events per run, to catch infinite loops. */
 const EVENTS_MAX = 5_000_000;

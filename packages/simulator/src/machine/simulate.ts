@@ -9,7 +9,7 @@ export interface SimulateOptions<M extends Machine = Machine> extends MachineUnd
   readonly seed?: number;
   /** Maximum number of seeds to run; default 100. */
   readonly runs?: number;
-  /** Replaces parts of the drawn scenarios. */
+  /** Overrides for the scenarios generated from the seeds. */
   readonly change?: Partial<MachineScenario>;
   /** Lines of the timeline in the report; default 60. */
   readonly linesMax?: number;
@@ -31,7 +31,7 @@ export interface FailedSimulation {
   readonly change: Partial<MachineScenario>;
   readonly rule: string;
   readonly message: string;
-  /** Text with the timeline, the broken rule, and the way to replay the run. */
+  /** Human-readable report: the timeline, the violated rule, and how to replay the run. */
   readonly report: string;
 }
 
@@ -63,7 +63,7 @@ function explain(options: SimulateOptions, failed: MachineRun): FailedSimulation
     runMachine({ ...options, seed, linesMax: 0, change: next }),
   );
   const { failure, lines } = runMachine({ ...options, seed, change, linesMax: options.linesMax ?? LINES_DEFAULT });
-  // A machine or workload that uses randomness of its own does not repeat its failure.
+  // The failure may not reproduce if the machine or workload has its own source of randomness.
   const { rule, message } = failure ?? {
     rule: 'not repeated',
     message: `${failed.failure?.message}; run again, it does not fail: the machine or the workload is not deterministic`,

@@ -24,7 +24,7 @@ const ENDS = [undefined, ...AUTH_KEYS.slice(1), '\0'] as const;
 
 /** Probability of proposing a request that fails the local permission check. Another member may just have granted the permission. */
 const UNJUDGED_CHANCE = 0.3;
-/** Probability that a change comes from the user root instead of the member's own process. */
+/** Probability that an auth change is made as the root user, instead of internally by the member. */
 const ROOT_CHANCE = 0.3;
 const SWITCH_CHANCE = 0.1;
 
@@ -39,7 +39,7 @@ const FIRST_CHANGES: readonly AuthChange[] = [
   { change: 'enable', tokenKey: Uint8Array.of(1) },
 ];
 
-/** Sends one command after the other, each to the member that answered last. */
+/** A client that sends commands one at a time, to the member that last responded. */
 abstract class Person {
   readonly random: Stream;
   readonly #world: World;

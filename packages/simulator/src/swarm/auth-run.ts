@@ -16,7 +16,7 @@ export interface AuthRunResult extends Pick<RunResult, 'seed' | 'failure' | 'lin
 }
 
 const WRITERS = 4;
-/** Election timeouts after the storm within which all members must have the same state. */
+/** Time limit for all members to converge after faults stop, in election timeouts. */
 const RECOVERY_ELECTIONS = 1_000;
 /** Time limit for creating the initial users, in virtual milliseconds. */
 const FOUNDING_MS_MAX = 600_000;

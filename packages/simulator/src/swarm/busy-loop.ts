@@ -1,6 +1,6 @@
 /**
- * The leader's program blocks its event loop, in one long call or in many short ones, so that frames, reads and timers wait. The others
- * elect another leader meanwhile. When the loop is free again, a new read arrives before timers run and before any frame of the others.
+ * The leader's application blocks the event loop, in one long call or many short ones, while the other members elect a new leader. When the
+ * loop resumes, the old leader receives a read before its timers fire and before it hears from any peer.
  */
 import type { Member } from '../world/member.js';
 import { linksBetween } from './cuts.js';

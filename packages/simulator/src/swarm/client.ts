@@ -16,7 +16,7 @@ import { TimeLimit } from './time-limit.js';
 /** Maximum one-way latency between client and member, in milliseconds. */
 const CALL_MS_MAX = 2;
 const SWITCH_CHANCE = 0.2;
-/** Size of the window from which a put picks a revision to read. The window ends 3 revisions after the last known revision. */
+/** Number of revisions that a put with a historical read chooses from. The highest is the last known revision plus 3. */
 const LOOK_BACK = 9;
 /** Probability that a client picks a member that considers itself the leader, even if it has been deposed. */
 const LEADER_CHANCE = 0.4;
@@ -197,10 +197,7 @@ export class Client {
     );
   }
 
-  /**
-   * Checks a put that also read its key at an earlier revision. Returns false if that revision cannot be read: then the put did not
-   * happen.
-   */
+  /** Checks a put combined with a historical read. Returns false if the transaction failed because the revision was unavailable. */
   #seesPast({ key, via }: Operation, at: number, response: Response): boolean {
     if (response.kind === 'error' && (response.code === 'compacted' || response.code === 'future-revision'))
       return false;

@@ -14,6 +14,6 @@ export interface Guests {
   slept(): void;
   /** Describes the programs that are still running, or returns undefined if all have ended. */
   complaint(): string | undefined;
-  /** Checks what the programs have seen, with the state that all members have at the end. */
+  /** Verifies the programs' observations against the cluster's final state. */
   judge(store: Store): void;
 }

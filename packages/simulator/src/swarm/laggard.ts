@@ -1,4 +1,4 @@
-/** A follower falls so far behind that it is sent a snapshot. Then something happens to the follower or to the sender. */
+/** Fault plan: a follower falls so far behind that it needs a snapshot. A further fault is injected around the snapshot's installation. */
 import type { Member } from '../world/member.js';
 import { linksBetween } from './cuts.js';
 import type { Plan, Scene, Stage } from './stage.js';
@@ -69,7 +69,7 @@ function* takeInstalling(stage: Stage, _scene: Scene, victim: Member): Plan {
   yield* stage.sleep(stage.electionMs);
 }
 
-/** Delays the answers of the disk while the follower takes its next snapshot. */
+/** Stalls the disk writes of the follower's next snapshot. */
 function* stallWhileItTakes(stage: Stage, victim: Member): Generator<void, boolean> {
   let isTaking = false;
   stage.watch(victim, (name, data) => {
@@ -82,7 +82,7 @@ function* stallWhileItTakes(stage: Stage, victim: Member): Generator<void, boole
   return isTaking;
 }
 
-/** All frames of the snapshot arrive a second time, after the follower has gone on. */
+/** Replays all of the snapshot's frames after the follower has installed it. */
 function* repeatInstalled(stage: Stage, _scene: Scene, victim: Member): Plan {
   let isInstalled = false;
   stage.watch(victim, (name) => {

@@ -16,7 +16,7 @@ const NUMBER = 200;
 const TRANSFERS = 3;
 /** Election timeouts allowed per leader change, to cover leader discovery, the new leader's grace period and pending requests. */
 const ELECTIONS_PER_TRANSFER = 4;
-/** Milliseconds allowed for late time stamps, for the leader's slack, and for the end of a lease to reach all members. */
+/** Margin in milliseconds for late timestamps, the leader's expiry delay, and replicating the expiry to all members. */
 const SLACK_MS = 600;
 const SECOND_MS = 1_000;
 
@@ -103,7 +103,7 @@ export class LeaseFinale {
         question.answer = result.value;
         end('ok');
       } else if (result.outcome !== 'unknown') end('rejected');
-      // The outcome is unknown, so nothing more is asked about the lease (see questions.ts).
+      // The outcome is unknown, so send no further requests for this lease (see questions.ts).
       else question.outcome = 'unknown';
     });
     if (!isThere) end('rejected');

@@ -1,4 +1,4 @@
-/** The leases of one client: which it has, which it renews, and its next request about one of them. */
+/** Tracks one client's leases and chooses the client's next lease request. */
 import type { Command, LeaseId } from '@quorate/replica/internal';
 import type { Stream } from '../world/random.js';
 
@@ -60,7 +60,7 @@ export class LeaseHolder {
     return { kind: 'lease-grant', lease, ttlSeconds: 1 + random.integer(this.#secondsMax), timeMs: 0 };
   }
 
-  /** `code`: error code of the store's answer. */
+  /** Updates the client's leases from a response. `code` is the store's error code, or undefined on success. */
   answered(operation: LeaseOperation, code: string | undefined, nowMs: number): void {
     const { lease, kind } = operation;
     if (kind === 'lease-grant' && (code === undefined || code === 'lease-exists')) {
@@ -70,7 +70,7 @@ export class LeaseHolder {
     } else if (kind === 'lease-revoke' || code !== undefined) this.#leave(lease);
   }
 
-  /** The outcome of a request is unknown. The lease is not used again, and runs out (see questions.ts). */
+  /** Stops using a lease and lets it expire. Required after a request with an unknown outcome (see questions.ts). */
   abandon(lease: LeaseId): void {
     this.#held = this.#held.filter((other) => other.lease !== lease);
     this.#former = this.#former.filter((other) => other !== lease);

@@ -10,20 +10,20 @@ import type { World } from '../world/world.js';
 
 /** Maximum number of members in a run, including removed members. */
 export const MEMBERS_MAX = 9;
-/** Voters that must exist before one may be removed, demoted or lose its disk. */
+/** Minimum number of voters required before a voter may be removed, demoted or wiped. */
 const VOTERS_MIN = 3;
-/** Voters that must exist before two may be demoted at once. */
+/** Minimum number of voters required to demote two at once. */
 const VOTERS_MANY = 5;
 const NO_CONTEXT: Uint8Array = new Uint8Array(0);
 
 export class Membership {
   readonly #world: World;
   readonly #random: Stream;
-  /** The last wipe, damage or removal. No other one starts until it is complete. */
+  /** The most recent wipe, disk corruption or removal. Only one may be in progress at a time. */
   #change: { readonly member: Member; readonly isLoss: boolean } | undefined;
   /** True if a removal has an unknown outcome and may still take effect. */
   #isUnsure = false;
-  /** Index of the last proposed change. The entry that is committed there shows whether the change happened. */
+  /** Log index of the last proposed change. The entry committed at this index shows whether the change took effect. */
   #proposedAt = 0;
 
   constructor(world: World, random: Stream) {
@@ -102,7 +102,7 @@ export class Membership {
     this.#propose(leader, { changes, transition, context: NO_CONTEXT });
   }
 
-  /** Makes the leader a learner while it leads. It must lead until enough other members have the change on disk. */
+  /** Demotes the current leader to a learner. It must keep leading until enough other members have persisted the change. */
   retire(leader: Member): void {
     const { config } = this.#world;
     if (config === undefined || !this.mayLose(leader)) return;

@@ -44,7 +44,7 @@ export class Nemesis {
     this.#later();
   }
 
-  /** Ends every fault for good. */
+  /** Ends all active faults and stops injecting new ones. */
   heal(): void {
     this.#director.end();
     for (const end of this.#ends) end();
@@ -86,7 +86,7 @@ export class Nemesis {
     return this.#random.between(0, 2 * this.#world.scenario.faultDurationMs);
   }
 
-  /** Ends the fault when its time is up or the storm is over. */
+  /** Ends the fault when its duration has elapsed or fault injection stops. */
   #during(end: () => void): void {
     const once = (): void => {
       if (this.#ends.delete(once)) end();

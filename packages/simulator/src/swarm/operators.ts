@@ -22,7 +22,7 @@ export function* forcedMember(stage: Stage): Plan {
   yield* stage.sleep(stage.random.between(0, 8 * stage.electionMs));
 }
 
-/** All members are down. One has lost its volume and starts first. It must not found a cluster while it is alone. */
+/** All members go down, and one loses its volume and restarts first. That member must not bootstrap a new cluster on its own. */
 export function* lostVolume(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -40,7 +40,7 @@ export function* lostVolume(stage: Stage): Plan {
   yield* stage.sleep(stage.random.between(0, 4 * stage.electionMs));
 }
 
-/** Several or all members return with other addresses, and each knows only the former addresses of the others. */
+/** Several or all members restart with new addresses, each knowing only its peers' old addresses. */
 export function* movingDay(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -51,7 +51,7 @@ export function* movingDay(stage: Stage): Plan {
   yield* stage.sleep(stage.random.between(4, 16) * stage.electionMs);
 }
 
-/** Two new members ask to join at the same time. Each asks two members (see World.askToJoin), and answers are lost. */
+/** Two new members join concurrently. Each sends its request to two members (see World.askToJoin), and responses may be lost. */
 export function* twoJoins(stage: Stage): Plan {
   if ((yield* stage.scene(1)) === undefined) return;
   const { world } = stage;

@@ -180,7 +180,7 @@ function* transferCut(stage: Stage): Plan {
   yield* stage.sleep(stage.random.between(0, stage.electionMs));
 }
 
-/** A voter has entries that are not durable yet when a candidate without them asks for its vote. */
+/** A voter with unpersisted entries receives a vote request from a candidate that lacks those entries. */
 function* hungVoter(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -240,7 +240,7 @@ function* jointChanges(stage: Stage): Plan {
   if (isJoint()) stage.membership.reconfigure();
 }
 
-/** A disk is damaged while its member is down. An operator replaces a member that refuses its folder. */
+/** Corrupts a stopped member's disk. If the member then rejects its data folder, an operator replaces the member. */
 function* damagedDisk(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -251,7 +251,7 @@ function* damagedDisk(stage: Stage): Plan {
   yield* stage.sleep(stage.random.between(0, 2 * stage.electionMs));
 }
 
-/** A member is removed. Then the frames that it sent to the leader before arrive a second time. */
+/** Removes a member, then replays its earlier frames to the leader. */
 function* farewell(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;

@@ -7,7 +7,7 @@ import type { World } from '../world/world.js';
 
 export class Prober {
   readonly #world: World;
-  /** Members that are about to be asked. */
+  /** Members for which a probe read is scheduled. */
   readonly #due = new Set<Member>();
   probes = 0;
 
@@ -21,7 +21,7 @@ export class Prober {
     claims.onCommit = (_leader, term) => this.#askThoseBehind(term);
   }
 
-  /** Asks members that may still follow an earlier leader. */
+  /** Sends probe reads to members that still follow a leader from an earlier term. */
   #askThoseBehind(term: number): void {
     for (const member of this.#world.members) {
       const raft = member.replica?.raft;

@@ -1,8 +1,8 @@
 /**
- * One run. A cluster starts, and clients work while faults happen. Then all faults end, and the cluster must elect a leader, commit,
- * agree and answer within a time limit. At the end the clients' histories are judged.
+ * Runs one simulation. A cluster starts, and clients send requests while faults are injected. After faults stop, the cluster must elect a
+ * leader, commit, converge and serve requests within a time limit. Finally, the clients' histories are checked.
  *
- * Everything follows from the seed and the scenario: equal ones give equal runs, event for event, on any machine.
+ * Runs are deterministic: the same seed and scenario produce the same events on any machine.
  */
 import type { Replica } from '@quorate/replica/internal';
 import { checkRevisions, describeOperation, type Operation } from '../checks/history.js';
@@ -23,11 +23,11 @@ import { StoreWork } from './store-work.js';
 
 export interface RunOptions {
   readonly seed: number;
-  /** Replaces parts of the drawn scenario. */
+  /** Overrides for the scenario generated from the seed. */
   readonly change?: Partial<Scenario>;
-  /** Lines of the event log that are kept; default 0. */
+  /** Number of event log lines to keep. Default 0. */
   readonly linesMax?: number;
-  /** Planted defects, for tests of the checks. */
+  /** Deliberately injected bugs, used to test the checkers. */
   readonly tamper?: Tamper;
 }
 
@@ -49,7 +49,7 @@ export interface RunResult {
 const RECOVERY_ELECTIONS = 200;
 /** Number of snapshot transfer attempts per member included in the recovery time limit. */
 const SNAPSHOTS_EACH = 4;
-/** Operations that each member must answer after the storm. */
+/** Number of operations that each member must serve after faults stop. */
 const SERVED_MIN = 4;
 /** Maximum number of events per run, to catch infinite loops. */
 const EVENTS_MAX = 20_000_000;
@@ -83,7 +83,7 @@ export function runInSteps(
   return one.result();
 }
 
-/** Returns the scenario that the seed draws. */
+/** Generates the scenario for a seed. */
 export function scenarioOf(seed: number): Scenario {
   return drawScenario(new SeededRandom(seed).stream('scenario'));
 }
@@ -181,7 +181,7 @@ class Run {
     return RECOVERY_ELECTIONS * this.#electionMs + SNAPSHOTS_EACH * this.#members.length * snapshotMs;
   }
 
-  /** Present members; the storm may have added some. */
+  /** The current members, including any added during the run. */
   get #members(): readonly Member[] {
     return this.#world.members.filter((member) => !member.removed);
   }
@@ -280,7 +280,7 @@ class Run {
     require(left === undefined, 'liveness', () => `${left} at the end`);
   }
 
-  /** Requires that leases end in time although leaders change. One lease is renewed. */
+  /** Checks that leases expire on time despite leader changes, except for one lease that is kept alive. */
   *#endLeases(): Steps {
     const finale = this.#work?.endLeases();
     if (finale === undefined) return;
@@ -291,7 +291,7 @@ class Run {
     yield* this.#awaitQuiet(() => undefined);
   }
 
-  /** Requires that the programs of guests end. */
+  /** Checks that all guest programs finish in time. */
   *#endGuests(): Steps {
     const guests = this.#guests;
     if (guests === undefined) return;
@@ -301,7 +301,7 @@ class Run {
     yield* this.#awaitQuiet(() => undefined);
   }
 
-  /** Requires equal content at equal revisions. */
+  /** Checks that all members have converged to the same state. */
   #converge(): void {
     let first: { readonly name: string; readonly text: string } | undefined;
     for (const { name, replica, removed } of this.#world.members) {
@@ -367,7 +367,7 @@ class Run {
   }
 }
 
-/** Returns the error of a run as data. */
+/** Converts a thrown error to the run's failure record. */
 export function failureOf(error: unknown): RunResult['failure'] {
   if (error instanceof Violation) return { rule: error.rule, message: error.message, stack: error.stack ?? '' };
   const { message, stack = '' } = error instanceof Error ? error : new Error(String(error));

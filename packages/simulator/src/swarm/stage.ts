@@ -8,7 +8,7 @@ import type { Membership } from './membership.js';
 
 /** A scripted fault sequence. After each yield, the generator is resumed half a tick later on average. */
 export type Plan = Generator<void, void>;
-/** A part of a plan that waits; returns whether the awaited condition came true. */
+/** A waiting step in a fault plan. Returns whether the awaited condition became true. */
 export type Wait = Generator<void, boolean>;
 
 /** A leader and the other voters that are up. */
@@ -94,7 +94,7 @@ export class Stage {
     return shuffled;
   }
 
-  // ---- actions -------- --------------------------------------------------------------------------------------------
+  // ---- actions -----------------------------------------------------------------------------------------------------
 
   cut(links: readonly Link[]): void {
     this.cuts.add(links);
@@ -114,7 +114,7 @@ export class Stage {
     this.cut(members.flatMap((a) => members.filter((b) => apart(a, b)).flatMap((b) => linksBetween([a], [b]))));
   }
 
-  /** Holds back frames to the member: appends, or everything. */
+  /** Holds back the member's incoming frames, either all of them or only appends. */
   hold(member: Member, what: 'append' | 'everything'): void {
     const { inbox } = member;
     inbox?.hold((_from, channel) => what === 'everything' || channel === what);
@@ -189,7 +189,7 @@ export class Stage {
     });
   }
 
-  // ---- queries --------- -------------------------------------------------------------------------------------------
+  // ---- queries -----------------------------------------------------------------------------------------------------
 
   /** Whether a member leads a later term and has committed an entry in it. */
   isSucceeded(term: number): boolean {

@@ -34,7 +34,7 @@ export class StoreClient {
   /** Highest revision seen in a response. */
   #revision = 1;
   isIdle = true;
-  /** Number of reads by outcome. The oracle keeps the other requests. */
+  /** Number of reads by outcome. Other requests are recorded by the oracle. */
   readonly reads = { ok: 0, rejected: 0, unknown: 0 };
 
   constructor(world: World, oracle: Oracle, number: number) {
@@ -208,7 +208,7 @@ export class StoreClient {
 
   // ---- the end of a request --------------------------------------------------------------------------------------
 
-  /** Returns a function that ends the request once: with its answer, or at the timeout. */
+  /** Wraps `end` so that it runs only once, on the response or on timeout, whichever comes first. */
   #ending(end: (outcome: 'ok' | 'rejected' | 'unknown') => void): (outcome: 'ok' | 'rejected' | 'unknown') => void {
     let isOver = false;
     const once = (outcome: 'ok' | 'rejected' | 'unknown'): void => {

@@ -30,7 +30,7 @@ export class StoreWork {
     for (const client of this.#clients) client.stop();
   }
 
-  /** Lists requests that have not ended, and events that a watcher has not received. */
+  /** Describes the first pending request or lagging watcher. Returns undefined if there is none. */
   complaint(): string | undefined {
     if (!this.#clients.every((client) => client.isIdle)) return 'requests wait';
     for (const session of this.#sessions) {
@@ -40,7 +40,7 @@ export class StoreWork {
     return undefined;
   }
 
-  /** After the storm: checks that leases end. Undefined if the run has no leases. */
+  /** Starts the lease expiry check after faults stop. Returns undefined if the run has no leases. */
   endLeases(): LeaseFinale | undefined {
     const { leaseSecondsMax } = this.#world.scenario;
     if (leaseSecondsMax === 0) return undefined;

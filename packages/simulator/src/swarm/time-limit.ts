@@ -16,7 +16,7 @@ export class TimeLimit {
     this.#limitMs = limitMs;
   }
 
-  /** Calls `late` when the time is up, unless over() is called before. */
+  /** Starts the timeout. Calls `late` on expiry, unless over() is called first. */
   begin(late: () => void): void {
     this.#late = late;
     this.#dueMs = this.#schedule.nowMs + this.#limitMs;

@@ -33,7 +33,7 @@ export class WatchSession {
   readonly #drawer: QuestionDrawer;
   #record: WatchRecord | undefined;
   #open: Open | undefined;
-  /** First revision of the next watch; everything before was compacted. */
+  /** Minimum start revision for the next watch, set after a compaction error. */
   #after = 0;
 
   constructor(world: World, oracle: Oracle, number: number) {
@@ -148,7 +148,7 @@ export class WatchSession {
     return false;
   }
 
-  /** Called within a step of the member. The watch starts again after the compacted revisions. */
+  /** Handles a compaction error during a member's step. A new watch starts at or after the compact revision. */
   #compacted(open: Open, compactRevision: number): void {
     if (open.life.over || open !== this.#open) return;
     const { schedule, log } = this.#world;

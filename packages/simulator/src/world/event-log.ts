@@ -1,11 +1,8 @@
-/**
- * Records the events of a run: as a hash, which shows whether two runs were equal, and as lines for a reader, which are made only on
- * demand.
- */
+/** Records a run's events. A running hash shows whether two runs were identical; readable log lines are formatted only on demand. */
 const OFFSET = 0x811c9dc5;
 const PRIME = 0x01000193;
 
-/** Kinds of events, with their numbers in the hash. */
+/** Event kinds, and the code that represents each kind in the hash. */
 const KIND_NUMBERS = { frame: 0, disk: 1, trace: 2, fault: 3, client: 4, member: 5, check: 6 } as const;
 export type EventKind = keyof typeof KIND_NUMBERS;
 

@@ -15,7 +15,7 @@ import type { SeededRandom, Stream } from './random.js';
 import type { Consultation, Founding, Resident } from './resident.js';
 import type { Schedule } from './schedule.js';
 
-/** Upper bound of the ids that are drawn. */
+/** Upper bound for randomly generated ids. */
 const IDS = 2 ** 32;
 
 /** The parts of the simulation needed to bootstrap a cluster. */
@@ -60,20 +60,20 @@ const ANSWER_LOST_CHANCE = 0.1;
 /** Timeout of a status query, in milliseconds. */
 const ASK_TIMEOUT_MS = 50;
 /**
- * Milliseconds after which an operator adds a founder that is stuck because too many listed peers have left. The operator does so only if
- * the cluster has a leader; otherwise the quorum may need this founder.
+ * Milliseconds before an operator steps in to add a founding member that cannot bootstrap because too many of its peers have left. The
+ * operator acts only if the cluster has a leader, since otherwise the member may be needed for a quorum.
  */
 const OPERATOR_MS = 2_000;
-/** Shorter times than real members use, because runs are short. */
+/** Bootstrap delays, shorter than in production because simulated runs are short. */
 export const FOUNDING_TIMES: NonNullable<BootOptions['times']> = { lastCallMs: 200, pauseMs: 50, pauseMaxMs: 50 };
 
-/** The members that exist at the beginning found the cluster together. */
+/** Bootstrap strategy in which all initial members create the cluster together. */
 export class CommonFounding implements Founding {
   protected readonly world: FoundingWorld;
   protected readonly list: FoundingList;
   readonly #random: Stream;
   readonly #listed = new Map<Resident, FoundingMember>();
-  /** Members that are querying their peers: the status that each reports when queried itself, and the time when it began. */
+  /** Starting members that are querying their peers, with each member's own status and start time. */
   readonly #asking = new Map<Life, { readonly own: PeerView; readonly begunMs: number }>();
 
   constructor(world: FoundingWorld, members: readonly Resident[]) {

@@ -11,7 +11,7 @@ export class Life {
   inbox: Inbox | undefined;
   /** True once the process has ended. Its frames, disk operations and answers are then dropped. */
   over = false;
-  /** A call into the member is running. */
+  /** True while the member's code is executing. */
   entered = false;
   closing = false;
   /** True while the process is paused. */

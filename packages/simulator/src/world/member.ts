@@ -81,13 +81,13 @@ export class Member implements Resident {
   onStep: (() => void) | undefined;
   /** The member knows that it was removed from the cluster. */
   removed = false;
-  /** Damage done to the disk: the member may refuse to start. */
+  /** Corruption injected into the disk, if any. When set, the member is allowed to refuse to start. */
   #damage: Damage | undefined;
   /** The member refused its data folder, or stopped because it was in another cluster (#isStray). An operator replaces the folder. */
   refused = false;
-  /** The member is in a cluster of its own: it founded the cluster again [M6], or an operator forced it. The checks ignore it. */
+  /** True if the member formed a separate cluster, by bootstrapping again [M6] or by an operator's force. The checks ignore it. */
   #isStray = false;
-  /** The member starts as the only member of its cluster. */
+  /** Whether the member starts with `forceNewCluster`, as a single-member cluster. */
   #isForced = false;
   /** The member must not start. */
   #isDown = false;
@@ -142,7 +142,7 @@ export class Member implements Resident {
   /** Time of the last pause. */
   pausedMs = 0;
 
-  // ---- lifecycle ---- --------------------------------------------------------------------------------------------
+  // ---- lifecycle -------------------------------------------------------------------------------------------------
 
   start(): void {
     if (this.#life !== undefined || this.removed || this.#isDown) return;
@@ -185,7 +185,7 @@ export class Member implements Resident {
     this.#isDown = isDown;
   }
 
-  /** Makes the member a cluster of its own, until its disk is replaced. */
+  /** Forces the member into a separate single-member cluster, until its disk is replaced. */
   force(): void {
     this.crash('kill', 'is made a cluster of its own');
     this.#isStray = true;
@@ -223,7 +223,7 @@ export class Member implements Resident {
     life.isPaused = false;
     this.#world.log.note('member', this.name, `resumes, with ${life.backlog.length} inputs waiting`);
     for (const run of life.backlog.splice(0)) run();
-    // An event loop that was blocked first reads inputs, takes the turns that they request, and then runs timers.
+    // Run overdue timers last: after being blocked, an event loop first handles pending input and the work that the input schedules.
     const timers = life.dueTimers.splice(0);
     if (timers.length === 0) return;
     this.#world.schedule.after(this.#world.scenario.turnDelayMs, () => {
@@ -282,7 +282,7 @@ export class Member implements Resident {
     this.#killLater(life, 'could not stop in time');
   }
 
-  // ---- inputs ------ ---------------------------------------------------------------------------------------------
+  // ---- inputs ----------------------------------------------------------------------------------------------------
 
   enter(life: Life, run: () => void): void {
     if (life.over) return;
@@ -369,7 +369,7 @@ export class Member implements Resident {
     });
   }
 
-  /** Proposes a configuration change that no admin call offers. Returns the index of its entry if the member leads and accepts. */
+  /** Proposes a raw configuration change, bypassing the admin API. Returns its log index, or undefined if it was not accepted. */
   reconfigure(change: ConfigChange): number | undefined {
     let index: number | undefined;
     this.#ask((life, replica) => {
@@ -410,7 +410,7 @@ export class Member implements Resident {
       isForced: this.#isForced,
       halted: (error) => this.#halted(life, error),
       refuse: (error) => this.#refuse(error),
-      // A joining member is not a stray: it may have crashed before it could found the cluster again.
+      // Clear the flag on a join: a member that was about to form a separate cluster may have crashed before doing so.
       joining: () => {
         this.#isStray = false;
       },
@@ -552,8 +552,8 @@ export class Member implements Resident {
   }
 
   /**
-   * Crashes the member if its crash point has come. Returns true if the life is over and the next operation must not happen. `what` and
-   * `path` describe that operation.
+   * Crashes the member if its planned crash is due. Returns true if the process has ended, in which case the caller must skip the operation
+   * described by `what` and `path`.
    */
   #isCrashPoint(life: Life, what: string, path?: string, suffix: string = ''): boolean {
     if (life.over) return true;
@@ -601,11 +601,11 @@ export class Member implements Resident {
     };
   }
 
-  // ---- shutdown -------- -----------------------------------------------------------------------------------------
+  // ---- shutdown --------------------------------------------------------------------------------------------------
 
   #halted(life: Life, reason: HaltReason): void {
     if (life.over) return;
-    // A real member would stop with this error. Here the error is the defect that the simulation looks for.
+    // In production this error would halt the member. Rethrow it to fail the run, because it indicates a bug.
     if (reason instanceof EscapedError) throw reason.cause;
     if (life.isFormer) {
       this.#world.log.note('member', this.name, `ends where it was before: ${reason.message}`);

@@ -59,7 +59,7 @@ export class Stream implements RandomStream {
     return low + (high - low) * this.fraction();
   }
 
-  /** Draws a magnitude: `low` times a power of two, times a number from [1, 2). The arithmetic is exact, without logarithms. */
+  /** Draws a roughly log-uniform number from [low, low * 2^doublings). Avoids logarithms, so results are the same on every machine. */
   magnitude(low: number, doublings: number): number {
     let value = low;
     for (let i = this.integer(doublings); i > 0; i -= 1) value *= 2;

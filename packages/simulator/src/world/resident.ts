@@ -46,7 +46,7 @@ export interface Founding {
   lists(member: Resident): boolean;
   /** Returns how a member with an empty data folder should start. `isAgain` is true if it founds a cluster that already exists. */
   begin(member: Resident): { readonly beginning: Beginning; readonly isAgain?: boolean };
-  /** Whether a member that wants to join may found the cluster because there is none. */
+  /** Whether this member may create the cluster instead of joining. Always false if a cluster already exists. */
   mayFound(member: Resident): boolean;
   /** Queries the other members' status. Reports `give up` if an operator decides to add the member to the running cluster instead. */
   consult(member: Resident, life: Life, step: Consultation, done: (answer: BootAnswer | 'give up') => void): void;
@@ -79,9 +79,9 @@ export interface Surroundings {
   addressesFor(asking: Resident, reached: readonly PeerAddress[]): readonly PeerAddress[];
   /** Sends a join request to one member, or to two at once. `done` gets undefined on a timeout or refusal. */
   askToJoin(asking: Resident, request: AddRequest, done: (answer: AdminAnswer | undefined) => void): void;
-  /** Whether the answer to the member's join request is lost. The member then learns the cluster only from members that dial it. */
+  /** Whether to drop the response to the member's join request. The member must then discover the cluster from incoming connections. */
   losesAnswer(member: Resident): boolean;
-  /** Returns a member that dials this one, if there is any. */
+  /** Returns a peer that is trying to connect to `member`, if any. */
   callerOf(member: Resident): Caller | undefined;
   describeFrame(from: number, to: number, frame: Uint8Array): string;
 }

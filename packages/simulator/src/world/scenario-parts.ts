@@ -46,7 +46,7 @@ function allOf(names: readonly string[], kind: Kind): Kind {
 
 const CHANCE = number(0, 1);
 const DURATION_MS = number(0, DAY_MS);
-/** For intervals, which must be longer than 0. */
+/** Validator for intervals, which must be positive. */
 const INTERVAL_MS = number(1, DAY_MS);
 const TICKS = integer(1, 1_000_000);
 const WEIGHT = integer(0, 1_000_000);
@@ -102,7 +102,7 @@ const PARTS: { readonly [K in keyof Scenario]: Kind } = {
   watchMoves: CHANCE,
 };
 
-/** Throws a RangeError that names the wrong part and what is allowed. */
+/** Throws a RangeError that names the invalid setting and its allowed values. */
 export function checkParts(parts: unknown): asserts parts is Partial<Scenario> {
   if (!isObject(parts)) throw new RangeError(`${JSON.stringify(parts)} is not an object with parts of a scenario`);
   for (const [name, value] of Object.entries(parts)) {

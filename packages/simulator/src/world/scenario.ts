@@ -112,9 +112,9 @@ export const PLAN_NAMES: readonly PlanName[] = [
   'torn-write',
   'second-machine',
 ];
-/** Plans of swarm/operators.ts and the like, in which operators act. */
+/** Fault plans that simulate operator actions, mostly from swarm/operators.ts. */
 const OPERATORS_PLANS = ['forced-member', 'lost-volume', 'moving-day', 'two-joins', 'rolling-upgrade'] as const;
-/** Plans that any scenario may draw. The others need a scenario of their own. */
+/** Fault plans that work with any scenario. Other plans need a dedicated scenario. */
 const PLANS_BY_CHANCE = PLAN_NAMES.filter(
   (name) =>
     !['forgotten-founder', 'forgetful-founder', 'torn-write', 'second-machine', ...OPERATORS_PLANS].includes(name),
@@ -125,8 +125,8 @@ const PLAN_CHANCE = 0.5;
 export interface Scenario {
   readonly members: number;
   /**
-   * `alone`: one member founds the cluster and the others join. `listed`: the same, with ids that follow from a list. `together`: all
-   * members found it. `restored`: the cluster continues a saved state.
+   * How the cluster is created. `alone`: one member founds it and the others join. `listed`: like `alone`, but ids are derived from the
+   * initial member list. `together`: all members found it jointly. `restored`: it is restored from a backup.
    */
   readonly founding: 'alone' | 'listed' | 'together' | 'restored';
   readonly stormMs: number;
@@ -193,7 +193,7 @@ export interface Scenario {
   readonly watchers: number;
   /** Probability that a watcher applies backpressure for a while after a batch of events. */
   readonly slowWatching: number;
-  /** Probability that a watcher continues at another member when it checks its watch. */
+  /** Probability that a watcher switches to another member at each periodic check. */
   readonly watchMoves: number;
 }
 
@@ -209,7 +209,7 @@ const FORGETFUL_CHANCE = 0.04;
 
 /** Share of runs that follow a plan in which operators act. */
 const OPERATORS_CHANCE = 0.1;
-/** Share of the remaining runs with writes of several frames and the plan `torn-write`. These runs take long. */
+/** Share of the remaining runs that follow the plan `torn-write`. These runs need multi-frame writes and are slow. */
 const TORN_CHANCE = 0.05;
 /** Share of the remaining runs in which machines share data folders. */
 const SHARED_CHANCE = 0.04;
@@ -453,7 +453,7 @@ function drawDisk(
   };
 }
 
-/** Draws windows and batches that are small enough to fill up. */
+/** Draws random window and batch limits, often small enough to be reached during a run. */
 function drawLimits(random: Stream): Partial<ReplicaLimits> {
   return {
     appendBytesMax: random.pick([1, 1024, 64 * KiB, 1024 * KiB]),

@@ -30,7 +30,7 @@ export class Schedule {
     this.#insert({ atMs, sequence: this.#sequence, run });
   }
 
-  /** Runs the next event. Returns false, with the time set to `untilMs`, if there is none until then. */
+  /** Runs the next event. If none is due by `untilMs`, advances the time to `untilMs` and returns false. */
   next(untilMs: number): boolean {
     const first = this.#heap[0];
     if (first === undefined || first.atMs > untilMs) {

@@ -39,7 +39,7 @@ export class SharedFolder {
     this.#renewMs = diskLatencyMinMs;
   }
 
-  /** Claims the folder for the next process on the same machine, or for the process that took the folder. */
+  /** Claims the folder unconditionally. Used after a restart on the same machine or after a successful takeover. */
   claim({ loop, enter, lost }: FolderUser): Tenure {
     this.#claimed += 1;
     const claim = `${this.#claimed}`;

@@ -1,4 +1,4 @@
-/** A member's clock: virtual time at the speed of the member's ticks. */
+/** A member's skewed clock, which runs fast or slow by the same factor as the member's ticks. */
 import type { Clock } from '@quorate/replica/internal';
 import type { Schedule } from './schedule.js';
 
@@ -7,7 +7,7 @@ export class SkewedClock implements Clock {
   readonly #tickMs: number;
   readonly #ownTickMs: number;
 
-  /** `ownTickMs`: virtual milliseconds that a tick of `tickMs` takes at this member. */
+  /** `tickMs` is the nominal tick length; `ownTickMs` is this member's actual tick length in virtual time. */
   constructor(schedule: Schedule, tickMs: number, ownTickMs: number) {
     this.#schedule = schedule;
     this.#tickMs = tickMs;

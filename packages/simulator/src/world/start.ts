@@ -1,5 +1,5 @@
 /**
- * Carries out the steps of a member's start, as start/start.ts of @quorate/replica does, and plays the operator if the start is refused.
+ * Runs a member's startup sequence, like start/start.ts of @quorate/replica, and simulates the operator's response if startup is refused.
  */
 import {
   type Beginning,
@@ -27,7 +27,7 @@ export interface StartOwner {
   readonly life: Life;
   readonly seams: Parameters<typeof boot>[1];
   readonly random: SeededRandom;
-  /** The member becomes the only member of its cluster. */
+  /** Whether the member starts with `forceNewCluster`, as a single-member cluster. */
   readonly isForced: boolean;
   readonly halted: (error: HaltReason) => void;
   readonly refuse: (error: WalError) => never;

@@ -1,16 +1,16 @@
 /**
- * Places where a test can plant a defect: between a member and its seams, or between a client and its history. A run with a defect must
- * fail; otherwise the checks are useless.
+ * Hooks that let tests inject bugs into a member's disk or network, or into a client's history. A run with an injected bug must fail, which
+ * shows that the checkers work.
  */
 import type { Disk, NetworkInput } from '@quorate/replica/internal';
 import type { Operation } from '../checks/history.js';
 import type { Stream } from './random.js';
 
 export interface Tamper {
-  /** The disk as the member sees it. */
+  /** Wraps the member's disk. */
   disk?(disk: Disk, random: Stream): Disk;
-  /** Frames on their way to the member with the id `to`. */
+  /** Intercepts the frames sent to member `to`. */
   input?(input: NetworkInput, to: number, random: Stream): NetworkInput;
-  /** An operation that has ended, before it enters the history. */
+  /** May alter a completed operation before it is added to the history. */
   operation?(operation: Operation, random: Stream): void;
 }

@@ -2,7 +2,7 @@
 import type { Life } from './life.js';
 import type { Resident, Surroundings } from './resident.js';
 
-/** Election timeouts between two searches. */
+/** Interval between peer searches, in election timeouts. */
 const ROUND_ELECTIONS = 2;
 
 export function findMoved(world: Surroundings, member: Resident, life: Life, wasLost: boolean = false): void {

@@ -30,9 +30,9 @@ import type { Tamper } from './tamper.js';
 export interface WorldOptions {
   readonly seed: number;
   readonly scenario: Scenario;
-  /** Lines of the event log that are kept; 0 is fastest. */
+  /** Number of event log lines to keep. 0 is fastest. */
   readonly linesMax: number;
-  /** Planted defects. */
+  /** Deliberately injected bugs, used to test the checkers. */
   readonly tamper: Tamper;
 }
 
@@ -146,7 +146,7 @@ export class World implements Surroundings {
     return member;
   }
 
-  // ---- services for members - ------------------------------------------------------------------------------------
+  // ---- services for members --------------------------------------------------------------------------------------
 
   get hasCluster(): boolean {
     return this.#clusterId !== 0;
@@ -228,13 +228,13 @@ export class World implements Surroundings {
     return from && { clusterId: this.#clusterId, from: from.memberId };
   }
 
-  // ---- global view -------------- ---------------------------------------------------------------------------------
+  // ---- global view ------------------------------------------------------------------------------------------------
 
   get upMembers(): readonly Member[] {
     return this.members.filter((member) => member.isUp);
   }
 
-  /** The member that leads the highest term. */
+  /** The leader with the highest term, if any. */
   get leader(): Member | undefined {
     let leader: Member | undefined;
     for (const member of this.members) {
