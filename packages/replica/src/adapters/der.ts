@@ -17,7 +17,7 @@ export const GENERALIZED_TIME = 0x18;
 export const SEQUENCE = 0x30;
 export const SET = 0x31;
 
-/** The elements that follow one another in `der`. Throws a RangeError if they are cut off. */
+/** Parses the consecutive elements in `der`. Throws a RangeError if the data is truncated. */
 export function elementsOf(der: Buffer): readonly Element[] {
   const elements: Element[] = [];
   for (let at = 0; at < der.length; ) {

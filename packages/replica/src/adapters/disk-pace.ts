@@ -1,7 +1,6 @@
 /**
- * Average duration of recent writes, which tells whether the disk is quick enough for the main thread to wait for it (docs/decisions/0004).
- *
- * A failing disk is usually slow before it hangs, so the main thread has stopped waiting by then.
+ * Tracks the average write latency, to decide whether blocking writes on the main thread are acceptable (docs/decisions/0004). A failing
+ * disk usually slows down before it hangs, so blocking writes have stopped by then.
  */
 
 /** A disk counts as quick if its average write takes less than this many milliseconds. */

@@ -33,9 +33,9 @@ import { patiently } from './patience.js';
 import { soon } from './timers.js';
 import { toDiskError } from './to-disk-error.js';
 
-/** Most files kept open. Beyond that, the file opened first and not in use is closed. */
+/** Maximum number of open files. Above this limit, the oldest idle file is closed. */
 const OPEN_FILES_MAX = 32;
-/** Longest write that the main thread does itself. */
+/** Maximum size of a blocking write on the main thread. */
 const BRIEF_WRITE_BYTES_MAX: number = 16 * 1024;
 /** Overhead of switching threads, in milliseconds. It is subtracted from thread-pool writes, so that the disk does not look slow. */
 const HAND_OVER_MS = 0.2;
@@ -50,9 +50,9 @@ interface OpenFile {
   users: number;
 }
 
-/** Decides when the main thread may write by itself and wait for the disk. */
+/** Decides when blocking writes on the main thread are allowed. */
 export interface DiskWaiting {
-  /** Asked before each short write. */
+  /** Whether a blocking write is allowed now. Called before each short write. */
   mayWait(): boolean;
   /** Reports how long the main thread has waited for a write. */
   waited(milliseconds: number): void;
@@ -77,7 +77,7 @@ export class FileDisk implements Disk {
   awaitedWrites = 0;
   /** Open files in the order of opening. */
   readonly #files = new Map<string, OpenFile>();
-  /** Callback of close() while operations are in progress. */
+  /** The callback passed to close(), deferred until all operations in flight have finished. */
   #closing: (() => void) | undefined;
   #closed = false;
 

@@ -1,5 +1,5 @@
 /**
- * Claims: files by which a process shows that it uses a data folder, or wants to.
+ * A claim is a lock file that a process creates to show that it is using, or acquiring, a data folder.
  *
  *   lock-<process id>-<random digits>        the claim: a description of the process, as JSON; renewed each second
  *   lock-<process id>-<random digits>.held   the claim's lock in the kernel (kernel-lock.ts)
@@ -38,7 +38,7 @@ const LOCAL_FILE_SYSTEMS: ReadonlySet<number> = new Set([
   0xef53, 0x58465342, 0x9123683e, 0x01021994, 0x794c7630, 0x2fc12fc1, 0xf2f52010, 0xca451a4e,
 ]);
 
-/** True for the name of a claim, and of its `.held` or `.taken` file. */
+/** Whether this is the name of a claim file, including the `.held` and `.taken` variants. */
 export function isClaim(name: string): boolean {
   return CLAIM_NAME.test(name.replace(/\.(?:held|taken)$/, ''));
 }
@@ -59,8 +59,8 @@ export function takenIn(folder: string): readonly string[] {
 }
 
 /**
- * Reads a claim. Its content may be incomplete after a loss of power, or while its process is writing it. Then the name supplies the process
- * id and, for version 0.1.0, the start time.
+ * Reads a claim file. If the file is incomplete (after a power loss, or while being written), falls back to the file name, which contains
+ * the process id and, in version 0.1.0, the start time.
  */
 export function readClaim(folder: string, name: string, own: Claim): Claim {
   try {

@@ -30,7 +30,7 @@ export interface FolderLock extends Tenure {
 export interface LockOptions {
   /** Called once if another process has taken the folder: its holder must stop. */
   readonly lost?: (error: DiskError) => void;
-  /** Milliseconds without renewal after which a claim of unknown state may be taken. Default: 10 s. */
+  /** Milliseconds after which an unrenewed claim may be revoked, if its owner's liveness cannot be checked. Default: 10 s. */
   readonly stillMs?: number;
 }
 
@@ -91,7 +91,7 @@ class ClaimedFolder implements FolderLock {
 
   static async claim(folder: string, options: LockOptions): Promise<ClaimedFolder> {
     const name = `lock-${process.pid}-${randomInt(2 ** 48 - 1)}`;
-    // Take the lock before writing the claim: others would remove a claim without its lock as dead.
+    // Acquire the kernel lock before writing the claim file. Other processes treat an unlocked claim as stale and delete it.
     const lock = await holdByKernel(folder, `${name}${HELD_SUFFIX}`);
     const claim = ownClaim(folder, lock !== undefined);
     try {
@@ -131,7 +131,7 @@ class ClaimedFolder implements FolderLock {
     });
   }
 
-  /** Throws if another claim is alive. Otherwise removes all other claims, after waiting for those whose state is unknown. */
+  /** Throws if a live process claims the folder, and removes stale claims. If an owner's liveness is unknown, waits for a renewal first. */
   async refuseOthers(stillMs: number): Promise<void> {
     const others = claimsIn(this.#folder).filter((name) => name !== this.#name);
     const unknown: string[] = [];

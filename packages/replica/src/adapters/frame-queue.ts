@@ -1,8 +1,6 @@
 /**
- * Frames that wait to be sent to one member on one channel, limited in bytes and number.
- *
- * A new frame is always accepted, and the oldest ones are dropped to make room: in Raft the newest message is worth most, and lost ones are
- * resent. The simulated network uses this queue, too.
+ * A bounded queue of outgoing frames for one peer and channel. When full, it drops the oldest frames: Raft's newest messages matter most,
+ * and lost messages are resent. The simulated network uses this queue too.
  */
 
 /** Limits of one queue. The newest frame stays even if it alone exceeds `bytes`. */
@@ -37,7 +35,7 @@ export class FrameQueue {
     return this.#frames.length - this.#head;
   }
 
-  /** Appends a frame and returns the number of old frames dropped for it. */
+  /** Appends a frame and returns the number of older frames dropped to make room. */
   push(frame: QueuedFrame): number {
     this.#frames.push(frame);
     this.#bytes += frame.bytes;

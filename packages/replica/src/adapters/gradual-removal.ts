@@ -21,7 +21,7 @@ export class GradualRemoval {
   #isHasty = false;
 
   remove(path: string, finished: FileCallback): void {
-    // Windows keeps the name of an open file that is removed.
+    // On Windows, a deleted file's name remains in use until the file is closed.
     if (this.#isHasty || process.platform === 'win32') {
       unlink(path, finished);
       return;

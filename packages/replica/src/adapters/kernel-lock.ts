@@ -75,7 +75,7 @@ async function isSocketHeld(folder: string, name: string): Promise<boolean> {
 /** Connection errors meaning that the lock is free: nothing is listening, or the file is not a socket. */
 const FREE: ReadonlySet<string> = new Set(['ECONNREFUSED', 'EINVAL', 'ENOENT', 'ENOTSOCK', 'ENOTSUP', 'EOPNOTSUPP']);
 
-/** Calls `use` with a path of the file that fits into a socket's address; undefined if there is none. */
+/** Calls `use` with a path to the file that is short enough for a Unix socket address. Returns undefined if there is no such path. */
 async function withShortPath<T>(
   folder: string,
   name: string,
@@ -131,6 +131,6 @@ function remove(path: string): void {
   try {
     unlinkSync(path);
   } catch {
-    // Ignore errors: a file that stays without a lock does no harm.
+    // Ignore errors: a leftover unlocked file is harmless.
   }
 }

@@ -31,8 +31,8 @@ const NOT_HERE: ReadonlySet<string | undefined> = new Set(['EADDRNOTAVAIL', 'EAF
 const PORTS_TRIED_MAX = 20;
 
 /**
- * Listens with one server from `create` for each address; `search` resolves host names. Rejects with the error of listen() or of the search,
- * and then no server is left listening.
+ * Creates and starts one server per address, using `search` to resolve host names. If resolving or listening fails, closes all the servers
+ * and rejects with that error.
  */
 export async function listenAtHost<AnyListener extends Listener>(
   create: () => AnyListener,

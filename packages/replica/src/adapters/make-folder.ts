@@ -15,14 +15,14 @@ export async function makeFolder(folder: string): Promise<void> {
   for (const one of new Set([...missing, folder])) await syncNameOf(one);
 }
 
-/** Missing folders on the path, in the order in which to make them. `parentOf` allows tests with paths of other systems. */
+/** Returns the path's missing folders, outermost first. Tests override `parentOf` to use other platforms' paths. */
 export async function missingFolders(
   folder: string,
   isPresent: (path: string) => Promise<boolean>,
   parentOf: (path: string) => string = dirname,
 ): Promise<readonly string[]> {
   const missing: string[] = [];
-  // Do not normalize the path: `..` after a symbolic link leads elsewhere than the text says.
+  // Do not normalize the path: collapsing `..` after a symbolic link would change the target.
   for (let at = folder; !(await isPresent(at)); at = parentOf(at)) {
     if (parentOf(at) === at) throw new Error(`${folder} cannot be made: there is no ${at}`);
     missing.push(at);

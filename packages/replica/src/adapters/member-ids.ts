@@ -12,7 +12,7 @@ export function idsOf(token: string, members: readonly Omit<FoundingMember, 'id'
   const sorted = members
     .map((member) => ({ ...member, id: hash53(['member', token, ...member.peerUrls]) }))
     .toSorted((a, b) => a.id - b.id);
-  // The id covers the names as well: they are part of the first log entries, which must be equal on all members.
+  // Member names are hashed into the id too, because they appear in the first log entries, which must match on all members.
   const described = sorted.map(({ name, peerUrls }) => [name, ...peerUrls]);
   return { clusterId: hash53(['cluster', token, described]), members: sorted };
 }

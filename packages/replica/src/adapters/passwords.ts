@@ -18,7 +18,7 @@ const MEMORY_BYTES_MAX = 64 * 1024 * 1024;
 /** Maximum length of the hashing queue. A full queue takes about 13 s to drain. */
 const WAITING_MAX = 128;
 
-/** Too many passwords wait to be hashed. */
+/** The password hashing queue is full. */
 export class PasswordsBusyError extends Error {
   override readonly name: string = 'PasswordsBusyError';
 }

@@ -7,7 +7,7 @@ interface Operation {
   readonly followers: Operation[];
 }
 
-/** Most paths remembered while no operation is in progress. */
+/** Maximum number of paths to keep cached when idle. */
 const PATHS_KEPT = 64;
 
 export class PathOrder {

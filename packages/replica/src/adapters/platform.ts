@@ -27,7 +27,7 @@ function writeLatin1(text: string, into: Uint8Array, offset: number): number {
   return text.length;
 }
 
-/** Finds characters that need more than one byte. V8 answers without reading the string when it stores one byte per character. */
+/** Matches characters that need more than one byte. For one-byte strings, V8 can skip the scan entirely. */
 const BEYOND_LATIN1 = /[^\0-\xff]/;
 
 function beyondLatin1(): RangeError {

@@ -12,7 +12,7 @@ export class RareReports {
     this.#nowMs = nowMs;
   }
 
-  /** Whether to report this now. */
+  /** Whether the rate limit allows this message to be logged now. */
   passes(report: string): boolean {
     const nowMs = this.#nowMs();
     const passedAtMs = this.#passedAtMs.get(report);

@@ -25,7 +25,7 @@ export function readRevocations(file: Uint8Array): Revocations {
   };
 }
 
-/** A serial number in hexadecimal digits, without zeros in front. */
+/** Normalises a serial number to hexadecimal without leading zeros. */
 export function serialOf(hexadecimal: string): string {
   return hexadecimal.toLowerCase().replace(/^0+(?=.)/, '');
 }
@@ -38,7 +38,7 @@ function readList(der: Buffer): Revocations {
   const times = fields.filter(({ tag }) => tag === UTC_TIME || tag === GENERALIZED_TIME);
   const [thisUpdate, nextUpdate] = times;
   if (thisUpdate === undefined) throw notAList();
-  // The revoked certificates come after the times. Other sequences come before them.
+  // The list of revoked certificates is the first SEQUENCE after the timestamp fields.
   const revoked = fields.slice(fields.indexOf(times.at(-1) ?? thisUpdate) + 1).find(({ tag }) => tag === SEQUENCE);
   const serials = elementsOf(revoked?.body ?? Buffer.alloc(0)).map(({ body }) => {
     const [serial] = elementsOf(body);

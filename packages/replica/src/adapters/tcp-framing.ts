@@ -96,7 +96,7 @@ export class FrameParser {
     if (offset >= 0 && offset < chunk.length) this.#keep(chunk.subarray(offset));
   }
 
-  /** Completes the frame that earlier chunks began. Returns the offset of the next frame, or -1 if the chunk is used up. */
+  /** Continues a frame started in an earlier chunk. Returns the next frame's offset, or -1 if this chunk is exhausted. */
   #continue(chunk: Uint8Array, deliver: (frame: Uint8Array) => boolean): number {
     let offset = 0;
     if (this.#headerBytes === 0) return offset;
@@ -128,7 +128,7 @@ export class FrameParser {
     this.#payloadBytes = rest.length - FRAME_HEADER_BYTES;
   }
 
-  /** Memory for a payload: delivered frames are valid only during the call, so it can be reused. */
+  /** Returns a buffer for a payload. The buffer can be reused, because frames are valid only during the delivery callback. */
   #room(bytes: number): Uint8Array {
     if (bytes > REUSED_BYTES_MAX) return Buffer.allocUnsafe(bytes);
     if (this.#memory.length < bytes) this.#memory = Buffer.allocUnsafe(Math.min(REUSED_BYTES_MAX, 2 * bytes));

@@ -20,7 +20,7 @@ import { ByteReader } from '../wire/reader.js';
 import { commonVersion, FIRST_VERSION, type Versions } from '../wire/versions.js';
 import { ByteWriter } from '../wire/writer.js';
 
-/** Introduction of the dialling member. */
+/** The first handshake message, in which the dialling member identifies itself. */
 export interface Hello {
   readonly speaks: Versions;
   readonly clusterId: number;
@@ -31,7 +31,7 @@ export interface Hello {
   readonly address: string;
 }
 
-/** `other-member`: another member has this address. NetworkInput.refused() describes the other reasons. */
+/** Why a connection was refused. `other-member` means that the wrong member was reached; see NetworkInput.refused() for the rest. */
 export type RefusalReason = 'version' | 'other-cluster' | 'other-member' | 'removed';
 
 export interface Answer {
@@ -41,9 +41,9 @@ export interface Answer {
   readonly refusal: RefusalReason | undefined;
 }
 
-/** Longest address: a DNS name of 253 characters, a colon and a port, and some room. */
+/** Maximum address length: a 253-character DNS name, a colon and a port, plus headroom. */
 export const ADDRESS_CHARS_MAX = 280;
-/** Longest body of a hello or an answer, in all versions. */
+/** Maximum body size of a hello or its reply, in every protocol version. */
 export const HANDSHAKE_BYTES_MAX = 512;
 
 const HELLO_MAGIC: readonly number[] = [0x51, 0x52, 0x54, 0x31]; // "QRT1"
@@ -51,7 +51,7 @@ const ANSWER_MAGIC: readonly number[] = [0x51, 0x52, 0x54, 0x32]; // "QRT2"
 const QUERY_MAGIC: readonly number[] = [0x51, 0x52, 0x54, 0x33]; // "QRT3"
 const VIEW_MAGIC: readonly number[] = [0x51, 0x52, 0x54, 0x34]; // "QRT4"
 const ENVELOPE_BYTES = 12;
-/** Longest body of a view: some hundred members. */
+/** Maximum body size of a cluster view. Enough for several hundred members. */
 export const VIEW_BYTES_MAX: number = 64 * 1024;
 /** Reasons by their code in the answer's body; 0 means accepted. */
 const REFUSALS: readonly (RefusalReason | undefined)[] = [
@@ -62,7 +62,7 @@ const REFUSALS: readonly (RefusalReason | undefined)[] = [
   'removed',
 ];
 
-/** Version of queries and views. New fields in their JSON do not change it. */
+/** Format version of membership queries and their responses. Adding JSON fields does not require a new version. */
 const QUERY_VERSION = 1;
 
 export type HandshakeSide = 'hello' | 'answer' | 'query' | 'view';
@@ -86,7 +86,7 @@ export function encodeHello(platform: Platform, hello: Hello): Uint8Array {
   return envelope(platform, HELLO_MAGIC, writer.take());
 }
 
-/** Returns only the versions if the other member has none in common with `own`. Throws a WireError. */
+/** Decodes a hello. If the peer shares no protocol version with `own`, returns just its versions. Throws a WireError if malformed. */
 export function decodeHello(
   platform: Platform,
   body: Uint8Array,
@@ -114,7 +114,7 @@ export function encodeAnswer(platform: Platform, answer: Answer): Uint8Array {
   return envelope(platform, ANSWER_MAGIC, writer.take());
 }
 
-/** Throws a WireError. */
+/** Throws a WireError if the body is malformed. */
 export function decodeAnswer(body: Uint8Array): Answer {
   const reader = new ByteReader(body);
   const speaks = readVersions(reader);
@@ -143,7 +143,7 @@ function endOf(reader: ByteReader, { highest }: Versions): void {
   if (highest <= FIRST_VERSION.highest) reader.end();
 }
 
-/** `about`: id that the asking process would have as a member; 0 if unknown. */
+/** Encodes a membership query. `about` is the sender's prospective member id, or 0 if unknown. */
 export function encodeQuery(platform: Platform, about: number): Uint8Array {
   const writer = new ByteWriter(platform);
   writer.varint(QUERY_VERSION);
@@ -151,7 +151,7 @@ export function encodeQuery(platform: Platform, about: number): Uint8Array {
   return envelope(platform, QUERY_MAGIC, writer.take());
 }
 
-/** Returns the id in the query; undefined for another version. Throws a WireError. */
+/** Returns the member id in a query, or undefined if the query's version is unsupported. Throws a WireError if malformed. */
 export function decodeQuery(body: Uint8Array): number | undefined {
   const reader = new ByteReader(body);
   if (reader.varint() !== QUERY_VERSION) return undefined;
@@ -168,7 +168,7 @@ export function encodeView(platform: Platform, json: Uint8Array): Uint8Array {
   return envelope(platform, VIEW_MAGIC, writer.take(), VIEW_BYTES_MAX);
 }
 
-/** Returns the JSON; undefined for another version. Throws a WireError. */
+/** Returns a view's JSON, or undefined if the view's version is unsupported. Throws a WireError if malformed. */
 export function decodeView(body: Uint8Array): Uint8Array | undefined {
   const reader = new ByteReader(body);
   return reader.varint() === QUERY_VERSION ? reader.rest() : undefined;
@@ -192,7 +192,7 @@ export class HandshakeReader {
   ): { readonly side: HandshakeSide; readonly body: Uint8Array; readonly rest: Uint8Array } | undefined {
     const before = this.#gathered.length;
     const bytesMax = Math.max(...this.#sides.map((side) => SIDES[side].bytesMax));
-    // Copy at most the longest message; later bytes stay in the chunk.
+    // Copy no more than the maximum message size. Any remaining bytes stay in the chunk.
     const wanted = chunk.subarray(0, ENVELOPE_BYTES + bytesMax - before);
     const bytes = new Uint8Array(before + wanted.length);
     bytes.set(this.#gathered);

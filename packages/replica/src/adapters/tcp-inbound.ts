@@ -20,7 +20,7 @@ import {
 import type { PeerCounters, TcpLimits } from './tcp-limits.js';
 import { forget, later } from './timers.js';
 
-/** Receipt: one byte that confirms that data arrives. */
+/** A one-byte acknowledgement that tells the sender its data is arriving. */
 const RECEIPT: Uint8Array = new Uint8Array([0x06]);
 /** Milliseconds that the other side has to read an answer before the connection is closed. */
 const LINGER_MS = 1000;
@@ -30,12 +30,12 @@ export interface TcpInboundOptions {
   readonly platform: Platform;
   readonly limits: TcpLimits;
   readonly versions: Versions;
-  /** Accepts or refuses the hello of a member with a common version. */
+  /** Decides whether to accept a peer's hello. Called only if the protocol versions are compatible. */
   readonly judge: (hello: Hello) => Answer['refusal'];
   /** Answers a query from a process that is not a member yet. */
   readonly view: (about: number) => Uint8Array;
   readonly memberId: number;
-  /** Called when a member has been accepted, before its frames. */
+  /** Called once a peer is accepted, before any of its frames are delivered. */
   readonly onAccepted: (inbound: TcpInbound, hello: Hello) => PeerCounters;
   /** Receives frames. A WireError closes the connection. */
   readonly onFrame: (hello: Hello, frame: Uint8Array) => void;
@@ -126,7 +126,7 @@ export class TcpInbound {
     }
     const hello = decodeHello(platform, complete.body, versions);
     const refusal = 'from' in hello ? judge(hello) : 'version';
-    // Answer in version 1 if the other member knows no other.
+    // Reply in protocol version 1 if that is all the peer supports.
     const speaks = commonVersion(versions, hello.speaks) === FIRST_VERSION.highest ? FIRST_VERSION : versions;
     this.#socket.write(encodeAnswer(platform, { speaks, from: memberId, refusal }));
     if (refusal !== undefined || !('from' in hello)) {
@@ -139,7 +139,7 @@ export class TcpInbound {
     if (complete.rest.length > 0) this.#frames(hello, complete.rest);
   }
 
-  /** Stops reading, and closes the connection after the other side could read the answer. */
+  /** Stops reading, and closes the connection after giving the peer time to read the reply. */
   #finish(reason: string): void {
     this.#ended = true;
     this.#reason = reason;

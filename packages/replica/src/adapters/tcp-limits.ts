@@ -68,7 +68,7 @@ export interface PeerCounters {
   sentFrames: number;
   receivedBytes: number;
   receivedFrames: number;
-  /** Frames dropped before a socket got them. */
+  /** Number of frames dropped before being written to a socket. */
   droppedFrames: number;
   /** Attempts to connect that failed or were refused. */
   dialFailures: number;

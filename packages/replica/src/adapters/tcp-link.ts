@@ -161,7 +161,7 @@ export class TcpLink {
     this.#write(socket, [KEEPALIVE_FRAME], FRAME_HEADER_BYTES);
   }
 
-  /** Stops sending. With `graceful`, bytes in the socket may still leave within closeGraceMs. */
+  /** Stops sending. If `graceful` is set, allows up to closeGraceMs to flush buffered data. */
   close(graceful: boolean): void {
     if (this.#state === 'closed') return;
     if (graceful) this.flush();
@@ -206,7 +206,7 @@ export class TcpLink {
     this.flush();
   }
 
-  /** Dials again without a pause. Later connections offer all versions again, since the other member may have been upgraded. */
+  /** Reconnects immediately. Later connections offer all protocol versions again, in case the peer has been upgraded. */
   #dialAgain(socket: Socket, offer: Versions): void {
     this.#socket = undefined;
     socket.destroy();

@@ -29,7 +29,7 @@ export interface TcpNetworkOptions {
   readonly listenPort: number;
   /** host:port at which other members reach this one; default: where it listens. */
   readonly advertisedAddress?: string | undefined;
-  /** Returns the address to announce in place of `advertisedAddress`, if it has changed since. */
+  /** Returns this member's current address, which overrides `advertisedAddress` if defined. */
   readonly presentAddress?: (() => string | undefined) | undefined;
   /** More addresses to listen on. */
   readonly alsoListen?: readonly HostPort[] | undefined;
@@ -59,11 +59,11 @@ export interface PeerStats extends Readonly<PeerCounters> {
 }
 
 export interface TcpNetworkStats {
-  /** Peers, and members that send to this one, by id. */
+  /** Statistics for each configured peer and any other connected member, ordered by id. */
   readonly peers: readonly PeerStats[];
   /** Open accepted connections. */
   readonly inboundConnections: number;
-  /** Accepted connections closed for what they sent: a refused or missing hello, or a damaged, overlong or malformed frame. */
+  /** Number of inbound connections closed because of a refused or missing hello, or a corrupt, oversized or malformed frame. */
   readonly badConnections: number;
   /** Number of frames dropped before queueing, for example because the recipient is unknown or the frame exceeds frameBytesMax. */
   readonly undeliverableFrames: number;
@@ -119,8 +119,8 @@ export class TcpNetwork implements Network {
   }
 
   /**
-   * Listens and dials the peers. Resolves with the address that other members get: the advertised one, or that of the listening port. Rejects
-   * with an Error that names the address.
+   * Starts listening and dials the peers. Resolves with the advertised address, which defaults to the listening address. Rejects with an
+   * Error that names the address.
    */
   async start(input: NetworkInput): Promise<{ readonly address: string; readonly port: number }> {
     if (this.#state !== 'new') throw new Error('a network starts once');
@@ -207,7 +207,7 @@ export class TcpNetwork implements Network {
     };
   }
 
-  /** Stops listening and receiving. Frames sent before may leave within closeGraceMs. Safe to call again. */
+  /** Stops listening and receiving, and allows up to closeGraceMs to flush outgoing frames. Idempotent. */
   close(): Promise<void> {
     if (this.#state !== 'closed') {
       this.#state = 'closed';
@@ -241,7 +241,7 @@ export class TcpNetwork implements Network {
       },
       onUnreachable: () => this.#input?.unreachable(id),
       onRefused: (reason, why) => {
-        // If a different member answered at this address, the peer has not refused anything: it is just unreachable.
+        // Reaching the wrong member means that the intended peer is unreachable, so do not report a refusal.
         if (reason !== 'other-member') this.#input?.refused(id, reason, why);
       },
       trace: this.#trace,
@@ -311,9 +311,8 @@ export class TcpNetwork implements Network {
   }
 
   /**
-   * Closes connections of removed members, which dial again and then learn why they are refused.
-   *
-   * While a removed member is still in the list of peers, its connection stays, so that it gets its last answers.
+   * Disconnects removed members, which learn of their removal when they reconnect. A removed member that is still in the peer list stays
+   * connected, so that it can receive outstanding replies.
    */
   #closeRemoved(): void {
     for (const inbound of this.#inbound) {
@@ -338,7 +337,7 @@ export class TcpNetwork implements Network {
   }
 }
 
-/** Dials, except for snapshots: their links dial when there is something to send. */
+/** Connects the link, unless it is a snapshot link, which connects on demand. */
 function dialUnlessOnDemand(link: TcpLink): void {
   if (!link.onDemand) link.dial();
 }

@@ -1,8 +1,6 @@
 /**
- * Queries: how a process with a new data folder asks another one for its view of the cluster. Members answer, and so do processes that are
- * about to found a cluster.
- *
- * The answer contains no more than `GET /cluster/members` shows.
+ * Membership queries, which a process with a new data folder uses to get a peer's view of the cluster. Both running and bootstrapping
+ * members respond. A response reveals no more than `GET /cluster/members` does.
  */
 import type { Server, Socket } from 'node:net';
 import type { Platform } from '../seams/platform.js';
@@ -59,7 +57,7 @@ export function askPeer(
   });
 }
 
-/** Answers queries, and nothing else, until this process is a member. */
+/** A temporary listener that serves only membership queries until this process becomes a member. */
 export class QueryListener {
   readonly #platform: Platform;
   readonly #view: () => Uint8Array;
@@ -68,7 +66,7 @@ export class QueryListener {
   readonly #servers: Server[] = [];
   readonly #sockets = new Set<Socket>();
 
-  /** `onHello` is called for each member that connects as if this process were a member already. */
+  /** `onHello` is called when a peer attempts a member handshake, which shows that it considers this process a member. */
   constructor(
     platform: Platform,
     view: () => Uint8Array,

@@ -1,4 +1,4 @@
-/** Makes all sockets between members. tcp-tls.ts does the same with encryption. */
+/** Creates the plain TCP sockets between members. See tcp-tls.ts for the TLS equivalent. */
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { type Listening, listenAtHost } from './listen.js';
 
@@ -51,7 +51,7 @@ export function resetIfOwn(socket: Socket, address: string): void {
   const isOwn = socket.localPort === socket.remotePort && socket.localAddress === socket.remoteAddress;
   if (!isOwn) return;
   socket.emit('error', new Error(`no process listens on ${address}: the connection led to itself`));
-  // Node.js cannot reset a connection of TLS.
+  // Node.js cannot reset a TLS connection.
   if ('encrypted' in socket) socket.destroy();
   else socket.resetAndDestroy();
 }

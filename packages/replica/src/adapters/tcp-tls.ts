@@ -28,7 +28,7 @@ export interface TlsTransportEvents {
 }
 
 export class TlsTransport implements Transport {
-  /** One for TCP, and one for the handshake of TLS 1.3. */
+  /** One round trip for the TCP handshake and one for TLS 1.3. */
   readonly connectRoundTrips = 2;
   readonly #credentials: TlsCredentials;
   readonly #events: TlsTransportEvents;
@@ -104,7 +104,7 @@ export class TlsTransport implements Transport {
   }
 }
 
-/** Whether the error is one of TLS, and not a lost connection. */
+/** Distinguishes TLS errors from lost connections. */
 function isAboutTls({ code }: NodeJS.ErrnoException): boolean {
   return code !== 'ECONNRESET' && code !== 'EPIPE' && code !== 'ETIMEDOUT';
 }

@@ -1,10 +1,10 @@
 /** Waiting with a time limit. */
 import { forget, later } from './timers.js';
 
-/** Longest delay of a Node.js timer; longer ones end after one millisecond. */
+/** Maximum delay of a Node.js timer. A timer with a longer delay fires after one millisecond. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
-/** Waits for `ended`, but at most `timeoutMs`. The work behind `ended` goes on. */
+/** Waits up to `timeoutMs` for `ended`. A timeout does not cancel the underlying work. */
 export async function within(timeoutMs: number, ended: Promise<void>): Promise<void> {
   if (timeoutMs > DELAY_MS_MAX) {
     await ended;

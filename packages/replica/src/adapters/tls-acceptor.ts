@@ -183,7 +183,7 @@ function judge(
 ): Certified | string {
   const ofMembers = members !== undefined && socket.authorized && isIssuedFor(socket, members);
   const isMember = ofMembers && mayServe(certificate) && refusalOf(socket, certificate, members) === undefined;
-  // The same CA may sign for members and clients, so a certificate is peer-only when no client CA covers it.
+  // One CA may issue both member and client certificates. A certificate that a client CA issued also counts as a client certificate.
   const isForeign = ofMembers && !isIssuedFor(socket, credentials);
   if (isForeign) return isMember || !credentials.requiresCertificate ? { name: undefined, isMember } : ONLY_CLIENTS;
   return (
@@ -208,7 +208,7 @@ function remoteOf(socket: Socket): string {
   return `${socket.remoteAddress ?? '?'}:${socket.remotePort ?? '?'}`;
 }
 
-/** The TCP connection, which still knows its address when TLS has closed. Node.js does not document this property. */
+/** Returns the underlying TCP socket, whose address stays available after the TLS socket closes. `_parent` is undocumented. */
 function acceptedFrom(socket: TLSSocket & { readonly _parent?: Socket }): Socket {
   return socket._parent ?? socket;
 }

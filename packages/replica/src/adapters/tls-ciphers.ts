@@ -20,7 +20,7 @@ const SUITES: ReadonlyMap<string, string> = new Map([
 /** Every allowed name. */
 export const CIPHER_SUITES: readonly string[] = [...SUITES.keys()];
 
-/** The list for OpenSSL. Throws a RangeError for names that are not in CIPHER_SUITES. */
+/** Converts suite names to an OpenSSL cipher list. Throws a RangeError for names that are not in CIPHER_SUITES. */
 export function opensslCiphers(names: readonly string[]): string {
   const unknown = names.find((name) => !SUITES.has(name));
   if (unknown !== undefined) {

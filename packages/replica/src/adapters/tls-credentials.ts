@@ -1,6 +1,6 @@
 /**
- * Certificate, key, CAs and revocation list of a port. They are read from files, and again whenever the files change. New files are tried first:
- * if they are unreadable or do not belong together, such as a half-written pair, the old ones stay in use.
+ * Loads a port's certificate, key, CAs and revocation list, and reloads them when the files change. If the new files are unreadable or do
+ * not match, for example halfway through an update, the previous credentials stay in use.
  */
 import { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
@@ -28,12 +28,12 @@ export interface TlsListener {
   refused?(error: Error): void;
 }
 
-/** Credentials in use, by their options as JSON. */
+/** Cache of loaded credentials, keyed by their JSON-encoded options. */
 const OPEN = new Map<string, TlsCredentials>();
 
 export class TlsCredentials {
   readonly options: TlsOptions;
-  /** Number of times that changed files could not be used. */
+  /** Number of failed reloads. */
   reloadFailures = 0;
   readonly #listeners = new Set<TlsListener>();
   readonly #watched: WatchedFiles;
@@ -50,9 +50,7 @@ export class TlsCredentials {
     this.#watched = new WatchedFiles(filesOf(options), () => void this.reload());
   }
 
-  /**
-   * Reads the files, or shares what another port with the same options has read. Rejects with an Error that names the file which cannot be used.
-   */
+  /** Loads the credentials. Ports with identical options share one instance. Rejects with an Error that names the unusable file. */
   static async load(options: TlsOptions): Promise<TlsCredentials> {
     const key = JSON.stringify(options, Object.keys(options).toSorted());
     const contents = OPEN.has(key) ? undefined : await contentsOf(options);
@@ -91,7 +89,7 @@ export class TlsCredentials {
     return this.#loaded.revocations?.serials ?? NONE;
   }
 
-  /** The file whose certificates expire first, and when. */
+  /** The earliest certificate expiry time, and the file containing that certificate. */
   get expiry(): Loaded['expiry'] {
     return this.#loaded.expiry;
   }
@@ -105,7 +103,7 @@ export class TlsCredentials {
     return this.options.requireCertificate ?? this.options.caFile !== undefined;
   }
 
-  /** Reports changes of the files to `listener`. Returns a function that ends the reports. */
+  /** Subscribes `listener` to file changes. Returns a function that unsubscribes it. */
   listen(listener: TlsListener): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

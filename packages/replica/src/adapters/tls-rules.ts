@@ -1,4 +1,4 @@
-/** Decides whether the certificate of another process is accepted, beyond the check of its signature and dates by OpenSSL. */
+/** Additional checks on a remote certificate, after OpenSSL has verified its signature and validity period. */
 import { X509Certificate } from 'node:crypto';
 import { lookup, reverse } from 'node:dns/promises';
 import { isIP } from 'node:net';
@@ -6,7 +6,7 @@ import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
 import { serialOf } from './revocations.js';
 import type { TlsCredentials } from './tls-credentials.js';
 
-/** Returns the reason why a connection is refused; undefined: it is accepted. */
+/** Returns the reason for refusing a connection, or undefined if the connection is accepted. */
 export function refusalOf(
   socket: TLSSocket,
   certificate: X509Certificate | undefined,
@@ -30,7 +30,7 @@ export function refusalOf(
 
 export const REVOKED = 'its certificate is revoked';
 
-/** Serial numbers of the certificate and of those that signed it. */
+/** Serial numbers of all certificates in the chain. */
 export function serialsOf(socket: TLSSocket): readonly string[] {
   return chainOf(socket).map(({ serialNumber }) => serialOf(serialNumber));
 }
@@ -38,12 +38,12 @@ export function serialsOf(socket: TLSSocket): readonly string[] {
 export function commonNameOf(socket: TLSSocket): string | undefined {
   const { subject } = socket.getPeerCertificate() as Partial<DetailedPeerCertificate>;
   const name: unknown = subject?.CN;
-  // A subject may have several common names. The last one is the most specific, and Go takes it too.
+  // If the subject has several common names, use the last (most specific) one, as Go does.
   const last: unknown = Array.isArray(name) ? name.at(-1) : name;
   return typeof last === 'string' && last !== '' ? last : undefined;
 }
 
-/** The certificate, and those that signed it up to the CA. */
+/** The certificate chain, from the leaf to the root CA. */
 function chainOf(socket: TLSSocket): readonly DetailedPeerCertificate[] {
   const chain: DetailedPeerCertificate[] = [];
   let next: DetailedPeerCertificate | undefined = socket.getPeerCertificate(true);
@@ -55,7 +55,7 @@ function chainOf(socket: TLSSocket): readonly DetailedPeerCertificate[] {
   return chain;
 }
 
-/** Whether the chain ends in one of these CAs. Matters only where a port accepts the CAs of several credentials. */
+/** Whether the remote certificate's root CA is one of `authorities`. Needed only when a port trusts several sets of CAs. */
 export function isIssuedFor(socket: TLSSocket, { authorities }: TlsCredentials): boolean {
   const root = chainOf(socket).at(-1)?.raw;
   return root !== undefined && authorities.some((pem) => new X509Certificate(pem).raw.equals(root));

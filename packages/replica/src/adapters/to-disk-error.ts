@@ -11,10 +11,10 @@ const CODES: Readonly<Record<string, DiskErrorCode>> = {
   EROFS: 'denied',
 };
 
-/** Errors of file systems that cannot make data durable, such as some that virtual machines share. */
+/** Errors from file systems that do not support syncing, such as some VM shared folders. */
 const UNSUPPORTED: ReadonlySet<string> = new Set(['EINVAL', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP']);
 
-/** `root` is the data folder, for the advice in the message. */
+/** `root` is the data folder's path, used in the error message. */
 export function toDiskError(operation: string, path: string, error: unknown, root: string = ''): DiskError {
   if (error instanceof DiskError) return error;
   const systemCode = (error as NodeJS.ErrnoException).code ?? '';

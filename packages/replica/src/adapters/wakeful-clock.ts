@@ -1,4 +1,4 @@
-/** A clock that also counts the time for which the machine slept or was paused: the monotonic clock may stand still then. */
+/** A clock that includes time spent suspended or paused, which the monotonic clock may omit. */
 import type { Clock } from '../seams/index.js';
 import { systemClock } from './system.js';
 

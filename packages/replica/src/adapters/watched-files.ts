@@ -9,7 +9,7 @@ import path from 'node:path';
 import { forget, later, repeatedly } from './timers.js';
 
 const LOOK_MS = 60_000;
-/** Time for the other program to write all of its files. */
+/** Delay after a change, so that the writer can finish updating all the files. */
 const DEBOUNCE_MS = 200;
 
 export class WatchedFiles {

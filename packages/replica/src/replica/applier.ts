@@ -66,7 +66,7 @@ export class Applier {
     }
     requests.applied(entry.index, entry.term, applied?.response);
     const { events = [] } = applied ?? {};
-    // The revision jumped: watchers continue as after a snapshot.
+    // The revision has jumped, so resynchronise the watchers as if a snapshot had been installed.
     if (applied?.kind === 'raise-revision') watches.replaced();
     if (events.length === 0 && applied?.isPartial !== true) return;
     watches.publish(events, state.store.revision, applied?.isPartial);

@@ -58,7 +58,7 @@ export class EscapedError extends Error {
   }
 }
 
-/** Why a member halted: a refusal (it was removed, for example), a failed disk, or an error that escaped. */
+/** Why a member halted: an expected failure (such as its removal), a disk error or an uncaught exception. */
 export type HaltReason = Failure | DiskError | EscapedError;
 
 export class Driver implements NetworkInput {
@@ -102,8 +102,8 @@ export class Driver implements NetworkInput {
   }
 
   /**
-   * At most one request is in progress. Then waiting for more inputs gains nothing, and blocking this thread on the disk delays
-   * nobody else (decision 0004).
+   * True if the load is light and at most one request is pending. Batching then gains nothing, and a blocking disk write delays no other
+   * request (decision 0004).
    */
   get isCalm(): boolean {
     const { turns, requests, reads } = this.replica;
@@ -118,7 +118,7 @@ export class Driver implements NetworkInput {
     try {
       this.replica.frame(from, channel, frame);
     } catch (error) {
-      // The sender is at fault: the network closes the connection.
+      // A WireError is the sender's fault. Rethrow it, so that the network closes the connection.
       if (error instanceof WireError) throw error;
       this.escaped(error);
     }
@@ -226,7 +226,7 @@ export class Driver implements NetworkInput {
 
   // ---- the end ---------------------------------------------------------------------------------------------------
 
-  /** Ends the replica in any state. `closed` is called after the last write to the log. */
+  /** Stops the replica, whatever its state. Calls `closed` after the last log write. */
   stop(closed: () => void): void {
     this.#end();
     try {

@@ -3,7 +3,7 @@ import { decodeConfigChange, type Entry } from '@quorate/raft';
 import { checkInvariants } from '@quorate/raft/internal';
 import { type SnapshotBegin, WireError, type WireMessage } from '../wire/index.js';
 
-/** Throws a WireError. */
+/** Throws a WireError if the message is invalid. */
 export function refuseNonsense(message: WireMessage): void {
   if (message.term === 0) throw new WireError(`a ${message.type} of term 0`);
   if (message.type !== 'append') return;

@@ -1,6 +1,6 @@
 /**
- * Encodes and sends the messages of a member. Two kinds wait for a moment, because they usually turn out to be needless: commit notices
- * (upkeep/commit-notices.ts) and spare heartbeats (upkeep/spare-heartbeats.ts).
+ * Encodes and sends a member's messages. Commit notices (upkeep/commit-notices.ts) and spare heartbeats (upkeep/spare-heartbeats.ts) are
+ * delayed briefly, because they usually become redundant.
  */
 import type { AppendMessage, HeartbeatMessage, MemberId, Message, Ready } from '@quorate/raft';
 import { PeerEncoder, type PeerMessage } from '../wire/index.js';
@@ -14,7 +14,7 @@ export interface OutboxOwner extends Pick<ReplicaSeams, 'network' | 'platform'> 
   readonly rounds: Rounds;
   readonly turns: TurnMeter;
   sendSnapshot(message: Extract<Message, { readonly type: 'install-snapshot' }>): void;
-  /** Asks for a call of sendPostponed() after a pause. */
+  /** Schedules a delayed call to sendPostponed(). */
   requestPostponed(): void;
 }
 
@@ -33,10 +33,10 @@ export class Outbox {
     this.spares = new SpareHeartbeats(owner.rounds, send);
   }
 
-  /** Sends or postpones the messages of a Ready that need not wait for the disk. */
+  /** Sends or postpones a Ready's messages, except those that must wait for persistence. */
   sendReady({ messages, committedEntries }: Ready, nowTick: number): void {
     if (messages.length === 0) return;
-    // A configuration change is announced at once: the next change waits until all members know of this one.
+    // Never delay the commit notice for a configuration change: the next change is blocked until all members have seen this one.
     const mayWait = committedEntries.length > 0 && committedEntries.every(({ type }) => type === 'normal');
     let sent = 0;
     for (const message of messages) {

@@ -1,4 +1,4 @@
-/** Interfaces that a replica needs from outside: the seams to the machine, and its owner. */
+/** A replica's external dependencies: the I/O interfaces (seams) and the owner that drives it. */
 import type { MemberId } from '@quorate/raft';
 import type { Clock, Disk, DiskError, Network, Platform, Random, Tracer } from '../seams/index.js';
 import type { Failure } from './common/failure.js';
@@ -25,7 +25,7 @@ export interface ReplicaOwner {
   faulted(error: unknown): void;
   /** Reports the duration of a turn or a tick. */
   turnEnded?(milliseconds: number): void;
-  /** Gets the durations of a turn's parts. */
+  /** Receives the duration of each phase of a turn. */
   readonly work?: WorkListener | undefined;
   /** `leader` is 0 while none is known. */
   leaderChanged?(leader: MemberId): void;

@@ -30,7 +30,7 @@ interface Unpersisted {
 export class Persistence {
   readonly #owner: PersistenceOwner;
   #unpersisted: Unpersisted[] = [];
-  /** A commit index that needs no write of its own (Ready.mustSync was false): the next write includes it. */
+  /** A commit index update that did not require a sync (Ready.mustSync was false). It is saved with the next write. */
   #lazyHardState: Ready['hardState'];
 
   constructor(owner: PersistenceOwner) {
@@ -64,7 +64,7 @@ export class Persistence {
     });
   }
 
-  /** Writes the commit index, as this member's last write. */
+  /** Persists the commit index at shutdown. */
   end(): void {
     if (this.#lazyHardState === undefined) return;
     const batch = { hardState: this.#lazyHardState, entries: [], reset: undefined, mustSync: false };

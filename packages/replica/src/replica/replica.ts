@@ -178,7 +178,7 @@ export class Replica implements NetworkInput {
     return this.#snapshots;
   }
 
-  /** The present quota in bytes; negative: none. */
+  /** The current quota in bytes, or a negative number if there is no quota. */
   get quotaBytes(): number {
     return this.#storeDuties.quotaBytes;
   }
@@ -200,7 +200,7 @@ export class Replica implements NetworkInput {
     return this.#halted;
   }
 
-  /** The present state, unchanged by later entries. Release it after use: until then it keeps old versions in memory. */
+  /** Returns a point-in-time view of the state. Release the view after use, because it pins old versions in memory. */
   freeze(): FrozenState {
     return this.#state.freeze();
   }
@@ -265,7 +265,7 @@ export class Replica implements NetworkInput {
     return peerViewOf(this.#options, this.#state.directory, heardOf, about, this.reachedAt);
   }
 
-  /** Present addresses of the members that this one is in contact with, and its own. */
+  /** Current addresses of this member and its connected peers. */
   get reachedAt(): Readonly<Record<MemberId, string>> {
     return this.#peers.reachedAt(this.#options.peerAddress);
   }
@@ -356,8 +356,8 @@ export class Replica implements NetworkInput {
   // ---- the turn --------------------------------------------------------------------------------------------------
 
   /**
-   * Called after inputs that often need no turn: ticks, heartbeats and their responses, completed writes. Other work, such as a
-   * snapshot that has arrived, requests its turns itself.
+   * Requests a turn only if there is work to do, which is often not the case after a tick, heartbeat or completed write. Work that is not
+   * checked here, such as a received snapshot, requests its own turn.
    */
   #requestTurnIfDue(): void {
     const isDue = this.#raft.hasReady() || this.#reads.hasWaiting || this.#snapshots.hasSlice || this.watches.hasWork;
@@ -378,7 +378,7 @@ export class Replica implements NetworkInput {
     this.#reads.issue(this.#raft, this.#nowTick);
     if (this.#raft.hasReady()) this.#carryOut(this.#raft.ready());
     this.turns.snapshotBytes += this.#snapshots.turn();
-    // One slice only: watchers that catch up must not delay the next inputs.
+    // Process only one batch per turn, so that lagging watchers do not delay other work.
     if (this.watches.poll(WATCH_SLICE)) this.#owner.requestTurn();
     if (this.#raft.hasReady()) this.#owner.requestTurn();
     this.#checkDrained();

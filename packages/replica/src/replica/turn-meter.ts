@@ -9,9 +9,9 @@ import type { Clock, Tracer } from '../seams/index.js';
 /** Duration in milliseconds above which a turn or a tick is reported. */
 export const SLOW_TURN_MS = 50;
 
-/** Number of turns in a row, each with at most one entry or read, after which a member counts as quiet. */
+/** A member counts as quiet after this many consecutive turns with at most one entry or read each. */
 const QUIET_TURNS = 16;
-/** Milliseconds without work after which a member counts as quiet too. */
+/** A member also counts as quiet after this many idle milliseconds. */
 const QUIET_MS = 20;
 
 export class TurnMeter {
@@ -47,7 +47,7 @@ export class TurnMeter {
     return this.#isRunning;
   }
 
-  /** Neither the present turn nor a recent one had more than one entry or read. */
+  /** True under light load: the current turn and recent turns each handled at most one entry or read. */
   get isQuiet(): boolean {
     return this.#quietTurns >= QUIET_TURNS && this.#work <= 1;
   }

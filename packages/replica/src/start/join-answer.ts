@@ -1,4 +1,4 @@
-/** Checks the answer of the caller's `join`, which may be anything: another process's reply, an error page, a forgotten `return`. */
+/** Validates the result of the user's `join` callback, which could be anything: an unrelated reply, an error page or undefined. */
 import { foreignRecord, integer, isObject, listOf, text } from '../arguments/kinds.js';
 import { type StaticCluster, staticCluster, staticIds } from '../arguments/static-cluster.js';
 import type { FoundingList, JoinAnswer } from '../replica/boot/boot-steps.js';

@@ -1,4 +1,4 @@
-/** A data folder that this process has locked, with its files as a disk. */
+/** A data folder locked by this process, accessed through the Disk interface. */
 import { isAbsolute, resolve } from 'node:path';
 import { FileDisk } from '../adapters/file-disk.js';
 import { type FolderLock, lockFolder } from '../adapters/folder-lock.js';

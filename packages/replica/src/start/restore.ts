@@ -1,4 +1,4 @@
-/** Reads saved states (saved-state.ts), and makes a data folder from one for a member of a new cluster. */
+/** Reads backups (saved-state.ts) and restores them into data folders for a new cluster. */
 import { randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { rm, rmdir } from 'node:fs/promises';
@@ -75,7 +75,7 @@ export async function inspectSnapshot(source: SavedState): Promise<SnapshotSumma
   return { ...ids, index, term, revision, compactRevision, keys, leases, hash, bytes: reader.bytes, hasDigest };
 }
 
-/** Makes a data folder from a saved state. Until it resolves, the folder belongs to no member, and its files may be deleted. */
+/** Restores a backup into a new data folder. Until the promise resolves, no member owns the folder and its files are safe to delete. */
 export async function restore(options: RestoreOptions): Promise<RestoreResult> {
   const plan = planRestore(options);
   const output = new Output();
@@ -156,7 +156,7 @@ interface OpenTarget {
   readonly folder: RestoredFolder;
 }
 
-/** The new data folder. It is made with the first write, and removed again if the state turns out to be damaged. */
+/** The data folder being restored. It is created on the first write, and deleted if the backup turns out to be corrupt. */
 class Target {
   readonly #plan: RestorePlan;
   #open: OpenTarget | undefined;
@@ -258,7 +258,7 @@ async function written(operation: Parameters<typeof done>[0]): Promise<void> {
   }
 }
 
-/** A source in pieces of at most PIECE_BYTES, so that each can be written before the next one is read. */
+/** Splits the source into chunks of at most PIECE_BYTES, so that each can be written before the next is read. */
 async function* piecesOf(source: SavedState): AsyncGenerator<Uint8Array> {
   for await (const piece of source instanceof Uint8Array ? [source] : source) {
     for (let at = 0; at < piece.length; at += PIECE_BYTES) yield piece.subarray(at, at + PIECE_BYTES);

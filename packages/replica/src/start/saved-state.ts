@@ -44,7 +44,7 @@ export class SavedStateReader {
     this.#tail = last.subarray(last.length - keep);
   }
 
-  /** Throws if the state is incomplete or damaged. `hasDigest`: the SHA-256 was there, and matches. */
+  /** Throws if the backup is truncated or corrupt. `hasDigest` is true if a SHA-256 digest was present and verified. */
   finish(): SnapshotHeader & { readonly hasDigest: boolean } {
     const { trailer, ...header } = this.#unframer.finish();
     const hasDigest = trailer.length > 0;

@@ -85,7 +85,7 @@ async function ask(
   return { views, problems: problems.join('; ') };
 }
 
-/** Listens on the member's ports until the member itself does. */
+/** A temporary listener on the peer ports, used until the member's own network starts. */
 class StartListener {
   readonly #addresses: readonly string[];
   readonly #transport: Transport;
@@ -104,7 +104,7 @@ class StartListener {
     await this.#listen();
   }
 
-  /** Resolves with the first member that connects as if this one were a member, or with undefined after `forMs`. */
+  /** Resolves with the first peer that attempts a member handshake, or with undefined after `forMs`. */
   async caller(forMs: number): Promise<Caller | undefined> {
     const called = new Promise<Caller>((resolve) => {
       this.#called = resolve;

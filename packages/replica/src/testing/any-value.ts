@@ -2,7 +2,7 @@
 
 import { types } from 'node:util';
 
-/** How many times more likely a field is to be omitted (or misspelled) than to be replaced by a given entry of ANY_VALUES. */
+/** Selection weight of omitting or misspelling a field. Each replacement value in ANY_VALUES has weight 1. */
 const FIELD_WEIGHT = 6;
 
 function detached(): Uint8Array {

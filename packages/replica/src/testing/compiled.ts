@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 
 const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
 
-/** Messages of the compiler about a source file of this repository; '' if it compiles. */
+/** Returns the compiler's diagnostics for a source file in this repository, or '' if it compiles. */
 export function compiled(file: string): string {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-types-'));
   try {

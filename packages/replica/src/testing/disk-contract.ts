@@ -12,7 +12,7 @@ function bytes(...values: readonly number[]): Uint8Array {
   return Uint8Array.from(values);
 }
 
-/** Result of a disk operation. Rejects if `done` is called within the call or twice. */
+/** Wraps a disk operation in a promise. Rejects if `done` is called synchronously or more than once. */
 function finish(operation: (done: DiskDone) => void): Promise<DiskError | undefined> {
   return new Promise((resolve, reject) => {
     let returned = false;

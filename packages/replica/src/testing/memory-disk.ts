@@ -28,7 +28,7 @@ export type DiskOperation =
   | 'sync directory';
 
 export interface MemoryDiskOptions {
-  /** Calls `run` once, after `delayMs` of simulated time and never within the call. */
+  /** Calls `run` once after `delayMs` of simulated time, never synchronously. */
   readonly schedule: (delayMs: number, run: () => void) => void;
   /** Decides what survives a crash, and how much of a failed operation is done. */
   readonly random: RandomStream;
@@ -38,7 +38,7 @@ export interface MemoryDiskOptions {
   readonly allocate?: Allocate;
 }
 
-/** A change of a folder that is not durable yet. A rename is one change. */
+/** A directory change that is not durable yet. A rename counts as a single change. */
 interface FolderChange {
   readonly folder: string;
   readonly apply: (medium: Medium) => void;

@@ -108,7 +108,7 @@ export class MemoryFile {
   /** Content visible to reads, with the first #shownChanges changes applied. Built lazily from the durable content. */
   #shown: Image | undefined;
   #shownChanges = 0;
-  /** Visible content as of the last sync, if it differed from the durable content. When this field is set, so is #shown. */
+  /** The readable content at the last sync, kept only if it differed from the durable content. Implies that #shown is set. */
   #base: Image | undefined;
 
   /** `allocateBytes` provides the memory for the content and for results of reads. */
@@ -148,8 +148,8 @@ export class MemoryFile {
 
   sync(): void {
     const end = Math.ceil(this.sizeBytes / MEMORY_SECTOR_BYTES);
-    // Persist only dirty sectors: data that an earlier sync failed to write is not retried. Unmerged writes never extend past the end of
-    // the file, because syncing a truncation merges them first.
+    // Persist only dirty sectors: data that an earlier sync failed to write is not retried. The size check can ignore unmerged writes,
+    // because they are merged before any truncation is synced.
     if (this.#base === undefined && !this.#hasShrunk && this.#durable.end <= end) {
       this.#markDurable();
     } else {
@@ -189,7 +189,7 @@ export class MemoryFile {
     this.crash(random);
   }
 
-  /** Cuts the power. */
+  /** Simulates a power loss. */
   crash(random: RandomStream): void {
     const sizes = [this.#durableSizeBytes, this.sizeBytes];
     this.#durableSizeBytes = sizes[random.integer(sizes.length)] as number;

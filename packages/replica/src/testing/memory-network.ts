@@ -18,7 +18,7 @@ import { commonVersion, FIRST_VERSION, nextOffer, VERSIONS, type Versions } from
 import { isJoined, join } from './chunks.js';
 
 export interface MemoryNetworkOptions {
-  /** Calls `run` once, after `delayMs` of simulated time and never within the call. */
+  /** Calls `run` once after `delayMs` of simulated time, never synchronously. */
   readonly schedule: (delayMs: number, run: () => void) => void;
   readonly random: RandomStream;
   /** Limit of the frames in flight to one member on one channel. */
@@ -105,12 +105,12 @@ export class MemoryNetwork {
     this.#faults.set(channel, faults);
   }
 
-  /** Cuts one direction. The other one still works. */
+  /** Blocks traffic between two members in one direction only. */
   cut(from: number, to: number): void {
     this.#cuts.add(direction(from, to));
   }
 
-  /** Cuts both directions between members of different groups. A member in no group is alone. Replaces all other cuts. */
+  /** Partitions the network into groups, replacing any earlier cuts. Members not in any group are isolated. */
   partition(groups: readonly (readonly number[])[]): void {
     this.#cuts.clear();
     const groupOf = new Map(groups.flatMap((group, position) => group.map((id) => [id, position] as const)));
@@ -122,7 +122,7 @@ export class MemoryNetwork {
     }
   }
 
-  /** Ends all cuts. Faults and latency stay. */
+  /** Heals all partitions. Fault and latency settings are unchanged. */
   heal(): void {
     this.#cuts.clear();
     for (const endpoint of this.#endpoints.values()) for (const id of endpoint.peerIds()) this.#dial(endpoint, id);
@@ -204,7 +204,7 @@ export class MemoryNetwork {
       readonly life: MemoryEndpoint | undefined;
     },
   ): void {
-    // Frames that a member sent before it stopped may still arrive, unless it was refused.
+    // Frames from a stopped sender are still delivered, unless the receiver refuses that sender.
     const target = this.#endpoints.get(to);
     const input = from.started ? this.#connect(from, to) : target?.refuses(from) === undefined && target?.input;
     if (!input || this.#isCut(from.id, to) || frame.life !== this.#endpoints.get(to)) {
@@ -348,7 +348,7 @@ export class MemoryEndpoint implements Network {
   }
 }
 
-/** True if a member accepts a hello with these versions. The first release accepts only its own. */
+/** Whether a member that supports `own` accepts a hello offering `offer`. The first release requires an exact version match. */
 function reads(own: Versions, offer: Versions): boolean {
   const isFirst = own.highest === FIRST_VERSION.highest;
   return isFirst ? offer.highest === FIRST_VERSION.highest : commonVersion(own, offer) !== undefined;

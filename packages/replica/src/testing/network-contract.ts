@@ -153,7 +153,7 @@ async function pair(cluster: ContractCluster): Promise<readonly [ContractMember,
   return [one, two];
 }
 
-/** Waits until all frames on `control` have arrived, by sending a last one. */
+/** Waits for the `control` channel to drain, by sending a marker frame and waiting for it to arrive. */
 async function quiet(cluster: ContractCluster, [one, two]: readonly [ContractMember, ContractMember]): Promise<void> {
   one.network.send(2, 'control', [bytesOf('end')]);
   two.network.send(1, 'control', [bytesOf('end')]);

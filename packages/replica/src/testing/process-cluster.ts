@@ -42,7 +42,7 @@ export interface AddMemberOptions {
 const STOP_TIMEOUT_MS = 10_000;
 const LOG_LINES_IN_ERRORS = 25;
 
-/** Settings that differ from the defaults: a limit that no test reaches, and readable log lines. */
+/** Default overrides for tests: an effectively unlimited map size, and plain-text logs. */
 const HARNESS_ENV: Readonly<Record<string, string>> = {
   SERVICE_MAX_MAP_SIZE: '10000000',
   QUORATE_LOG_FORMAT: 'text',

@@ -1,6 +1,6 @@
 /**
- * A simple model of the store, against which the store's tests compare it. It keeps the whole map for every readable revision, and answers each
- * request by looking at all of it. Answers have the form of comparable().
+ * A naive reference model for testing the store. It keeps a full copy of the map for every readable revision and scans it for each request.
+ * Responses use the format of comparable().
  */
 import { updatedValue } from '@quorate/proto/updates';
 import {
@@ -73,7 +73,7 @@ export function showKeyValue({ key, value, createRevision, modRevision, version,
   return shown(key, { value: text(value), create: createRevision, mod: modRevision, version, lease });
 }
 
-/** A response of the store in the form of the model. */
+/** Converts a store response to the model's format. */
 export function comparable(response: Response): unknown {
   switch (response.kind) {
     case 'put': {
@@ -253,7 +253,7 @@ export class StoreModel {
         return this.#extend(operation.lease, Math.max(1, operation.ttlSeconds));
       case 'lease-renew': {
         const { ttlSeconds, ttlMs } = this.#lease(operation.lease);
-        // From version 3 on, a renewed lease lasts a tenth longer, up to a second.
+        // From cluster version 3 on, a renewal adds 10% of the TTL as slack, capped at one second.
         const slackMs = this.clusterVersion < 3 ? 0 : Math.min(1_000, 100 * ttlSeconds);
         return this.#extend(operation.lease, ttlSeconds, slackMs, ttlMs);
       }
@@ -323,7 +323,7 @@ export class StoreModel {
     }
     const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = operation;
     const filtered = minModRevision + maxModRevision + minCreateRevision + maxCreateRevision !== 0;
-    // Without an order, etcd applies the limit before it sorts by the target.
+    // If no sort order is given, etcd applies the limit before sorting.
     const cutFirst = operation.sortOrder === 'none' && operation.limit > 0 && !filtered;
     const chosen = (cutFirst ? all.slice(0, operation.limit + 1) : all)
       .filter(([, { mod }]) => maxModRevision === 0 || mod <= maxModRevision)

@@ -11,7 +11,7 @@ export interface Issued extends KeyPair {
   readonly keyFile: string;
 }
 
-/** A CA that writes what it issues to its folder. */
+/** A test CA that saves issued certificates in its folder. */
 export class TestCa {
   readonly dir: string;
   readonly pair: KeyPair;
@@ -34,7 +34,7 @@ export class TestCa {
     return { ...pair, certFile: this.write(`${file}.crt`, pair.cert), keyFile: this.write(`${file}.key`, pair.key) };
   }
 
-  /** A revocation list, made by OpenSSL as operators do. */
+  /** Creates a revocation list with OpenSSL, as an operator would. */
   revoke(...revoked: readonly Issued[]): string {
     const dir = mkdtempSync(path.join(this.dir, 'list-'));
     const file = (name: string, content: string): string => {

@@ -45,7 +45,7 @@ const VIOLATIONS_SHOWN_MAX = 10;
 /** Client number of the final reads. */
 const VERIFIER = -1;
 
-/** Finds results that a linearizable map could not have returned. `history` has one operation per line; each violation is a sentence. */
+/** Checks a history (one operation per line) for linearizability, and describes each violation in a sentence. */
 export type HistoryJudge = (history: string) => readonly string[];
 
 export class Workload {
@@ -57,7 +57,7 @@ export class Workload {
   #isStopping = false;
   #sequence = 0;
   #acknowledgedWrites = 0;
-  /** Error that ended a client: an answer that the HTTP interface does not document. */
+  /** The error that stopped a client, caused by an undocumented HTTP response. */
   #fault: unknown;
 
   constructor(options: WorkloadOptions) {

@@ -1,4 +1,4 @@
-/** The steps of a start (boot.ts): requests to its owner, and the owner's answers. */
+/** The steps that the boot sequence (boot.ts) asks its caller to perform, and their results. */
 import type { DiskDone, PeerAddress } from '../../seams/index.js';
 import type { Identity } from '../../wal/identity.js';
 import type { WalBatch } from '../../wal/wal.js';
@@ -7,20 +7,20 @@ import type { PeerView } from '../members/peer-view.js';
 import type { FoundingMember } from './bootstrap.js';
 
 export type BootStep =
-  /** Lets other work run on this thread. No answer. */
+  /** Yields to the event loop. This step has no result. */
   | { readonly kind: 'breathe' }
-  /** Continues after `begin` has called back without an error. No answer. */
+  /** Starts a disk write by calling `begin`, and waits for it to succeed. This step has no result. */
   | { readonly kind: 'write'; readonly begin: (done: DiskDone) => void }
-  /** Sends the request to a member of the cluster. Answer: JoinAnswer. */
+  /** Sends a join request to a member of the cluster. The result is a JoinAnswer. */
   | { readonly kind: 'join'; readonly request: JoiningMember }
-  /** Waits `forMs` for a connection from a cluster that knows this member already. Answer: a Caller, or undefined. */
+  /** Waits up to `forMs` for a connection from a cluster that already has this member. The result is a Caller, or undefined. */
   | { readonly kind: 'await-caller'; readonly forMs: number }
-  /** After a pause, queries the other members' views of the cluster. From now on, their queries get `own`. Answer: Consulted. */
+  /** Waits `pauseMs`, then fetches the peers' cluster views. Also starts serving `own` as the local view. The result is a Consulted. */
   | ({ readonly kind: 'consult'; readonly pauseMs: number } & Question);
 
 export type BootAnswer = undefined | JoinAnswer | Caller | Consulted;
 
-/** The start of a member, or a part of it, as a generator of steps. */
+/** A generator that yields the steps of all or part of the boot sequence. */
 export type Booting<T> = Generator<BootStep, T, BootAnswer>;
 
 /** The details that a new member sends in its join request. */
@@ -79,7 +79,7 @@ export interface Membership {
   readonly batch: WalBatch | undefined;
   /** Members to connect to until the log contains the configuration. */
   readonly peers: readonly PeerAddress[];
-  /** True if the member had its id before its folder existed. */
+  /** True if the member id was assigned before the data folder was created. */
   readonly isListed: boolean;
 }
 

@@ -1,5 +1,5 @@
 /**
- * The start of a member, as steps: this file decides, and the owner carries out each step and waits for it.
+ * A member's boot sequence, written as a generator. It yields steps, and its owner performs the I/O for each.
  *
  *   does the folder belong to a member? --(no)--> found a cluster, join one, or found one together with others
  *          |                                               |
@@ -62,9 +62,9 @@ export interface Booted {
   readonly recovered: RecoveredState;
 }
 
-/** Milliseconds to wait for a connection. Members that have just added this one dial at once, and again within a second (tcp-limits.ts). */
+/** Milliseconds to wait for a cluster that has just added this member to connect. Peers redial within a second (tcp-limits.ts). */
 const CALLER_MS = 1_500;
-/** An instance id, which identifies a data folder, is this many random numbers in hexadecimal. */
+/** Number of random hexadecimal groups in an instance id, which identifies a data folder. */
 const INSTANCE_PARTS = 4;
 const INSTANCE_DIGITS = 8;
 
@@ -140,12 +140,12 @@ function* findOnce(options: BootOptions, seams: BootSeams, identity: Identity): 
   if (answer.kind === 'found' && answer.list !== undefined) {
     return yield* meetListed(seams, identity, answer.list, times, true);
   }
-  // Without an address, no cluster can know this member.
+  // Skip the check if this member has no peer address, since no cluster could have added it.
   if (answer.kind === 'nothing' && peerAddress !== '') yield* refuseIfKnown();
   return found(options, seams, identity);
 }
 
-/** Refuses the start if a cluster has just added this member: founding another one would split its clients. */
+/** Refuses to start if an existing cluster has just added this member. Creating a second cluster would cause a split brain. */
 function* refuseIfKnown(): Booting<void> {
   const caller = (yield { kind: 'await-caller', forMs: CALLER_MS }) as Caller | undefined;
   if (caller === undefined) return;

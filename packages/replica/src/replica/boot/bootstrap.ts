@@ -51,11 +51,11 @@ export function foundingBatch(memberId: MemberId, founder: Founder, instance: st
 export interface FoundingMember {
   readonly id: MemberId;
   readonly name: string;
-  /** Sorted. */
+  /** Peer URLs in sorted order. */
   readonly peerUrls: readonly string[];
 }
 
-/** The directory's record of a listed member that has not introduced itself yet. */
+/** Builds the initial directory record for a founding member, before that member has published its own details. */
 export function recordOf({ id, name, peerUrls }: FoundingMember): RecordedMember {
   const peerAddress = dialAddress(peerUrls[0] ?? '') ?? '';
   return {
@@ -89,8 +89,8 @@ export function commonFoundingBatch(members: readonly FoundingMember[]): WalBatc
 }
 
 /**
- * Makes the folder belong to the member in `identity`: writes an empty log, with `batch` in it if there is one, then the
- * identity. Removes the log of an earlier attempt first: no entry in it was acknowledged.
+ * Initialises the data folder: creates the log, containing `batch` if given, then writes `identity`. Any log left by an earlier attempt is
+ * deleted first, which is safe because none of its entries were acknowledged.
  */
 export function initialiseFolder(
   seams: FolderSeams,

@@ -42,7 +42,7 @@ export function judgeFounding(plan: FoundingPlan, views: readonly PeerView[], is
 }
 
 export interface JoiningPlan {
-  /** Sorted. */
+  /** This member's peer URLs in sorted order. */
   readonly peerUrls: readonly string[];
   /** Peer URLs of every member on the list, this one included; each sorted. */
   readonly listed: readonly (readonly string[])[];

@@ -1,9 +1,7 @@
 /**
- * The start of a member of a static cluster from an empty folder. All its members are started with the same list of names and
- * peer URLs, like etcd's `--initial-cluster`; a majority of them founds the cluster.
- *
- * The member repeatedly asks the others for their views, and answers the same question at the same time, so members that start at
- * the same moment wait for each other. founding.ts judges the answers.
+ * Bootstraps a member of a static cluster from an empty data folder. All members are given the same names and peer URLs, as with etcd's
+ * `--initial-cluster`, and a majority is needed to create the cluster. Each member polls the others for their cluster views while serving
+ * its own, so members that start together wait for each other. founding.ts evaluates the responses.
  */
 import type { Clock, PeerAddress, Tracer } from '../../seams/index.js';
 import type { Identity } from '../../wal/identity.js';
@@ -99,7 +97,7 @@ function viewOf(clusterId: number, memberId: number): PeerView {
   return { isMember: false, clusterId, memberId, members: [], isRemoved: false };
 }
 
-/** Asks the other members repeatedly until there is a verdict. */
+/** Polls the other members until their responses determine whether this member may start. */
 function* consult<T>(
   { clock, trace }: ListedSeams,
   times: FoundingTimes,

@@ -53,7 +53,7 @@ export function* recover(seams: RecoverySeams, options: WalOptions): Generator<v
     compacted: recent.before,
     entries,
   };
-  // Older snapshots are removed only when the newest one's name is surely durable.
+  // Delete older snapshots only once the newest snapshot's directory entry is known to be durable.
   recovered.wal.whenStarted((error) => {
     if (error === undefined) removeSnapshots(seams.disk, snapshot);
   });
@@ -82,9 +82,9 @@ function* loadSnapshot(
   }
 }
 
-/** The latest applied entries: at least LOG_MEMORY_BYTES, or all that were read. */
+/** Buffers the most recently applied entries, discarding older ones as long as LOG_MEMORY_BYTES remain. */
 class RecentEntries {
-  /** Consecutive runs, oldest first; none is empty. */
+  /** Non-empty batches of consecutive entries, oldest first. */
   readonly #runs: { readonly run: EntryRun; readonly bytes: number }[] = [];
   #bytes = 0;
   #before: LogPosition;

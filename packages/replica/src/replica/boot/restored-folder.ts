@@ -23,7 +23,7 @@ export class RestoredFolder {
     this.#writer = new SnapshotWriter(seams.disk, seams.platform, identity, position);
   }
 
-  /** Writes the next bytes of the state's stream, which must not change until `done`. */
+  /** Appends a chunk of the serialised state. The caller must not modify the chunk until `done` is called. */
   write(chunk: Uint8Array, done: DiskDone): void {
     this.#writer.write(chunk, done);
   }

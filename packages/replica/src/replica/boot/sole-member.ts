@@ -27,7 +27,7 @@ import {
 import type { WalBatch } from '../../wal/wal.js';
 import { SEVERED_CONTEXT } from '../members/directory.js';
 
-/** `done`: the member is alone already. `stranger`: the log contains no cluster with this member. */
+/** The entries to append, or `done` if this is already the only member, or `stranger` if it is not in the log's configuration. */
 export type SoleMemberPlan =
   | { readonly kind: 'change'; readonly batch: WalBatch }
   | { readonly kind: 'done' | 'stranger' };
@@ -57,7 +57,7 @@ export function planSoleMember(initial: InitialState, self: MemberId): SoleMembe
   return { kind: 'change', batch: { hardState, entries, reset: undefined, mustSync: true } };
 }
 
-/** Changes one voter at a time, because no other member is there to leave a joint configuration. */
+/** Changes one voter at a time, avoiding joint consensus, which cannot complete without the other members. */
 function changesToSole(config: ConfigState, self: MemberId): ConfigChange[] {
   const changes: ConfigChange[] = [];
   let present = config;

@@ -9,7 +9,7 @@ export type FailureCode =
   | 'not-leader'
   /** The leader was lost, or the time ran out, before the answer came. */
   | 'outcome-unknown'
-  /** A read, or a change that was never proposed, ran out of time. */
+  /** A read timed out, or a change timed out before it was proposed. */
   | 'timeout'
   /** Too many requests are in progress: try again later. */
   | 'busy'

@@ -10,19 +10,19 @@ export const COMMAND_BYTES_MAX: number = 1.5 * MiB;
 export const COMMIT_NOTICE_PAUSE_MS = 1;
 /** Maximum number of requests waiting for a leader. The same limit applies separately to forwarded requests in flight. */
 export const WAITING_REQUESTS_MAX: number = 20_000;
-/** Larger answers to forwarded requests are sent in parts: the network drops longer frames (tcp-limits.ts). */
+/** Replies to forwarded requests are split above this size, because the network drops oversized frames (tcp-limits.ts). */
 export const FORWARD_PART_BYTES_MAX: number = 31 * MiB;
-/** Largest answer to a forwarded request: the network's queue has no room for more. */
+/** Maximum size of a reply to a forwarded request. A larger reply would overflow the send queue. */
 export const FORWARD_ANSWER_BYTES_MAX: number = 56 * MiB;
-/** Most reads in progress. */
+/** Maximum number of pending reads. */
 export const WAITING_READS_MAX: number = 100_000;
 /** Log kept in memory for followers that lag a little. Followers that lag more get a snapshot. */
 export const LOG_MEMORY_BYTES: number = 16 * MiB;
 /** Upper limit of the in-memory log while it is extended for a follower that is catching up. */
 export const LOG_MEMORY_BYTES_MAX: number = 128 * MiB;
-/** Granularity with which the log in memory is counted. */
+/** Granularity at which the size of the in-memory log is tracked. */
 export const LOG_MEMORY_STEP_BYTES: number = 1 * MiB;
-/** Most unacknowledged chunks. */
+/** Maximum number of unacknowledged snapshot chunks per transfer. */
 export const SNAPSHOT_WINDOW_CHUNKS: number = 8;
 /** Bytes of a snapshot serialised per turn. */
 export const SNAPSHOT_SLICE_BYTES: number = 256 * KiB;
@@ -30,7 +30,7 @@ export const SNAPSHOT_SLICE_BYTES: number = 256 * KiB;
 export const SNAPSHOT_BYTES_PER_TICK_MAX: number = 256 * KiB;
 /** Log size below which no snapshot is taken (snapshot-taker.ts). */
 export const SNAPSHOT_LOG_BYTES_MIN: number = 32 * MiB;
-/** Most learners that can be added by their URLs: etcd's default. */
+/** Maximum number of learners that can be added by peer URL. Matches etcd's default. */
 export const LEARNERS_MAX = 1;
 /** Keys examined per tick to free compacted versions. */
 export const SWEEP_KEYS_PER_TICK: number = 2_000;
@@ -38,7 +38,7 @@ export const SWEEP_KEYS_PER_TICK: number = 2_000;
 export const EXPIRED_AT_ONCE_MAX = 250;
 /** Interval at which cluster time is checkpointed in the log. A full cluster restart extends leases by about this much at most. */
 export const TIME_MARK_MS = 5_000;
-/** Bytes that the quota counts for each put in addition to key and value [E38]. */
+/** Overhead in bytes charged to the quota for each put, on top of its key and value [E38]. */
 export const QUOTA_PUT_OVERHEAD_BYTES = 256;
 /** Fraction of the quota below which the no-space alarm ends by itself. */
 export const QUOTA_CLEAR = 0.9;
@@ -56,7 +56,7 @@ export const FORWARD_ID_BOUND: number = 2 ** 52;
 export interface ReplicaLimits {
   /** Maximum bytes of entry data in one append message. A larger entry is sent alone. */
   readonly appendBytesMax: number;
-  /** Most unacknowledged appends to one follower (Raft thesis 10.2.1). */
+  /** Maximum number of appends in flight to one follower (Raft thesis 10.2.1). */
   readonly inflightMessagesMax: number;
   readonly inflightBytesMax: number;
   /** Uncommitted entry data above which the leader refuses proposals as busy. */

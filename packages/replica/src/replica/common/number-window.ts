@@ -10,7 +10,7 @@ import { assert } from './assert.js';
 
 /** Initial capacity. The capacity is always a power of two. */
 const SLOTS_MIN = 16;
-/** Greatest distance between two numbers: 2^26 slots take half a gigabyte. */
+/** Maximum span between the lowest and highest key. 2^26 slots take half a gigabyte. */
 const SPAN_MAX: number = 2 ** 26;
 
 export class NumberWindow<Value> {
@@ -30,7 +30,7 @@ export class NumberWindow<Value> {
     return key >= this.#from && key < this.#to ? this.#slots[this.#slot(key)] : undefined;
   }
 
-  /** Replaces a former value. */
+  /** Overwrites any existing value. */
   set(key: number, value: Value): void {
     if (this.#size === 0) {
       this.#from = key;

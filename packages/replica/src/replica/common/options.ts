@@ -16,7 +16,7 @@ export interface HistoryOptions {
 export interface QuotaOptions {
   /** Limit of the store's memory in bytes. A negative value disables both this quota and the heap quota. */
   readonly quotaBytes: number;
-  /** If the store is larger than the quota at the start, the quota grows with it up to this many bytes. Default: it never grows. */
+  /** Ceiling in bytes for raising the quota if the store already exceeds it at startup. By default the quota is never raised. */
   readonly quotaGrownBytes?: number | undefined;
   /** Limit of the store's share of the JavaScript heap, in bytes. Default: none. */
   readonly heapQuotaBytes?: number | undefined;
@@ -47,7 +47,7 @@ export interface ReplicaOptions extends HistoryOptions, QuotaOptions {
   readonly tickMs: number;
   readonly heartbeatTicks: number;
   readonly electionTicks: number;
-  /** Ticks after which an unanswered request ends, as "outcome unknown" if it may have been applied. */
+  /** Request timeout in ticks. A timed-out request that may have been applied fails with "outcome unknown". */
   readonly requestTimeoutTicks: number;
   readonly reads: 'safe' | 'lease';
   readonly priority: number;

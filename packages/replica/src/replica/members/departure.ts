@@ -59,8 +59,8 @@ export class Departure {
   }
 
   /**
-   * A former leader stays for one heartbeat. A member that does not know the next leader may still send it a request, and should
-   * get a refusal instead of a broken connection.
+   * Whether this member may stop now. A former leader waits one heartbeat interval, so that peers that still forward requests to it get a
+   * refusal instead of a broken connection.
    */
   isFree(nowTick: number): boolean {
     this.tick(nowTick);

@@ -30,9 +30,9 @@ export interface DirectoryMember {
   /** The id of the data folder that joined under this member id; '' if another program added the member. */
   readonly instance: string;
   readonly promoteWhenCaughtUp: boolean;
-  /** As given, for example `http://10.0.0.1:2380`; never empty. */
+  /** Peer URLs as configured, for example `http://10.0.0.1:2380`. Never empty. */
   readonly peerUrls: readonly string[];
-  /** Empty until the member has published them when it first starts. */
+  /** Client URLs. Empty until the member first starts and publishes them. */
   readonly clientUrls: readonly string[];
 }
 
@@ -48,7 +48,7 @@ export interface Publication {
   readonly clientAddress?: string;
   readonly peerUrls?: readonly string[];
   readonly clientUrls?: readonly string[];
-  /** The id of the sender's data folder, if the member's id existed before its folder. */
+  /** Instance id of the sender's data folder. Set only if the member id was preassigned. */
   readonly instance?: string;
 }
 
@@ -82,10 +82,10 @@ interface DirectoryRecord {
   readonly severed?: true;
 }
 
-/** An empty member list as context marks a removal made by `--force-new-cluster` (sole-member.ts). Ordinary removals have no context. */
+/** Context that marks a configuration change as a removal by `--force-new-cluster` (sole-member.ts). Ordinary removals have no context. */
 export const SEVERED_CONTEXT: Uint8Array = encodeMembers([]);
 
-/** First byte of an entry with a Publication; store commands begin with their version. */
+/** First byte of a log entry that contains a Publication. Store commands start with a version byte instead. */
 export const PUBLICATION_TAG = 0xfe;
 
 export function encodeMembers(members: readonly RecordedMember[]): Uint8Array {
@@ -100,7 +100,7 @@ export function encodePublication(publication: Publication): Uint8Array {
   return data;
 }
 
-/** Undefined if malformed: then every member ignores the entry. */
+/** Returns undefined for a malformed entry, which all members then ignore. */
 export function decodePublication(data: Uint8Array): Publication | undefined {
   return shaped(data.subarray(1), PUBLICATION);
 }
@@ -168,8 +168,8 @@ export class Directory {
   }
 
   /**
-   * Updates a member's name and addresses. Ignores members that were removed, and peer URLs that were taken, since the entry was proposed.
-   * A member id is bound to the first data folder that publishes under it.
+   * Updates a member's name and addresses, unless the member has been removed. Ignores peer URLs that another member now uses. The first
+   * publication with an instance id binds the member id to that data folder.
    */
   applyPublication(publication: Publication): void {
     const member = this.#members.get(publication.id);
@@ -224,7 +224,7 @@ export class Directory {
   }
 }
 
-/** Undefined if malformed: then every member ignores the list. */
+/** Returns undefined for a malformed member list, which all members then ignore. */
 function decodeMembers(bytes: Uint8Array): readonly DirectoryMember[] | undefined {
   const members = parsed(bytes);
   return areMembers(members) ? (members as readonly RecordedMember[]).map(complete) : undefined;

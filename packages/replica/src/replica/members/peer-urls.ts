@@ -2,7 +2,7 @@
 
 const PEER_URL = /^https?:\/\/((?:\[[0-9A-Fa-f:.]+(?:%[\w.-]+)?\]|[^\s:/@[\]?#]+):(\d{1,5}))\/?$/;
 const PORT_MAX = 65_535;
-/** Most URLs of one member. */
+/** Maximum number of URLs per member. */
 export const URLS_MAX = 64;
 export const URL_CHARS_MAX = 280;
 

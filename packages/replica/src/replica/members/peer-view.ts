@@ -50,8 +50,8 @@ interface Traced {
 }
 
 /**
- * Ids of members that must have run: the one that this member voted for, and the senders of publications in its log. Entries that
- * are not known to be committed count too: after a restart the commit index may be too low.
+ * Returns the ids of members known to have run, because this member voted for them or has their publications in its log. Includes
+ * uncommitted entries, since the commit index may be stale after a restart.
  */
 export function tracesIn({ core: { log, vote } }: Traced): MemberId[] {
   const found = [vote];

@@ -14,7 +14,7 @@ export class Peers {
   readonly #initial: readonly PeerAddress[];
   readonly #introduced = new Map<MemberId, string>();
   readonly #met = new Set<MemberId>();
-  /** The directory's addresses as of the last update. A change in the directory supersedes the same old address from a handshake. */
+  /** Each member's address in the directory as of the last update, kept to detect address changes. */
   readonly #listed = new Map<MemberId, string>();
   readonly #unreachable = new Set<MemberId>();
   /** When each connected member connected, and when it last sent something. */
@@ -24,14 +24,14 @@ export class Peers {
   readonly #versions = new Map<MemberId, number>();
   /** Peers that report that this member was removed. */
   readonly #removalReporters = new Set<MemberId>();
-  /** Former addresses of members in the directory. */
+  /** Each member's previous addresses. These are ignored if a handshake reports them. */
   readonly #outdated = new Map<MemberId, Set<string>>();
   readonly #graceTicks: number;
   /** Removed members that are still connected, and the tick at which to disconnect each. */
   readonly #departing = new Map<MemberId, number>();
   #connected: readonly PeerAddress[] = [];
 
-  /** `graceTicks`: how long a removed member stays connected, to receive its removal and its last answers. */
+  /** `graceTicks` is how long a removed member stays connected, so that it can learn of its removal and receive outstanding replies. */
   constructor(self: MemberId, network: Network, initial: readonly PeerAddress[], graceTicks: number) {
     this.#self = self;
     this.#network = network;
@@ -48,7 +48,7 @@ export class Peers {
     this.#met.add(peer.id);
     this.#versions.set(peer.id, version);
     this.#contact(peer.id);
-    // Ignore a stale address: the peer has not learned of its address change yet, and must stay reachable in order to learn of it.
+    // Ignore an outdated address. The peer has not yet seen its own address change, and can only receive it at the new address.
     if (this.#outdated.get(peer.id)?.has(peer.address) === true) return false;
     if (this.#introduced.get(peer.id) === peer.address) return false;
     this.#introduced.set(peer.id, peer.address);
@@ -78,7 +78,7 @@ export class Peers {
     return this.#connected;
   }
 
-  /** Addresses of the members that this one is in contact with, and its own. */
+  /** Addresses of this member and its connected peers. */
   reachedAt(ownAddress: string): Readonly<Record<MemberId, string>> {
     const reached = this.#connected.filter(({ id }) => this.#contacts.has(id));
     return Object.fromEntries([[this.#self, ownAddress], ...reached.map(({ id, address }) => [id, address])]);
@@ -133,7 +133,7 @@ export class Peers {
     return this.#unreachable.has(id);
   }
 
-  /** Members that have introduced themselves since this one started. Each has, or had, a log of its own. */
+  /** Peers that have completed a handshake since this member started. A handshake proves that the peer had created its log. */
   get met(): ReadonlySet<MemberId> {
     return this.#met;
   }
@@ -144,7 +144,7 @@ export class Peers {
     return false;
   }
 
-  /** Passes the present members to the network. */
+  /** Updates the network's peer list from the current membership. */
   update(directory: Directory, config: ConfigState, nowTick: number): void {
     const peers = this.#members(directory, config);
     for (const peer of this.#connected) {
@@ -159,7 +159,7 @@ export class Peers {
   }
 
   #moved(id: MemberId, from: string, to: string): void {
-    // Drop the handshake address only if it is the one being replaced. Any other may be newer than the log applied so far.
+    // Forget the address from the peer's handshake only if it equals `from`. A different one may be newer than the directory's.
     if (this.#introduced.get(id) === from) this.#introduced.delete(id);
     const outdated = this.#outdated.get(id) ?? new Set();
     outdated.add(from);

@@ -1,4 +1,4 @@
-/** Requests about the membership. The leader decides them; they travel as JSON because they are rare. */
+/** Membership requests, which the leader handles. They are rare, so they are simply encoded as JSON. */
 import type { MemberId } from '@quorate/raft';
 import type { Failure } from '../common/failure.js';
 import { areTexts, type Check, isFlag, isInteger, isText, type Shape, shaped } from '../common/json-shape.js';
@@ -8,7 +8,7 @@ import { NEVER } from './taken-requests.js';
 
 /** The lowest revisions that watches still need; undefined if none does. */
 export interface NeededRevisions {
-  /** Needed by watches that are catching up. */
+  /** Lowest revision needed by watches that are catching up. */
   readonly revision?: number | undefined;
   /** Lowest revision needed by watches paused by backpressure. They may never resume, so only limited history is kept for them. */
   readonly pausedRevision?: number | undefined;
@@ -33,7 +33,7 @@ export interface AdminAnswer {
   readonly clusterId: number;
   readonly memberId: MemberId;
   readonly members: readonly DirectoryMember[];
-  /** Index of the entry that the answer depends on. Earlier releases do not send it. */
+  /** Log index that the receiver must apply before it replies to its client. Earlier releases omit this field. */
   readonly index?: number;
   /** For a `places` query, the log index of each request id (see TakenRequests.find()). Absent if the leader cannot know. */
   readonly places?: readonly (number | null)[];
@@ -68,7 +68,7 @@ const OPERATIONS: { readonly [Kind in AdminOperation['kind']]: Shape<Extract<Adm
   },
 };
 
-/** Undefined for malformed data and for an operation of a later release. */
+/** Returns undefined if the data is malformed or the operation is unknown to this release. */
 export function decodeOperation(bytes: Uint8Array): AdminOperation | undefined {
   const { kind } = shaped<{ kind: string }>(bytes, { kind: isText }) ?? { kind: '' };
   if (!Object.hasOwn(OPERATIONS, kind)) return undefined;

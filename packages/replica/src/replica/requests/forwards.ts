@@ -13,13 +13,13 @@ import type { Platform } from '../../seams/index.js';
 import { ByteReader, ByteWriter, type Forward, type ForwardReply } from '../../wire/index.js';
 import { FORWARD_PART_BYTES_MAX } from '../common/limits.js';
 
-/** The first byte of a forward's body. Leaders of earlier releases treat every kind but `admin` as `answered`. */
+/** The kind of a forwarded request, stored in its first byte. Earlier releases treat every kind except `admin` as `answered`. */
 export const FORWARD_KINDS = {
-  /** A store command; the leader answers with the response. */
+  /** A store command whose result the leader sends back. */
   answered: 0,
   /** A request about the membership, as JSON. */
   admin: 1,
-  /** A store command; its sender waits for the entry in its own log. */
+  /** A store command whose result the forwarding member gets by applying the entry itself. */
   followed: 2,
 } as const;
 
@@ -82,7 +82,7 @@ export function readPosition({ body }: ForwardReply): LogPosition {
   return place;
 }
 
-/** Cuts a body into parts of equal size, so that all of them travel on the same channel. */
+/** Splits a body into equal-sized parts. Channels are chosen by size, so this keeps all parts on the same channel. */
 export function partsOf(body: Uint8Array): readonly Uint8Array[] {
   const count = Math.max(1, Math.ceil(body.length / FORWARD_PART_BYTES_MAX));
   const bytes = Math.ceil(body.length / count);

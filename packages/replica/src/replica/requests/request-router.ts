@@ -69,9 +69,9 @@ export interface RequestRouterOwner {
   readonly peers: Peers;
   readonly platform: Platform;
   readonly electionTicks: number;
-  /** Why no request can be accepted now; undefined if it can. */
+  /** The reason why requests are currently refused, or undefined if they are accepted. */
   refusal(): Failure | undefined;
-  /** That member was removed from the cluster. */
+  /** Whether `member` has been removed from the cluster. */
   isRemoved(member: MemberId): boolean;
   appliedIndex(): number;
   nowTick(): number;
@@ -82,9 +82,9 @@ export interface RequestRouterOwner {
   sendCommitNotice(to: MemberId): void;
   /** At the leader: carries out a request about the membership. */
   perform(request: AdminRequest): void;
-  /** At the leader: the cluster time to write into a command; undefined until an entry of its term is applied (cluster-time.ts). */
+  /** Leader only. Returns the timestamp for a new command, or undefined until an entry of this term is applied (cluster-time.ts). */
   stampMs(): number | undefined;
-  /** At the leader: the refusal of a command for which the store has no room. */
+  /** Leader only. Returns an error response if the storage quota forbids the command. */
   checkQuota(data: Uint8Array): ErrorResponse | undefined;
   requestTurn(): void;
   faulted(error: unknown): void;
@@ -228,7 +228,7 @@ export class RequestRouter {
     const { term, requestIds } = operation;
     const about = { clusterId: 0, memberId: from, members: [] };
     const { role, term: ownTerm } = this.#owner.raft;
-    // A leader knows the requests that it received in its own term, and no others.
+    // The leader can only report on requests that it received in its current term.
     const isKnown = role === 'leader' && term === ownTerm;
     const places = isKnown ? { places: requestIds.map((id) => this.#taken.find(from, id) ?? null) } : {};
     done(success({ ...about, ...places }));
@@ -311,7 +311,7 @@ export class RequestRouter {
   #follow(request: CommandRequest, position: LogPosition): void {
     const { index } = position;
     const { requests } = this.#owner;
-    // No log is that far ahead, so the index is wrong [N5].
+    // An index this far ahead of the applied index must be invalid [N5].
     if (index - this.#owner.appliedIndex() > ENTRIES_AHEAD_MAX) {
       requests.end(request, outcomeUnknown);
       return;
@@ -321,7 +321,7 @@ export class RequestRouter {
     else if (!requests.decideLate(index, proposed)) requests.end(request, outcomeUnknown);
   }
 
-  /** Asks the leader, at each tick, about commands whose answer may be lost, after a broken connection for example. */
+  /** Queries the leader about forwarded commands whose replies may have been lost, for example with a connection. Runs at each tick. */
   askAfterLost(): void {
     const { raft, requests, peers, electionTicks } = this.#owner;
     const { leader, term } = raft;
@@ -367,7 +367,7 @@ export class RequestRouter {
         requests.wait(request);
         return;
       }
-      // The log takes over these bytes. Only the leader writes the time: other members' clocks do not count.
+      // The log takes ownership of these bytes. Only the leader timestamps commands, so other members' clocks are irrelevant.
       stampTime(request.data, timeMs);
     }
     const result = raft.propose(request.data);
@@ -407,7 +407,7 @@ export class RequestRouter {
     const body = isCommand
       ? forwardBody('followed', request.data)
       : forwardBody('admin', encodeJson(request.operation));
-    // Only small commands time out as lost. They share a connection with the status query, whereas a large one may still be in transit.
+    // Set a reply timeout for small commands only. Large ones use another connection, so a status query could overtake them.
     const isAskedAfter = isCommand && body.length < FORWARD_BULK_BYTES;
     const lostTick = isAskedAfter ? this.#owner.nowTick() + LOST_ELECTIONS * electionTicks : Number.POSITIVE_INFINITY;
     const requestId = requests.forward(request, leader, raft.term, lostTick);

@@ -1,5 +1,5 @@
 /**
- * The states of a request that changes something:
+ * Tracks pending write requests. Each is in one of these states:
  *
  *   waiting     not proposed: no leader is known, or the leader is handing leadership over
  *   forwarded   sent to the leader, which answers with its log position or its outcome
@@ -21,7 +21,7 @@ import type { LogPosition } from './forwards.js';
 
 interface RequestBase {
   readonly deadlineTick: number;
-  /** The request came from another member: it is refused instead of forwarded again. */
+  /** True if another member forwarded this request. A non-leader refuses such a request instead of forwarding it again. */
   readonly isForwarded?: boolean;
 }
 
@@ -87,7 +87,7 @@ export class CommandRequest implements RequestBase, Proposed {
     this.#owner = owner;
   }
 
-  /** Called when the command is in the log. Returns the object to notify of the entry. */
+  /** Called once the command is appended to the log. Returns the listener for the entry's outcome. */
   logged(position: LogPosition): Proposed {
     this.term = position.term;
     return this.#waiter.logged?.(position) ?? this;
@@ -286,13 +286,13 @@ export class Requests {
     return forwarded.request;
   }
 
-  /** Parts of an unfinished answer from `from`; the caller adds to them. */
+  /** Returns the chunks of a multi-part reply received so far from `from`. The caller appends to this array. */
   partsFrom(id: number, from: MemberId): Uint8Array[] {
     const forwarded = this.#forwarded.get(id);
     return forwarded?.to === from ? forwarded.parts : [];
   }
 
-  /** Marks the commands forwarded to `to` as possibly lost with the previous connection. */
+  /** Called after reconnecting to `to`. Marks the commands forwarded over the old connection as possibly lost. */
   reconnected(to: MemberId): void {
     this.#forwarded.forEach((forwarded) => {
       if (forwarded.to !== to || forwarded.request.kind !== 'command') return;
@@ -314,7 +314,7 @@ export class Requests {
     }
   }
 
-  /** Returns the ids of commands whose replies from `leader` are presumed lost. They are due again after `questionTicks`. */
+  /** Returns the ids of commands whose replies from `leader` are presumed lost. Each id is returned at most once per `questionTicks`. */
   takeLost(leader: MemberId, term: number, nowTick: number, questionTicks: number): readonly number[] {
     if (this.#forwarded.size === 0 || (this.#outcomes?.size ?? 0) > OUTCOMES_MAX) this.#outcomes = undefined;
     if (this.#forwarded.size === 0) return NONE;
@@ -334,7 +334,7 @@ export class Requests {
     return lost;
   }
 
-  /** A former leader gets until `graceUntilTick` to answer: it may have stopped or be cut off. */
+  /** Caps the deadlines of requests forwarded to a former leader at `graceUntilTick`, since that member may be down or partitioned. */
   leaderChanged(leader: MemberId, graceUntilTick: number, isUnreachable: (id: MemberId) => boolean): void {
     this.#forwarded.forEach((forwarded) => {
       if (forwarded.to === leader) return;
@@ -357,7 +357,7 @@ export class Requests {
     for (const { request } of this.#forwarded.takeIf(isLate)) this.end(request, outcomeUnknown);
   }
 
-  /** Ends the requests that wait for a leader. */
+  /** Fails the requests that are waiting for a leader. */
   failWaiting(reason: Failure): void {
     for (const request of this.takeWaiting()) this.end(request, reason);
   }

@@ -32,7 +32,7 @@ interface Taken {
 }
 
 export class TakenRequests {
-  /** By sender; the latest run first. */
+  /** Each sender's ring buffers, one per process run, newest first. */
   readonly #senders = new Map<MemberId, Taken[]>();
 
   /** Registers a request. Returns false if it is a duplicate, or so old that its slot has been reused. */
@@ -55,8 +55,8 @@ export class TakenRequests {
   }
 
   /**
-   * A request's index, PENDING or NEVER; undefined if it is too old to know. A request that has not arrived gets NEVER: it is
-   * refused if it arrives later.
+   * Returns a request's log index, PENDING or NEVER, or undefined if the request is too old to be tracked. A request that has not arrived
+   * is recorded as NEVER, so that it is not executed if it arrives later.
    */
   find(from: MemberId, requestId: number): number | undefined {
     const { ids, indexes } = this.#of(from, requestId);

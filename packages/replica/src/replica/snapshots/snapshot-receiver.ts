@@ -50,14 +50,14 @@ interface Transfer {
   writtenBytes: number;
   /** The last chunk has arrived. */
   isWhole: boolean;
-  /** Ticks since its sender was last known as the leader. */
+  /** Ticks since the snapshot's sender was last known to be the leader. */
   leaderlessTicks: number;
   readonly begunMs: number;
   /** Pool of free chunk buffers. Allocating a buffer per chunk would trigger garbage collections. */
   readonly buffers: Uint8Array[];
 }
 
-/** A snapshot whose file is complete, while the loader completes the state in slices. */
+/** A snapshot that is fully on disk but is still being loaded incrementally. */
 interface Finishing {
   readonly transfer: Transfer;
   readonly file: SnapshotFile;
@@ -76,7 +76,7 @@ export class SnapshotReceiver {
     return this.#transfer !== undefined || this.#finishing !== undefined;
   }
 
-  /** Completes the state of a snapshot that has arrived, one slice per call. */
+  /** Performs the next step of loading a fully received snapshot. */
   turn(): void {
     const finishing = this.#finishing;
     if (finishing === undefined) return;
@@ -97,12 +97,12 @@ export class SnapshotReceiver {
     if (transfer === undefined || transfer.isWhole) return;
     const { from, begin } = transfer;
     transfer.leaderlessTicks = leader === from ? 0 : transfer.leaderlessTicks + 1;
-    // Raft would refuse the snapshot: the log is already beyond it, or it is of an earlier term.
+    // Raft would reject this snapshot, because the log is already past it or its term is stale.
     const isRefused = commit >= begin.metadata.index || term > begin.term;
-    // Chunks may be rare, because the sender limits its rate. So the leader's heartbeats show whether the transfer is alive.
+    // Rate limiting can cause long gaps between chunks, so use the leader's heartbeats to judge whether the transfer is alive.
     if (!isRefused && transfer.leaderlessTicks < this.#options.giveUpTicks) return;
     this.#options.trace.event('snapshot-dropped', { from, index: begin.metadata.index, term: begin.term });
-    // A later chunk of this transfer is rejected, as after a restart.
+    // Any further chunks of the aborted transfer will be rejected.
     this.abort();
   }
 
@@ -157,10 +157,10 @@ export class SnapshotReceiver {
     transfer.isWhole = chunk.last;
     try {
       transfer.loader.push(bytes);
-      // The next start would load a finished file, so a truncated state must be refused before that.
+      // Check for truncation before finalising the file, because a finalised file would be loaded at the next start.
       if (chunk.last) transfer.loader.checkComplete();
     } catch (error) {
-      // Any leader would send the same format: halt, because this member needs a newer release.
+      // Halt on an unsupported snapshot format. Retrying cannot help until this member is upgraded.
       if (error instanceof StoreVersionError) throw error;
       this.#refuse(transfer, error);
       return;
@@ -181,7 +181,7 @@ export class SnapshotReceiver {
   abort(): void {
     this.#transfer?.writer.abort();
     this.#transfer = undefined;
-    // A completed snapshot file stays on disk, as after a crash here, and the next start loads it (docs/disk-format.md, case 14).
+    // Leave a completed snapshot file on disk. The next start loads it, as it would after a crash (docs/disk-format.md, case 14).
     this.#finishing = undefined;
   }
 

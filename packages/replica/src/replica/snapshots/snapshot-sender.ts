@@ -13,10 +13,10 @@ import { SNAPSHOT_WINDOW_CHUNKS } from '../common/limits.js';
 import type { FrozenState, StateChunks } from '../state/state-machine.js';
 
 export interface SnapshotSenderOptions {
-  /** Limit for all transfers together. */
+  /** Bandwidth limit shared by all transfers. */
   readonly bytesPerTickMax: number;
   readonly chunkBytes: number;
-  /** Random at each start: a receiver may still have part of a transfer that this member began before it restarted. */
+  /** The first transfer id. Randomised at startup, so that receivers cannot confuse new transfers with those from before a restart. */
   readonly firstTransferId: number;
   /** Ticks without an acknowledgement after which unacknowledged chunks are sent again. */
   readonly resendTicks: number;
@@ -65,7 +65,7 @@ export class SnapshotSender {
     this.#budgetBytes = options.bytesPerTickMax;
   }
 
-  /** The lowest index of a state being sent. The log after it must be kept for its receiver. */
+  /** The lowest index of any snapshot being sent. Later log entries must be retained for the receiver. */
   get floorIndex(): number {
     let floor = Number.POSITIVE_INFINITY;
     for (const transfer of this.#transfers.values()) floor = Math.min(floor, transfer.state.metadata.index);
@@ -76,7 +76,7 @@ export class SnapshotSender {
     return this.#transfers.size;
   }
 
-  /** Begins a transfer and ends an earlier one to the same member. The state is released at the transfer's end. */
+  /** Starts a transfer, cancelling any earlier transfer to the same member. Releases the state when the transfer ends. */
   start(to: MemberId, term: number, state: FrozenState): void {
     this.#drop(to);
     const source = state.chunks();
@@ -156,7 +156,7 @@ export class SnapshotSender {
       this.#budgetBytes -= chunk.bytes.length;
       bytes += chunk.bytes.length;
       this.#options.send(to, { kind: 'snapshot-chunk', transferId: transfer.id, ...chunk });
-      // Move the transfer to the end of the map, where this loop meets it again.
+      // Move the transfer to the end of the map, so that this loop visits it again after the others.
       this.#transfers.delete(to);
       this.#transfers.set(to, transfer);
     }

@@ -56,7 +56,7 @@ export class SnapshotTaker {
     return this.#running !== undefined;
   }
 
-  /** The next step() may have work. */
+  /** Whether the next step() may have work to do. */
   get hasSlice(): boolean {
     return this.#running?.writing === false && this.#budgetBytes > 0;
   }
@@ -80,7 +80,7 @@ export class SnapshotTaker {
     this.#budgetBytes = SNAPSHOT_BYTES_PER_TICK_MAX;
   }
 
-  /** Writes one slice if the disk is ready and the tick's limit allows it. Returns its bytes. */
+  /** Writes the next slice if the disk is ready and this tick's budget allows. Returns the number of bytes written. */
   step(persistedIndex: number): number {
     const running = this.#running;
     if (running === undefined || !this.hasSlice) return 0;

@@ -1,4 +1,7 @@
-/** A member's snapshots: taken for its own restart, sent to followers that lag too far, received from a leader. Keeps the newest file. */
+/**
+ * Manages a member's snapshots: takes local ones, sends them to lagging followers, and receives them from the leader. Only the newest
+ * snapshot file is kept.
+ */
 import type { InstallSnapshotMessage, MemberId, Raft } from '@quorate/raft';
 import type { Clock, Disk, DiskError, Platform, Random, Tracer } from '../../seams/index.js';
 import type { SnapshotFile } from '../../wal/snapshot-file.js';
@@ -51,7 +54,7 @@ export class Snapshots {
   readonly #taker: SnapshotTaker;
   /** The newest durable snapshot. */
   #newest: SnapshotFile | undefined;
-  /** A snapshot that was offered to Raft, before Raft's decision. */
+  /** A received snapshot that Raft has not yet accepted or rejected. */
   #arrived: ArrivedSnapshot | undefined;
   #aborted = false;
   takenTotal = 0;
@@ -106,7 +109,7 @@ export class Snapshots {
     return this.#newest?.index ?? 0;
   }
 
-  /** A snapshot is arriving from the leader or being completed. */
+  /** Whether a snapshot from the leader is being received or loaded. */
   get isReceiving(): boolean {
     return this.#receiver.active;
   }
@@ -121,7 +124,7 @@ export class Snapshots {
     return this.#sender.floorIndex;
   }
 
-  /** The next turn may write a slice of the snapshot being taken, or end it. */
+  /** Whether the local snapshot in progress may have work for the next turn. */
   get hasSlice(): boolean {
     return this.#taker.hasSlice;
   }
@@ -211,12 +214,12 @@ export class Snapshots {
       this.#receiver.begin(from, begin);
       return;
     }
-    // This member already has all entries up to the snapshot: Raft's response reports its log position to the leader.
+    // Skip the transfer: this member already has the entries in the snapshot. Raft's response tells the leader its log position.
     this.#stepInstall(from, begin);
     this.#owner.sendPeer(from, { kind: 'snapshot-ack', transferId: begin.transferId, offset: 0, status: 'installed' });
   }
 
-  /** Offers a whole snapshot to Raft; the next turn contains Raft's decision. */
+  /** Passes a fully received snapshot to Raft, which accepts or rejects it in the next turn. */
   #offer(arrived: ArrivedSnapshot): void {
     if (this.#aborted) return;
     this.#arrived = arrived;
@@ -239,13 +242,13 @@ export class Snapshots {
     this.#taker.start(this.#owner.state().freeze());
   }
 
-  /** Staggers the voters' snapshots: their logs grow alike, and all would be due at the same time. */
+  /** Staggers snapshots across voters. Their logs grow at the same rate, so they would otherwise all take snapshots at once. */
   #patience(): number {
     const { voters } = this.#owner.state().config;
     return 1 + Math.max(0, voters.indexOf(this.#options.memberId)) / SNAPSHOT_STAGGER;
   }
 
-  /** Removes the former snapshot and the log before the new one, which is durable. */
+  /** Deletes the previous snapshot and the log entries covered by `snapshot`, which must be durable. */
   #supersede(snapshot: SnapshotFile): void {
     const former = this.#newest;
     this.#newest = snapshot;

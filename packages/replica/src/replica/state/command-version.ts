@@ -3,10 +3,10 @@ import type { Versions } from '../../wire/versions.js';
 import { type Failure, failure } from '../common/failure.js';
 import { PUBLICATION_TAG } from '../members/directory.js';
 
-/** Version of publications and of a new leader's empty entry. */
+/** The initial cluster version, which is all that publications and a new leader's empty entry require. */
 export const FIRST_VERSION = 1;
 
-/** The version that a normal entry's command needs. */
+/** Returns the cluster version required to apply a normal entry. */
 export function versionOf(data: Uint8Array): number {
   const first = data[0] ?? FIRST_VERSION;
   return first === PUBLICATION_TAG ? FIRST_VERSION : first;
@@ -16,7 +16,7 @@ export function encodeRaise(version: number): Uint8Array {
   return Uint8Array.of(version);
 }
 
-/** The version to which an entry raises the cluster; undefined for other entries. */
+/** Returns the target version of a cluster upgrade entry, or undefined for any other entry. */
 export function raisedTo(data: Uint8Array): number | undefined {
   const version = versionOf(data);
   return data.length === 1 && version > FIRST_VERSION ? version : undefined;

@@ -1,5 +1,5 @@
 /**
- * Makes a saved state the beginning of a new cluster.
+ * Turns a backup into the initial state of a new cluster.
  *
  * Keys, history, leases, alarms and cluster time stay. The members are replaced, and revisions may continue higher. The new log
  * begins after a snapshot at RESTORED_INDEX and RESTORED_TERM. Every new member makes the same state from the same saved one, in
@@ -33,7 +33,7 @@ export function restoredPosition(members: readonly RecordedMember[]): SnapshotMe
   return { index: RESTORED_INDEX, term: RESTORED_TERM, config: { ...EMPTY_CONFIG, voters } };
 }
 
-/** The beginning of the new log, to write once the snapshot of the restored state is durable. */
+/** The new log's initial contents. Write them only after the restored snapshot is durable. */
 export function restoredBatch(): WalBatch {
   return {
     hardState: { term: RESTORED_TERM, vote: 0, commit: RESTORED_INDEX },

@@ -28,7 +28,7 @@ import { raisedTo } from './command-version.js';
 import { encodeHead, StateStream } from './state-stream.js';
 import type { CommandKind, WorkMeter } from './work-meter.js';
 
-/** A WatchHub switches events on while there are watchers. */
+/** Event collection is off by default. The WatchHub enables it while there are watchers. */
 const STORE_OPTIONS: StoreOptions = { collectEvents: false };
 
 export interface AppliedCommand extends Applied {
@@ -122,7 +122,7 @@ export class StateMachine {
     this.directory.applyConfigChange(decodeConfigChange(entry.data), config);
   }
 
-  /** Applies entries while a member starts, before there is a Raft. Plain puts are read in place, without an object per entry. */
+  /** Replays entries at startup, before the Raft instance exists. Plain puts are decoded in place to avoid allocating per entry. */
   replay(run: EntryRun): void {
     for (let at = 0; at < run.length; at += 1) {
       if (run.type(at) === 'config') {
@@ -136,7 +136,7 @@ export class StateMachine {
     }
   }
 
-  /** The present state in O(1), unchanged by later entries. */
+  /** Returns a point-in-time view of the state in O(1). */
   freeze(): FrozenState {
     return new FrozenState(this.position, this.directory.encode(), this.store.freeze());
   }
@@ -159,7 +159,7 @@ export interface StateChunks {
   next(maxBytes: number, into?: Uint8Array): Uint8Array | undefined;
 }
 
-/** A frozen state, which can be serialised in slices, repeatedly, until its release. */
+/** A point-in-time view of the state. It can be serialised incrementally, any number of times, until it is released. */
 export class FrozenState {
   readonly metadata: SnapshotMetadata;
   readonly bytesEstimate: number;
@@ -219,7 +219,7 @@ export class StateMachineLoader {
     this.#store.checkComplete();
   }
 
-  /** Does a slice of finish()'s work in advance; true while there is more. */
+  /** Does part of finish()'s work in advance. Returns true if work remains. */
   prepare(): boolean {
     return this.#store.prepare();
   }

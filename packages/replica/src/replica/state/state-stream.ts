@@ -6,7 +6,7 @@ const DIRECTORY_LENGTH_BYTES = 4;
 /** Sanity limit: a larger directory length is treated as corruption. */
 const DIRECTORY_BYTES_MAX = 16 * 1024 * 1024;
 
-/** The part before the store's stream. */
+/** Encodes the header that precedes the serialised store. */
 export function encodeHead(directory: Uint8Array): Uint8Array {
   const head = new Uint8Array(DIRECTORY_LENGTH_BYTES + directory.length);
   new DataView(head.buffer).setUint32(0, directory.length, true);

@@ -12,10 +12,10 @@ export type CommandKind = Command['operation']['kind'] | 'no-command';
 export type Work =
   /** All entries applied in one turn. */
   | 'batch-applied'
-  /** Passing the events of one turn to watchers, and the average per event. */
+  /** Time to deliver one turn's events to watchers: in total, and on average per event. */
   | 'events-published'
   | 'event-published'
-  /** One slice of the sweep that frees compacted versions, and the whole sweep. */
+  /** Time spent freeing compacted versions: per slice, and for the whole sweep. */
   | 'slice-swept'
   | 'swept'
   /** Taking a local snapshot: time to serialise, time to sync the file, and total time. */
@@ -78,12 +78,12 @@ export class WorkMeter {
     this.#listener.took('batch-applied', this.#atMs - this.#begunMs);
   }
 
-  /** Old versions are left to sweep. */
+  /** Whether a sweep of compacted versions is in progress. */
   get isSweeping(): boolean {
     return this.#sweptSinceMs !== undefined;
   }
 
-  /** Measures one slice; `sweep` returns whether there are more. */
+  /** Runs and times one slice of the sweep. The `sweep` callback returns true if work remains. */
   sweep(sweep: () => boolean): void {
     const begunMs = this.#clock.nowMs();
     const hasMore = sweep();

@@ -38,7 +38,7 @@ export class HeldFolder implements Tenure {
   #loss: DiskError | undefined;
   #isReleased = false;
 
-  /** `renewedMs`: when the claim was made, by the clock. */
+  /** `renewedMs` is the clock time at which the claim was created. */
   constructor(options: TenureOptions, renewedMs: number = options.clock.nowMs()) {
     this.#options = options;
     this.#renewedMs = renewedMs;

@@ -32,18 +32,18 @@ import type { Clock } from '../../seams/index.js';
 
 export class ClusterTime {
   readonly #clock: Clock;
-  /** Cluster time at the moment #anchorMs of this member's clock. */
+  /** The cluster time when the local clock read #anchorMs. */
   #estimateMs: number;
   #anchorMs: number;
 
-  /** `stampedMs`: the time in the state that this member starts with. */
+  /** `stampedMs` is the cluster time recorded in the initial state. */
   constructor(clock: Clock, stampedMs: number) {
     this.#clock = clock;
     this.#estimateMs = stampedMs;
     this.#anchorMs = clock.nowMs();
   }
 
-  /** Whole milliseconds. */
+  /** The estimated cluster time in whole milliseconds. */
   get nowMs(): number {
     return this.#estimateMs + Math.max(0, Math.floor(this.#clock.nowMs() - this.#anchorMs));
   }

@@ -34,7 +34,7 @@ export class ClusterVersion {
   readonly #versions: Versions;
   readonly #versionMax: number;
   readonly #owner: ClusterVersionOwner;
-  /** This member's latest proposal, with its term. */
+  /** The cluster version that this member last proposed, and the term of that proposal. */
   #proposed = { term: 0, version: 0 };
 
   constructor(options: ClusterVersionOptions, owner: ClusterVersionOwner) {
@@ -54,7 +54,7 @@ export class ClusterVersion {
     return failure('configuration-refused', 'rejected', reason);
   }
 
-  /** Names the members that keep the cluster below the version `needed`, and what to do about them. */
+  /** Describes which members prevent upgrading the cluster to version `needed`, and how to fix that. */
   #remedyFor(needed: number): string {
     const owner = this.#owner;
     const others = configMembers(owner.raft.config)
@@ -70,12 +70,12 @@ export class ClusterVersion {
     return remedies.length > 0 ? remedies.join(', and ') : 'all members know it, so try again in a moment';
   }
 
-  /** Why this member must stop: the cluster's version is newer than its program. */
+  /** Returns a reason to stop if this release does not support the cluster's version. */
   get reasonToStop(): Failure | undefined {
     return outgrown(this.#owner.store().clusterVersion, this.#versions);
   }
 
-  /** Proposes the next version if all members know it. Only for the leader of `term`, after it has applied an entry of that term. */
+  /** Proposes the next version if all members support it. Call only on the leader of `term`, after applying an entry of that term. */
   raise(term: number): boolean {
     const { raft, trace } = this.#owner;
     const from = this.#owner.store().clusterVersion;

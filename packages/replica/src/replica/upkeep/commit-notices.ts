@@ -33,7 +33,7 @@ export class CommitNotices {
     return false;
   }
 
-  /** Replaces a waiting notice to the same member, whose commit index is lower. */
+  /** Queues a commit notice, replacing any older notice pending for the same member. */
   postpone(message: AppendMessage): void {
     const notice = this.#notices.get(message.to);
     if (notice === undefined) {

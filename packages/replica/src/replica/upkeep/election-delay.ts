@@ -9,7 +9,7 @@
 import type { ConfigState, MemberId } from '@quorate/raft';
 import type { RandomStream } from '../../seams/index.js';
 
-/** Length of all slots together, as a share of the election timeout. */
+/** Combined length of all voters' campaign slots, as a fraction of the election timeout. */
 const SPREAD = 1 / 3;
 
 /** Minimum number of distinct random delays. With fewer, split votes would keep recurring. */
@@ -35,7 +35,7 @@ export function electionDelays(
     const count = Math.max(1, config.voters.length);
     const place = (Math.max(0, config.voters.indexOf(self)) + appliedTerm) % count;
     const slotTicks = (electionTicks * SPREAD) / count;
-    // The second half of a slot stays free: the first candidate's requests need time to arrive.
+    // Use only the first half of each time slot, so that vote requests can arrive before the next voter campaigns.
     return Math.floor(place * slotTicks) + random.integer(Math.max(1, Math.ceil(slotTicks / 2)));
   };
 }

@@ -8,7 +8,7 @@
  */
 import { type ConfigState, type MemberId, majorityOf, NO_MEMBER } from '@quorate/raft';
 
-/** Term of the entries that founders write; it has no leader. */
+/** Term of the bootstrap entries. This term never has a leader. */
 const FOUNDING_TERM = 1;
 /** Heartbeat intervals to wait for an existing leader before campaigning. Does not apply to a new cluster. */
 const HEARTBEATS_AWAITED = 2;
@@ -36,7 +36,7 @@ export class FirstElection {
   #term = 0;
   #isOver = false;
 
-  /** `hasMet`: the member has introduced itself to this one. */
+  /** `hasMet` returns whether a peer has completed a handshake with this member. */
   constructor(self: MemberId, heartbeatTicks: number, hasMet: (id: MemberId) => boolean) {
     this.#self = self;
     this.#heartbeatTicks = heartbeatTicks;
@@ -56,7 +56,7 @@ export class FirstElection {
     return this.#dueTick !== undefined && nowTick >= this.#dueTick;
   }
 
-  /** This member has started an election. */
+  /** Records that this member has started an election. */
   end(): void {
     this.#isOver = true;
   }

@@ -63,7 +63,7 @@ export class HistoryKeeper {
     }
   }
 
-  /** The revision at which to compact now; undefined for none. */
+  /** Returns the revision to compact at, or undefined if no compaction is due. */
   due(view: HistoryView, nowMs: number, needs: () => NeededRevisions): number | undefined {
     const forced = this.#overBudget(view);
     if (forced !== undefined) return this.#sparing(view, forced, needs());
@@ -73,7 +73,7 @@ export class HistoryKeeper {
     return needed > view.compactRevision ? Math.min(old, needed) : undefined;
   }
 
-  /** Limits a forced compaction to revisions that no watch needs, until the history is too large. */
+  /** Lowers a forced compaction's revision to keep what watches need, unless the history exceeds WATCH_BUDGETS times its budget. */
   #sparing(view: HistoryView, forced: number, needs: NeededRevisions): number | undefined {
     const { revision: needed = Number.POSITIVE_INFINITY, pausedRevision: paused = Number.POSITIVE_INFINITY } = needs;
     const spared = Math.min(forced, needed, paused);
@@ -95,7 +95,7 @@ export class HistoryKeeper {
     return revision - view.compactRevision >= Math.max(1, historyRetentionRevisions / TIME_SAMPLES) ? revision : 0;
   }
 
-  /** The revision whose compaction leaves about half of the budget; undefined within the budget. */
+  /** If the history exceeds its memory budget, returns the compaction revision that shrinks it to about half the budget. */
   #overBudget(view: HistoryView): number | undefined {
     const { historyBytesMax } = this.#options;
     if (view.historyBytes <= historyBytesMax) {

@@ -1,6 +1,6 @@
 /**
- * The leader's duties for the cluster: it decides requests about the membership, and promotes learners that have caught up. Its duties
- * for the store are in store-duties.ts.
+ * The leader's membership duties: handling membership requests and promoting learners that have caught up. Store maintenance is in
+ * store-duties.ts.
  */
 import { type ConfigChange, isLearner, isVoter, type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
 import type { RandomStream, Tracer } from '../../seams/index.js';
@@ -26,7 +26,7 @@ import type { StateMachine } from '../state/state-machine.js';
 export interface LeaderDutiesOptions {
   readonly memberId: MemberId;
   readonly clusterId: number;
-  /** Most learners that can be added by their URLs. */
+  /** Maximum number of learners that can be added by peer URL. */
   readonly learnersMax: number;
   readonly electionTicks: number;
   readonly tickMs: number;
@@ -39,14 +39,14 @@ export interface LeaderDutiesOwner {
   readonly peers: Peers;
   readonly identifiers: RandomStream;
   readonly trace: Tracer;
-  /** Keeps the revisions that watchers at that member need. */
+  /** Protects the revisions that `member`'s watchers need from compaction. */
   keepRevisions(member: MemberId, needed: NeededRevisions): void;
   /** Submits a request again, to the present leader. */
   resubmit(request: Request): void;
   requestTurn(): void;
 }
 
-/** A learner that lacks fewer entries than this is promoted: it gets them in the next round trip. */
+/** A learner is promoted once it lags by fewer than this many entries, a gap that one round trip can close. */
 const CAUGHT_UP_ENTRIES = 1_000;
 
 const late: Failure = failure('timeout', 'rejected', 'the request could not be decided in time');
@@ -60,7 +60,7 @@ export class LeaderDuties {
   readonly #askedTicks = new WeakMap<AdminRequest, number>();
   /** Leadership transfer requests, which complete when another member becomes leader. */
   #transfers: AdminRequest[] = [];
-  /** Requests for the next leader, after this one has handed over. */
+  /** Requests to resubmit to the next leader once leadership has been transferred. */
   #handOvers: AdminRequest[] = [];
   #nowTick = 0;
   #leaderSinceTick = 0;
@@ -104,7 +104,7 @@ export class LeaderDuties {
         this.#succeed(request, operation.member);
         break;
       case 'places':
-        // Nothing to look up: the router handles this query for peers, and a leader forwards nothing to itself.
+        // Return an empty result. The router answers peers' status queries, and the leader has no forwarded requests of its own.
         this.#succeed(request, this.#options.memberId);
         break;
     }
@@ -115,7 +115,7 @@ export class LeaderDuties {
     return this.#retries.length + this.#transfers.length + this.#handOvers.length;
   }
 
-  /** Call it on every member: a transfer waits for the next leader even after this member has lost leadership. */
+  /** Call on non-leaders too: a leadership transfer request stays pending after this member steps down. */
   tick(nowTick: number): void {
     this.#nowTick = nowTick;
     if (this.pending > 0) this.#endIf(({ deadlineTick }) => deadlineTick <= nowTick, late);
@@ -178,7 +178,7 @@ export class LeaderDuties {
     }
   }
 
-  /** Fails a request. If the only obstacle is members not yet heard from, first retries for up to an election timeout. */
+  /** Fails a request. If the cause is that some members have not responded yet, retries for up to an election timeout first. */
   #refuse(request: AdminRequest, plan: { readonly failure: Failure; readonly transient: Transience }): void {
     const { transient, failure: reason } = plan;
     const sinceTick = transient === 'silence' ? this.#askedTick(request) : this.#leaderSinceTick;

@@ -32,7 +32,7 @@ export class Publishing {
   }
 }
 
-/** The fields to publish; undefined if the directory has them already. */
+/** Returns the fields to publish, or undefined if the directory is up to date. */
 export function publicationOf(publisher: Publisher, directory: Directory): Publication | undefined {
   const known = directory.get(publisher.memberId);
   if (known === undefined) return undefined;

@@ -18,7 +18,7 @@ import { type Alarm, type Command, decodeCommand, type ErrorResponse, mayPut, ty
 import { QUOTA_CLEAR, QUOTA_GROWTH, QUOTA_PUT_OVERHEAD_BYTES } from '../common/limits.js';
 import type { QuotaOptions } from '../common/options.js';
 
-/** `full`: there is no room for the command, and no alarm yet. */
+/** `full` means that the command would exceed the quota but the no-space alarm has not been raised yet. */
 export type QuotaVerdict = 'fits' | 'refused' | 'full';
 
 export const NO_SPACE: ErrorResponse = { kind: 'error', code: 'no-space' };
@@ -30,7 +30,7 @@ export class Quota {
   #heapBytesMax = 0;
   /** Members whose alarms may be cleared automatically: the alarm predates this term, or was active while the store was nearly full. */
   #mine = new Set<number>();
-  /** Bytes needed by the write that made this leader raise the alarm; 0 if it raised none. */
+  /** Size in bytes of the write that triggered the no-space alarm; 0 if this leader has not raised the alarm. */
   #lackedBytes = 0;
 
   constructor(platform: Platform, options: QuotaOptions, store: Store) {
@@ -39,7 +39,7 @@ export class Quota {
     this.#makeWay(store);
   }
 
-  /** The present limit; negative: no quota. */
+  /** The current limit, or a negative number if there is no quota. */
   get bytesMax(): number {
     return this.#bytesMax;
   }

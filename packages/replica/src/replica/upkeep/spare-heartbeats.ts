@@ -21,11 +21,11 @@ export interface Rounds {
 }
 
 interface Follower {
-  /** Tick and commit index of the last heartbeat that was sent at once. */
+  /** Tick and commit index of the last heartbeat that was not postponed. */
   tick: number;
   commit: number;
   spare: HeartbeatMessage | undefined;
-  /** Round of the heartbeat that was postponed as of the previous sendOld() call; 0 if none. */
+  /** Round number of the heartbeat that the last sendOld() call left pending; 0 if none. */
   oldRound: number;
 }
 
@@ -63,7 +63,7 @@ export class SpareHeartbeats {
     }
     const isNeeded = this.#quorum.length === 0 || this.#quorum.includes(to);
     const isSpare = !isNeeded && readContext > 0 && follower.tick === tick && follower.commit === commit;
-    // The first read after a tick asks all members, so that the fastest ones form the next quorum.
+    // The first read after each tick sends heartbeats to all members, to find out which ones currently respond fastest.
     if (readContext > 0) follower.tick = tick;
     follower.commit = commit;
     // Any older postponed heartbeat can be dropped: the response to a later round also confirms earlier rounds.

@@ -21,14 +21,14 @@ import type { StateMachine } from '../state/state-machine.js';
 
 export const removed: Failure = failure('removed', 'rejected', 'this member was removed from the cluster');
 
-/** Election timeouts without a leader after which a member believes others that report its removal. */
+/** Number of election timeouts without a leader after which this member trusts peers' reports that it was removed. */
 export const REMOVAL_PATIENCE_ELECTIONS = 60;
 
 type Self = Pick<ReplicaOptions, 'memberId' | 'folderOfGivenId'>;
 type Applied = Pick<StateMachine, 'appliedIndex' | 'appliedTerm' | 'config' | 'directory'>;
 type Consensus = Pick<Raft, 'role' | 'term'> & { readonly core: Pick<Raft['core'], 'pendingConfigIndex'> };
 
-/** Why the member must stop; undefined if it may go on. `met`: members that have introduced themselves since its start. */
+/** Returns the reason why this member must stop, if any. `met` is the set of peers that have connected since startup. */
 export function reasonToStop(
   self: Self,
   state: Applied,
@@ -36,7 +36,7 @@ export function reasonToStop(
   met: Iterable<MemberId>,
 ): Failure | undefined {
   const { directory } = state;
-  // A leader first replicates its own removal.
+  // A removed leader keeps running until it has replicated its own removal.
   if (directory.isRemoved(self.memberId) && raft.role !== 'leader') return removed;
   return impostorOf(self, directory) ?? strangerOf(self.memberId, state, raft, met);
 }

@@ -47,7 +47,7 @@ interface Report extends NeededRevisions {
   readonly untilTick: number;
 }
 
-/** A report of needed revisions is valid for this many report intervals. */
+/** A member's report of the revisions that its watchers need expires after this many reporting intervals. */
 const REPORT_INTERVALS = 4;
 
 export class StoreDuties {
@@ -57,7 +57,7 @@ export class StoreDuties {
   readonly #lessor: Lessor;
   readonly #quota: Quota;
   readonly #version: ClusterVersion;
-  /** Latest reports of other members. */
+  /** The revisions that each peer last reported as needed by its watchers. */
   readonly #reports = new Map<MemberId, Report>();
   #nowTick = 0;
   #leaderTerm: number | undefined;
@@ -110,12 +110,12 @@ export class StoreDuties {
     return this.#version.refusalOf(data);
   }
 
-  /** Why this member must stop: the cluster's version is newer than its program. */
+  /** Returns a reason to stop if this release does not support the cluster's version. */
   get reasonToStop(): Failure | undefined {
     return this.#version.reasonToStop;
   }
 
-  /** The present quota in bytes; negative: none. */
+  /** The current quota in bytes, or a negative number if there is no quota. */
   get quotaBytes(): number {
     return this.#quota.bytesMax;
   }
