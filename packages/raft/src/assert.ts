@@ -1,4 +1,4 @@
-/** Stops the member after a bug. Assertions are always on, and `message` is called only for a failed one. */
+/** Stops the member on a bug. Assertions are always enabled; `message` is evaluated only on failure. */
 export function assert(condition: boolean, message: () => string): asserts condition {
   if (!condition) assertionFailed(message());
 }

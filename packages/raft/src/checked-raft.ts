@@ -1,8 +1,8 @@
 /**
- * The Raft class that the package exports. It checks every argument before anything changes, so a refused call leaves the member as it was.
+ * The public Raft class. It validates all arguments first, so a rejected call has no effect.
  *
- * A wrong argument throws a RangeError that names it. Valid values that do not fit the member's state, such as an unknown Ready's id, fail an
- * assertion in the core.
+ * An invalid argument throws a RangeError that names the argument. A well-formed value that conflicts with the member's state, such as an
+ * unknown Ready id, fails an assertion in the core.
  */
 import {
   checkBytes,

@@ -80,7 +80,7 @@ export function checkOneOf(name: string, value: string, allowed: readonly string
 export function checkBytes(name: string, value: Uint8Array): void {
   const isBytes = ArrayBuffer.isView(value) && value[Symbol.toStringTag] === 'Uint8Array';
   if (!isBytes) refuse(name, value, 'a Uint8Array');
-  // Memory that was transferred to another thread looks empty.
+  // A buffer that was transferred to another thread is detached and has length 0.
   if (value.length === 0 && isDetached(value.buffer)) refuse(name, value, 'a Uint8Array whose memory is still there');
 }
 

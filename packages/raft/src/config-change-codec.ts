@@ -72,7 +72,7 @@ export function decodeConfigChange(bytes: Uint8Array): ConfigChange {
   return { changes, transition, context };
 }
 
-/** Returns the code for `name`. Asserts that the name is known; otherwise it would decode as a different name. */
+/** Returns the numeric code for `name`. Asserts that the name is known, so that a wrong code is never written. */
 function codeOf(codes: Readonly<Record<string, number>>, name: string): number {
   const code = Object.hasOwn(codes, name) ? codes[name] : undefined;
   assert(code !== undefined, () => `${name} has no code`);

@@ -135,7 +135,7 @@ export function checkInvariants(config: ConfigState): void {
   checkList(learners);
   checkList(learnersNext);
   for (const member of learnersNext) {
-    // Only a voter of the outgoing half has to wait to become a learner.
+    // `learnersNext` may contain only outgoing voters. Any other member becomes a learner immediately.
     refuseIf(!votersOutgoing.includes(member), () => `${member} is in LearnersNext, but not Voters[1]`);
     refuseIf(voters.includes(member), () => `${member} is in LearnersNext and Voters[0]`);
     refuseIf(learners.includes(member), () => `${member} is in LearnersNext, but is already marked as learner`);
@@ -185,7 +185,7 @@ function finished(draft: Draft, autoLeave: boolean): ConfigState {
 function applyChanges(draft: Draft, changes: readonly SingleChange[]): void {
   refuseIf(changes.length > CONFIG_CHANGES_MAX, () => `more than ${CONFIG_CHANGES_MAX} changes at once`);
   for (const { type, member } of changes) {
-    // Owners cancel a single change by setting its member to 0.
+    // The application can cancel an individual change by setting its member id to 0.
     if (member === 0) continue;
     switch (type) {
       case 'add-voter':

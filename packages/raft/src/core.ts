@@ -1,9 +1,8 @@
 /**
- * The state of one member. The other files of the core are functions on it: election, replication, leader, follower, read-index, transfer,
- * membership.
+ * The Raft state of one member. The other core modules are functions that operate on this state: election, replication, leader, follower,
+ * read-index, transfer and membership.
  *
- * Plain data in one place can be read and checked as a whole (invariants.ts). Input comes in through raft.ts, and output leaves through
- * ready.ts.
+ * Keeping the state in one plain object lets invariants.ts check all of it. raft.ts handles input, and ready.ts collects output.
  */
 import { assert } from './assert.js';
 import { isVoter } from './config-change.js';
@@ -53,7 +52,7 @@ export class Core {
   electionTimeout = 0;
   /** With lease reads, this member grants no votes until now() reaches this time, except in a leadership transfer. */
   promisedUntil: number = Number.NEGATIVE_INFINITY;
-  /** Answers to the current campaign. */
+  /** Votes received in the current campaign. */
   readonly votes: Map<MemberId, boolean> = new Map();
   /** True if the leader has requested a campaign, and the campaign is deferred until committed configuration entries are applied. */
   campaignOrdered = false;
@@ -62,11 +61,11 @@ export class Core {
   readonly progress: Map<MemberId, Progress> = new Map();
   /** Leader: the other members of `progress`, sorted so that messages always have the same order. */
   peers: MemberId[] = [];
-  /** Leader: members that get an append even without new entries, because they answered a heartbeat or refused an append. */
+  /** Leader only: members that must be sent an append, even an empty one, after a heartbeat response or a rejection. */
   readonly appendOwed: Set<MemberId> = new Set();
   /** Leader: true if there may be new appends to send. The next Ready batches them per member. */
   appendsDue = false;
-  /** Leader: an unapplied entry removes this member's vote. Nothing may be appended after it (transfer.ts). */
+  /** Leader only: true if an unapplied entry removes this member as a voter. No further entries may be appended (transfer.ts). */
   removalInLog = false;
   /** Leader: bytes of data in uncommitted entries. */
   uncommittedBytes = 0;
@@ -76,9 +75,9 @@ export class Core {
   transferElapsed = 0;
   /** True if a TimeoutNow was sent in this term. The leader's lease is then void, because voters may elect the recipient at any time. */
   leaseBroken = false;
-  /** Removed leader: for each member, the first round of heartbeats that carried the commit index of the removal. */
+  /** Used by a removed leader. Maps each member to the first heartbeat round that told it that the removal is committed. */
   readonly farewellRounds: Map<MemberId, number> = new Map();
-  /** Removed leader: the members that have persisted a commit index covering the removal. */
+  /** Used by a removed leader. Lists the members that have durably recorded the removal as committed. */
   readonly farewellKnown: Set<MemberId> = new Set();
 
   /** Messages that can be sent at once. */
@@ -96,7 +95,7 @@ export class Core {
   /** The hard state that is durable. */
   hardStatePersisted: HardState;
 
-  /** Arguments for committedIndex() and voteResult(), created once because each acknowledgement needs them. */
+  /** Callbacks for committedIndex() and voteResult(), allocated once instead of on every acknowledgement. */
   readonly matchOf = (id: MemberId): number => this.progress.get(id)?.match ?? 0;
   readonly voteOf = (id: MemberId): boolean | undefined => this.votes.get(id);
 
@@ -119,13 +118,13 @@ export class Core {
     this.configCommit = this.log.configEntryBetween(this.log.applied, this.log.commit);
     // Before the restart this member may have granted a lease to a leader, so keep honouring it.
     if (options.reads === 'lease' && hardState.term > 0) this.promise();
-    // The log may prove a higher commit index than the hard state. The next Ready then reports it.
+    // The commit index inferred from the log may exceed the stored one. In that case the next Ready reports the higher index.
     this.hardStateReported = { term: this.term, vote: this.vote, commit: Math.min(hardState.commit, this.log.commit) };
     this.hardStatePersisted = this.hardStateReported;
     this.softStateReported = { role: this.role, leader: this.leader };
   }
 
-  /** The time in ticks, with fractions if the owner has a clock. */
+  /** The current time in ticks. It can be fractional if the `now` option is set. */
   now(): number {
     return this.options.now?.() ?? this.ticks;
   }
@@ -149,7 +148,7 @@ export class Core {
     return isVoter(this.config, this.id);
   }
 
-  /** True for a removed leader, which stays until a quorum of the others knows of its removal. */
+  /** True if this leader has been removed but is still waiting for a quorum to learn of the removal. */
   get isRetiring(): boolean {
     return this.role === 'leader' && !this.isVoter;
   }

@@ -1,4 +1,4 @@
-/** Handles the leader's messages at a follower (Raft paper 5.3, 7). They are of the current term. */
+/** Follower-side handling of messages from the current term's leader (Raft paper 5.3, 7). */
 import { assert } from './assert.js';
 import { configMembers } from './config-change.js';
 import type { Core } from './core.js';
@@ -28,7 +28,7 @@ export function handleAppend(core: Core, message: AppendMessage): void {
   const { log } = core;
   const { from, previousIndex, previousTerm, entries } = message;
   const lastNewIndex = previousIndex + entries.length;
-  // Entries with a gap would be written at wrong indexes [B52].
+  // The entries must be contiguous, or they would be written at the wrong indexes [B52].
   assert(
     entries.length === 0 || (entries[0]?.index === previousIndex + 1 && entries.at(-1)?.index === lastNewIndex),
     () => `append after ${previousIndex} does not hold the entries up to ${lastNewIndex}`,
@@ -45,7 +45,7 @@ export function handleAppend(core: Core, message: AppendMessage): void {
     accept(core, from, lastNewIndex);
     return;
   }
-  // The leader has previousTerm at previousIndex, so the logs cannot agree where this log has a higher term.
+  // The hint skips local entries with a term above previousTerm: they cannot match the leader's log up to previousIndex.
   const hint = log.lastPositionAtOrBelowTerm(Math.min(previousIndex, log.lastIndex), previousTerm);
   core.sendAfterPersist({
     type: 'append-response',
@@ -85,7 +85,8 @@ export function handleHeartbeat(core: Core, message: HeartbeatMessage): void {
   const { hardStatePersisted, options } = core;
   // A removed leader takes this response as proof that its removal is known here, so persist the commit index first (transfer.ts).
   const confirmsConfig = core.configCommit > hardStatePersisted.commit;
-  // The response renews the leader's lease. A restarted member honours leases only if it has a stored term (inLease), so persist first.
+  // This response renews the leader's lease. Persist the term first, because a member that restarts without a stored term ignores leases
+  // (see inLease).
   const isForgetful = options.reads === 'lease' && hardStatePersisted.term === 0;
   if (confirmsConfig || isForgetful) core.sendAfterPersist(response);
   else core.send(response);
@@ -103,23 +104,23 @@ function restore(core: Core, snapshot: SnapshotMetadata): boolean {
   // Ignore a stale snapshot. A snapshot at the commit index but with a different term comes from another cluster [B23].
   if (snapshot.index <= log.commit) return false;
   if (log.matches(snapshot.index, snapshot.term)) {
-    // The log contains this position, and possibly later entries, so it stays [B5] [B64]. Everything up to the position is committed.
+    // The log already contains the snapshot's last entry, so keep the log and just commit up to that entry [B5] [B64].
     raiseCommit(core, snapshot.index);
     return false;
   }
-  // A snapshot from before this member was added would remove it from its own configuration.
+  // Ignore a snapshot taken before this member joined: installing it would drop this member from the configuration.
   if (!configMembers(snapshot.config).includes(core.id)) return false;
   log.reset(snapshot);
   // Configuration entries were discarded with the log, so adopt the snapshot's configuration [B24].
   core.config = snapshot.config;
   core.pendingConfigIndex = 0;
-  // The snapshot's configuration is durable together with its index.
+  // Treat the snapshot's configuration as committed at the snapshot's index. Persisting the snapshot makes both durable.
   core.configCommit = snapshot.index;
   core.unreportedSnapshot = snapshot;
   return true;
 }
 
-/** The leader ordered a campaign. Like every campaign, it waits until committed configurations are applied. */
+/** Starts a campaign at the leader's request, or defers the campaign until committed configuration changes are applied. */
 export function handleTimeoutNow(core: Core): void {
   if (!core.isVoter) return;
   if (core.hasUnappliedConfig) core.campaignOrdered = true;

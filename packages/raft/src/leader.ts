@@ -24,21 +24,21 @@ function heardFrom(core: Core, progress: Progress): void {
 }
 
 function rejected(core: Core, progress: Progress, message: AppendResponseMessage): void {
-  // The follower's terms up to hintIndex are at most hintTerm, so entries here with a higher term cannot match. Together with the
-  // follower's own search, this skips a whole term per round trip [B59].
+  // Skip local entries with a term above hintTerm: they cannot match the follower's log up to hintIndex. The follower does the same, so
+  // each round trip skips a whole term [B59].
   const { hintIndex, hintTerm } = message;
   const hint = hintTerm > 0 ? core.log.lastPositionAtOrBelowTerm(hintIndex, hintTerm).index : hintIndex;
   // Ignore a stale rejection [B22].
   if (!progress.maybeDecrementTo(message.index, hint)) return;
   if (progress.state === 'replicate') progress.becomeProbe();
-  // The refused position is inside the log, so there is an entry to send again.
+  // The rejection moved `next` back, so there is at least one entry to resend.
   core.appendsDue = true;
 }
 
 function accepted(core: Core, progress: Progress, message: AppendResponseMessage): void {
   const { from, index } = message;
-  // In one term a leader's log only grows, so it contains whatever it sent [B21]. A higher index means that a disk has lost entries: the
-  // follower committed some that this leader does not have. Ignore the answer; the follower stops (follower.ts).
+  // Ignore an acknowledgement past the end of the log: a leader's log never shrinks within its term [B21]. This happens only if a disk lost
+  // entries that the follower had committed. The follower detects that and stops (follower.ts).
   if (index > core.log.lastIndex) return;
   const news = progress.maybeUpdate(index);
   if (!news && !(progress.match === index && progress.state === 'probe')) return;

@@ -83,8 +83,8 @@ export class RaftLog {
     this.#entries = entries.slice(applied - compacted.index);
     this.applied = applied;
     this.handedToApply = applied;
-    // The commit index may be ahead of the entries, because it is written without waiting for them. It may also be behind: the log can prove
-    // more (see #provenCommit).
+    // Correct the stored commit index. It can be too high, because it is persisted without waiting for the entries. It can also be lower
+    // than the index that the entries imply (see #provenCommit).
     this.commit = Math.max(applied, Math.min(commit, this.lastIndex));
     this.commit = Math.max(this.commit, this.#provenCommit());
     this.handedToWrite = this.lastIndex;
@@ -119,9 +119,8 @@ export class RaftLog {
   }
 
   /**
-   * The term at `index`; undefined if it is compacted or after the end.
-   *
-   * The position before the first entry keeps its term, so that an empty log after a snapshot compares correctly [B39].
+   * Returns the term at `index`, or undefined if the index is out of range. The term of the last compacted entry is retained, so that log
+   * comparisons work even if a snapshot has emptied the log [B39].
    */
   termAt(index: number): number | undefined {
     if (index === this.compactedIndex) return this.compactedTerm;

@@ -34,7 +34,7 @@ import {
 
 const LEAVE_JOINT: ConfigChange = { changes: [], transition: 'auto', context: new Uint8Array(0) };
 
-/** The reason why `change` must not be proposed now; undefined if it may. */
+/** Returns the reason why `change` cannot be proposed now, or undefined if it is allowed. */
 export function configChangeRefusal(core: Core, change: ConfigChange): ProposeRefusal | undefined {
   if (core.pendingConfigIndex > core.log.applied || !core.hasCommittedInTerm) return 'config-pending';
   if (isJoint(core.config) && !leavesJoint(change)) return 'config-pending';
@@ -105,7 +105,7 @@ function reconfigureLeader(core: Core): void {
       known.learner = isLearner(config, id);
       continue;
     }
-    // A new member is probed at the end of the log. Its refusal shows where its log ends.
+    // Probe a new member at the end of the log. Its rejection tells the leader where the member's log ends.
     progress.set(
       id,
       new Progress({
@@ -123,14 +123,13 @@ function reconfigureLeader(core: Core): void {
   core.appendsDue = true;
   core.farewellRounds.clear();
   core.farewellKnown.clear();
-  // A smaller configuration may have a quorum for more entries.
+  // Removing voters can shrink the quorum, which may allow more entries to commit.
   advanceCommit(core);
   if (core.transferee !== NO_MEMBER && !config.voters.includes(core.transferee)) abortTransfer(core);
 }
 
 /**
- * Removes a member from replication. If possible, it gets a last append with the commit index of its removal, so that it learns why it gets no
- * more messages [B12].
+ * Stops replicating to a removed member. If possible, first sends a final append to tell the member that its removal is committed [B12].
  */
 function dismiss(core: Core, id: MemberId): void {
   const progress = core.progress.get(id) as Progress;

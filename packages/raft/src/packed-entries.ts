@@ -43,7 +43,7 @@ export class PackedEntries {
   readonly #freeSlabs: Uint8Array[] = [];
   /** Number of slabs dropped before the first one. */
   #slabsFrom = 0;
-  /** Position after all copied data. */
+  /** Position at which the next entry's data will be written. */
   #end = 0;
   #droppedIndex: number;
   #lastIndex: number;

@@ -95,9 +95,7 @@ export class Progress {
     this.#check();
   }
 
-  /**
-   * Probes where the logs agree, starting after the pending snapshot or after `match`. Set pendingSnapshot to 0 first if the snapshot failed.
-   */
+  /** Switches to the `probe` state, resuming after the pending snapshot or `match`. If the snapshot failed, clear pendingSnapshot first. */
   becomeProbe(): void {
     const snapshot = this.pendingSnapshot;
     this.#reset('probe');
@@ -138,10 +136,10 @@ export class Progress {
   }
 
   /**
-   * Notes that the member refused an append after index `rejected`. Its log may agree with this one at `hint` or before.
+   * Handles the rejection of an append whose previous index was `rejected`. `hint` is the highest index at which the logs may match.
    *
-   * Returns false for an outdated refusal, which changes nothing. Otherwise `next` has gone back, but not to `match` or below, and the caller
-   * sends again (in `replicate` after becomeProbe()).
+   * Returns false and does nothing if the rejection is stale. Otherwise lowers `next`, keeping it above `match`. The caller must then
+   * resend, calling becomeProbe() first if the state is `replicate`.
    */
   maybeDecrementTo(rejected: number, hint: number): boolean {
     if (this.state === 'replicate') {
@@ -157,16 +155,15 @@ export class Progress {
       // The rejection predates the pending snapshot, so it is stale.
       return false;
     }
-    // The refused message did not deliver its commit index.
+    // The follower ignored the commit index in the rejected append, so that index must be sent again.
     this.#commitSent = Math.min(this.#commitSent, this.next - 1);
     this.#check();
     return true;
   }
 
   /**
-   * Notes an append that starts at `next`, with `count` entries and `bytes` of data.
-   *
-   * It may be empty, as a probe or to send the commit index. With a full window it must be empty, and in `snapshot` no append may be sent.
+   * Records that an append was sent with `count` entries and `bytes` of data, starting at `next`. Empty appends serve as probes or carry
+   * the commit index. Only empty appends are allowed while the window is full, and none in the `snapshot` state.
    */
   sentEntries(count: number, bytes: number): void {
     assert(this.state !== 'snapshot', () => 'append sent while a snapshot is under way');
@@ -179,7 +176,7 @@ export class Progress {
       this.next += count;
       this.inflights.add(this.next - 1, bytes);
     }
-    // An empty append to a full window is a probe as well: wait for an answer.
+    // If the window is full, pause until the next response, even if this append was empty.
     this.probeSent = this.inflights.full();
     this.#check();
   }
@@ -199,7 +196,7 @@ export class Progress {
     return commit > this.#commitSent && this.#commitSent < this.next - 1;
   }
 
-  /** Text like in etcd-io/raft, such as "StateReplicate match=4 next=9 learner inflight=2". */
+  /** Formats the progress as etcd-io/raft does, such as "StateReplicate match=4 next=9 learner inflight=2". */
   describe(): string {
     const parts = [STATE_NAMES[this.state], `match=${this.match}`, `next=${this.next}`];
     if (this.learner) parts.push('learner');

@@ -178,7 +178,7 @@ export class Raft {
     return hasReady(this.core);
   }
 
-  /** Takes all work for the owner. Empty if hasReady() is false. */
+  /** Returns and clears all pending work. The Ready is empty if hasReady() is false. */
   ready(): Ready {
     return takeReady(this.core);
   }
@@ -195,7 +195,7 @@ export class Raft {
     if (write === undefined) return;
     core.hardStatePersisted = write.hardState;
     persistedVote(core, write.hardState);
-    // The leader counts its own copy of an entry only now (Raft thesis 10.2.1).
+    // The leader's own copy of an entry counts towards the quorum only once it is durable (Raft thesis 10.2.1).
     const own = core.role === 'leader' ? core.progress.get(core.id) : undefined;
     if (own?.maybeUpdate(core.log.persistedIndex) === true) advanceCommit(core);
   }
@@ -210,7 +210,7 @@ export class Raft {
     return applyConfigEntry(this.core, entry);
   }
 
-  /** Reports that messages to the member fail. */
+  /** Reports that the member is unreachable. */
   reportUnreachable(id: MemberId): void {
     handleUnreachable(this.core, id);
   }
@@ -233,9 +233,7 @@ export class Raft {
     core.log.compact(target);
   }
 
-  /**
-   * At the leader: the lowest index that an active member has stored, apart from members that receive a snapshot. Infinity if there is none.
-   */
+  /** Leader only: the lowest match index among active members that are not receiving a snapshot, or Infinity if there are none. */
   get slowestMatch(): number {
     let slowest = Number.POSITIVE_INFINITY;
     for (const { match, state, isActive } of this.core.progress.values()) {
@@ -337,7 +335,7 @@ export class Raft {
         becomeFollower(core, message.term, NO_MEMBER);
         return true;
       case 'pre-vote-response':
-        // A granted pre-vote has the term of the planned election, which no member has entered. A refusal has the term of its sender.
+        // Step down only on a rejection, which carries the sender's real term. A granted pre-vote just echoes the proposed term.
         if (!message.granted) becomeFollower(core, message.term, NO_MEMBER);
         return true;
       case 'append':

@@ -1,4 +1,4 @@
-/** The reads that wait until their leader has confirmed that it still leads. read-index.ts explains the rules. */
+/** Queue of reads waiting for the leader to confirm its leadership. See read-index.ts for the rules. */
 import type { MemberId } from './types.js';
 
 /** Maximum number of pending reads at a leader. Owners batch each turn's reads into one request, so they stay far below this limit. */
@@ -28,9 +28,9 @@ export class ReadQueue {
   confirmed = 0;
   /** Last round that each member has answered. */
   readonly acknowledged: Map<MemberId, number> = new Map();
-  /** Time at which rounds were sent, for the lease; one entry per tick. */
+  /** Send times of heartbeat rounds, used to compute the lease. At most one round is recorded per tick. */
   sentAt: { readonly round: number; readonly tick: number; readonly time: number }[] = [];
-  /** Time by Core.now() at which the last confirmed round was sent. */
+  /** Start of the lease: the Core.now() time at which the last confirmed heartbeat round was sent. */
   leaseFrom: number = Number.NEGATIVE_INFINITY;
 
   get full(): boolean {

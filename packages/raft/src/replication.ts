@@ -119,11 +119,11 @@ function sendSnapshot(core: Core, to: MemberId, progress: Progress): void {
   });
 }
 
-/** `readContext` is the round of reads that the answers confirm; 0 for none. */
+/** Sends heartbeats. `readContext` identifies the read round that the responses will confirm, or is 0 if there is none. */
 export function broadcastHeartbeat(core: Core, readContext: number): void {
   for (const to of core.peers) {
     const progress = core.progress.get(to) as Progress;
-    // After `match`, the member's log may differ from this one, so no higher commit index is sent.
+    // Cap the commit index at `match`, because the member's log may differ from the leader's beyond that point.
     const commit = Math.min(progress.match, core.log.commit);
     if (core.isRetiring && commit >= core.configCommit && readContext > 0 && !core.farewellRounds.has(to)) {
       core.farewellRounds.set(to, readContext);

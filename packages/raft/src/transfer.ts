@@ -67,7 +67,7 @@ export function abortTransfer(core: Core): void {
   core.transferElapsed = 0;
 }
 
-/** Handles a heartbeat's answer at a removed leader: the member may now know of the removal. */
+/** Handles a heartbeat response at a removed leader, recording whether the sender has learned of the removal. */
 export function acknowledgeFarewell(core: Core, from: MemberId, round: number): void {
   if (!core.isRetiring) return;
   const farewellRound = core.farewellRounds.get(from);

@@ -11,7 +11,7 @@ export type MemberId = number;
 /** No member: no leader is known, or no vote was given. */
 export const NO_MEMBER: MemberId = 0;
 
-/** `normal`: data of the owner. `config`: an encoded ConfigChange, which the core interprets. */
+/** A `normal` entry contains application data. A `config` entry contains an encoded ConfigChange, which the core interprets. */
 export type EntryType = 'normal' | 'config';
 
 /** One entry of the replicated log. Never modify `data`: the log, the disk and the network share it. */
@@ -68,11 +68,11 @@ export type SingleChange = {
 export interface ConfigChange {
   readonly changes: readonly SingleChange[];
   /**
-   * `auto`: joint only when needed, and ended by the leader. `joint-implicit`: always joint, ended by the leader. `joint-explicit`: joint until
-   * an empty change.
+   * Controls joint consensus. `auto` uses a joint configuration only when needed; the other two always do. The leader leaves the joint
+   * configuration automatically, except with `joint-explicit`, where the application must propose an empty change.
    */
   readonly transition: 'auto' | 'joint-implicit' | 'joint-explicit';
-  /** Data of the owner, such as the member's name and addresses. */
+  /** Application data, such as the member's name and addresses. */
   readonly context: Uint8Array;
 }
 
@@ -100,8 +100,8 @@ export interface AppendMessage extends MessageBase {
 }
 
 /**
- * Follower to leader. Accepted: `index` is the last index known to match. Rejected: `index` is the refused previousIndex, and the hint is a
- * position where the logs may agree (Raft paper 5.3).
+ * A follower's response to an append. On success, `index` is the last index known to match. On rejection, `index` is the append's
+ * previousIndex, and the hint is a position where the logs may match (Raft paper 5.3).
  */
 export interface AppendResponseMessage extends MessageBase {
   readonly type: 'append-response';
@@ -209,7 +209,7 @@ export interface ReadState {
  * Duty 3 need not wait for duty 2: committed entries may be applied before they are durable here.
  */
 export interface Ready {
-  /** Ascending from 1; the argument of persisted(). */
+  /** Sequence number, starting at 1. Pass it to persisted(). */
   readonly id: number;
   /** Undefined if unchanged. */
   readonly softState: SoftState | undefined;
@@ -268,7 +268,7 @@ export interface RaftStatus {
   readonly progress: readonly ProgressStatus[];
 }
 
-/** State from which a member starts: all zero and empty for a new one, else what its log and snapshot contain. */
+/** A member's state at startup, recovered from its log and snapshot. All fields are zero or empty for a new member. */
 export interface InitialState {
   readonly hardState: HardState;
   /** Position of the state machine. */

@@ -1,19 +1,19 @@
 /**
- * Writes that the owner has begun and not reported as durable yet, oldest first.
+ * Tracks log writes in flight, oldest first.
  *
- * Each write knows the last index of the current log that it makes durable. When the log is truncated, all writes in flight lose the indexes
- * after that point, so a write never counts for entries that a later one replaces.
+ * Each write records the last log index that it will make durable. Truncating the log caps that index for every write in flight, so a
+ * completed write never marks replaced entries as durable.
  *
- * Comparing the index and term of a finished write with the log would be wrong. Say entries 3 and 4 of term 1 are being written. Another leader
- * replaces them by 3 of term 2, and a third one restores 3 and 4 of term 1. The first write then matches the log, although the second one still
- * removes entry 4 from the disk. (etcd-io/raft describes this at newStorageAppendRespMsg.)
+ * Comparing a completed write's index and term with the log would have an ABA problem. Suppose entries 3 and 4 of term 1 are being written.
+ * A second leader replaces them with entry 3 of term 2, and a third leader restores them. The first write now matches the log, but the
+ * pending second write will still remove entry 4 from disk. (See newStorageAppendRespMsg in etcd-io/raft.)
  */
 import { assert } from './assert.js';
 import type { HardState } from './types.js';
 
 export interface Write {
   readonly id: number;
-  /** Tick at which the write began, to notice a disk that hangs. */
+  /** Tick at which the write began, used to detect a stalled disk. */
   readonly tick: number;
   /** Hard state that this write makes durable. */
   readonly hardState: HardState;

@@ -34,7 +34,7 @@ const FOUNDING = { index: 1, term: 1 } as const;
 const SETTINGS_DEFAULT: Omit<RaftConfig, 'id'> = {
   electionTicks: 10,
   heartbeatTicks: 1,
-  // The longest election timeout, so that members campaign only when a test says so or 2 x electionTicks pass.
+  // Always pick the longest election timeout, so that members campaign only on request or after about 2 x electionTicks.
   random: (bound) => bound - 1,
   appendBytesMax: 1_048_576,
   inflightMessagesMax: 256,
@@ -153,7 +153,7 @@ export class Cluster {
     this.network.push({ message: { type: 'install-snapshot', from, to, term, snapshot: state.metadata }, state });
   }
 
-  /** Drops a message. The sender learns of it only for snapshots. */
+  /** Drops a message. The sender is notified only if the message is a snapshot. */
   lose(message: Message): void {
     const sender = this.members.get(message.from);
     if (message.type !== 'install-snapshot' || sender?.up !== true) return;
@@ -230,7 +230,7 @@ export class Cluster {
     for (; this.#commitMax < raft.commit; this.#commitMax++) {
       const { log } = raft.core;
       const index = this.#commitMax + 1;
-      // Entries in a snapshot were committed and seen before the snapshot was made.
+      // A newly committed entry cannot be compacted yet: this check sees every entry before a snapshot includes it.
       assert(
         index > log.compactedIndex,
         () => `C4 ${index} was committed by nobody, but n${raft.id} has a snapshot of it`,

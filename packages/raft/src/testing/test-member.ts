@@ -1,6 +1,6 @@
 /**
- * A member of a test cluster: a core with an owner that carries out its duties one by one. Its disk loses unfinished writes in a crash, and its
- * state machine is the list of applied entries.
+ * A test cluster member: a Raft core whose sends, writes and applies are run step by step. A crash loses unfinished writes. The state
+ * machine is simply the list of applied entries.
  */
 import { assert } from '../assert.js';
 import { EMPTY_CONFIG } from '../config-change.js';
@@ -176,10 +176,10 @@ export class TestMember {
 
   /** Saves a snapshot of the applied state and drops the log up to `index`. */
   compact(index: number): void {
-    // A received snapshot that the next Ready will report replaces this state anyway.
+    // Skip compaction if a received snapshot is about to replace the state.
     if (this.raft.appliedIndex !== this.appliedIndex) return;
     const state = this.machineState();
-    // The log on disk begins after the snapshot, which must not contain entries that are still being written.
+    // Save the snapshot only if no writes are in flight; otherwise it could overlap entries that reach the disk later.
     if (index === state.metadata.index && this.writing.length === 0) {
       this.disk.snapshot = state;
       this.disk.entries = this.disk.entries.filter((entry) => entry.index > index);

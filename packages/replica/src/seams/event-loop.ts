@@ -4,7 +4,7 @@ export interface EventLoop {
   next(run: () => void): void;
   /** Calls `run` once, after every input that has already arrived. */
   soon(run: () => void): void;
-  /** Makes a stopped timer. */
+  /** Creates a timer without starting it. */
   timer(run: () => void): Timer;
 }
 

@@ -1,4 +1,4 @@
-/** Globals of every JavaScript platform, for the packages' pure folders, which are compiled without the types of Node.js and the DOM. */
+/** Declares globals that every JavaScript runtime has. Platform-independent code is compiled without Node.js and DOM types. */
 
 declare class TextEncoder {
   encode(text: string): Uint8Array<ArrayBuffer>;

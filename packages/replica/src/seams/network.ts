@@ -38,8 +38,8 @@ export interface NetworkInput {
   /** A connection to the peer was lost or could not be made: frames in its queue may be lost. */
   unreachable(peer: number): void;
   /**
-   * A peer introduced itself, with the address where it takes connections and the highest version that it knows
-   * (wire/versions.ts). This member may not know the peer yet.
+   * Called on a peer's handshake with its listen address and highest supported protocol version (wire/versions.ts). The peer may not be a
+   * known member yet.
    */
   introduced(peer: PeerAddress, version: number): void;
   /** A peer has permanently rejected this member. `removed` means removal from the cluster. `why` is a human-readable explanation. */

@@ -1,4 +1,4 @@
-/** The Random seam: named streams, so that one more draw from one stream does not change the numbers of the others. */
+/** The Random seam: independent, named random number streams. Drawing from one stream does not affect the others. */
 export interface Random {
   /** The stream of that name; the same name gives the same stream. */
   stream(name: string): RandomStream;

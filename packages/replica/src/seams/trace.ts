@@ -52,7 +52,7 @@ export interface TraceEvents {
   'certificates-changed': { expireAt: string };
   /** A certificate expires in less than two weeks, or has already expired. */
   'certificate-expires': { file: string; expireAt: string; isOver: boolean };
-  /** New files cannot be used, and the old certificates stay in use. */
+  /** Reloading the certificate files failed. The old certificates remain in use. */
   'certificates-refused': { reason: string };
   /** An incoming connection was rejected because of its certificate. */
   'tls-refused': { remote: string; reason: string };

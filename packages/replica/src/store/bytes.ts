@@ -29,7 +29,7 @@ export class StoreVersionError extends StoreCodecError {
   }
 }
 
-/** The bytes end too early. The reader of a stream that is still arriving waits for more. */
+/** Thrown if the input is truncated. A streaming reader catches this error and waits for more bytes. */
 export class StoreTruncatedError extends StoreCodecError {
   /** Lower bound on the number of missing bytes. */
   readonly missingBytes: number;
@@ -74,7 +74,7 @@ export function flagBit(name: string, option: boolean | undefined, bit: number):
   return 0;
 }
 
-/** Wraps what an encoder throws when an untyped caller gives it a value of the wrong type. */
+/** Converts any error to a StoreCodecError, such as the TypeError caused by encoding a value of the wrong type. */
 export function asCodecError(error: unknown): StoreCodecError {
   if (error instanceof StoreCodecError) return error;
   return new StoreCodecError(error instanceof Error ? error.message : 'it cannot be read', { cause: error });

@@ -1,5 +1,5 @@
 /**
- * Commands as bytes, for the log and for forwarding to the leader.
+ * Binary encoding of commands, used in the log and for forwarding to the leader.
  *
  *     format version u8 | 0, or 1 and three varints: the limits | operation
  *     operations on keys: operation-codec.ts
@@ -8,14 +8,14 @@
  *     version 3       flags u8: LIMITS, TIMED, and AUTHOR or BY_SYSTEM | cluster time u64, if TIMED | the limits
  *                     | operation, or kind u8 and a change of auth/codec.ts | the author, if AUTHOR
  *
- * Encoding refuses everything that decoding would refuse, so the log never holds an unreadable command.
+ * The encoder rejects everything that the decoder would reject, so the log never contains an unreadable command.
  *
  * Version 3 is written only for commands that have an author or that earlier versions lack, such as puts with an update. To add a command,
  * assign the next kind and extend THIRD_KINDS, writeThird() and readThird(). refusalOf() in replica/upkeep/cluster-version.ts rejects the
  * command until the cluster is at version 3.
  *
- * A command that this list does not have needs a new format version. An entry of a known version that cannot be read is an error on which
- * all members agree. An entry of an unknown version stops the member, because other members may be able to apply it.
+ * Commands not listed above need a new format version. A malformed entry of a known version produces the same error on every member. An
+ * entry of an unknown version stops the member, because other members may be able to apply that entry.
  */
 import { INT64_BYTES, VARINT_BYTES_MAX } from '../codec/integers.js';
 import type { Platform } from '../seams/platform.js';
@@ -60,8 +60,8 @@ const COMMAND_HEAD_BYTES = 2;
 const LIMITS_BYTES_MAX = 3 * VARINT_BYTES_MAX;
 
 /**
- * Throws a StoreCodecError for a command that decodeCommand() would refuse, such as one with an unsafe integer. Lease and alarm operations
- * must have no limits, because their time has a fixed offset.
+ * Encodes a command. Throws a StoreCodecError if the result could not be decoded, for example because of an unsafe integer. Lease and alarm
+ * commands must not set `limits`, which would shift their timestamp from its fixed offset.
  */
 export function encodeCommand(platform: Platform, command: Command): Uint8Array {
   try {

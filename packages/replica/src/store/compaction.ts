@@ -1,18 +1,17 @@
 /**
- * The sweep: frees, in slices of bounded work, the memory of versions that compaction and later writes have made useless.
+ * The sweep: incremental garbage collection of versions that compaction and later writes have made obsolete.
  *
- * A pass visits all keys in order. It cuts off the versions that compaction has dropped, moves the records of sparse slabs (slabs.ts) into
- * fresh ones, and removes keys of which only a dropped tombstone is left. Any command may run between two slices: a pass keeps only its
- * current key and, in a chain too long for one slice, its current version.
+ * A pass visits all keys in order. It detaches compacted versions, moves records out of sparse slabs (slabs.ts), and removes keys that have
+ * only a compacted tombstone left. The pass runs in bounded slices, and any command may run in between. Its only state is the current key
+ * and, within a long version chain, the current version.
  *
- * The progress of a pass is invisible. Reads never go below the compacted revision, and all readers of history ask Versions.visibleBelow().
- * A chain is cut at `trimRevision`, the lowest compacted revision of the store and its frozen views, so no view can see what is cut off. A
- * view that is never released therefore keeps history in memory.
+ * Readers cannot observe the sweep: they never read below the compacted revision, and they traverse history with Versions.visibleBelow().
+ * Chains are trimmed at `trimRevision`, the lowest compacted revision of the store and its frozen views. A view that is never released
+ * therefore pins history in memory.
  *
- * When a cut-off version may be freed: no reader looks below the newest version at its compacted revision, and the cut is there or lower.
- * The only exception is a tombstone at that very position: leaves of frozen trees and streams of frozen views may refer to it, and read its
- * revision to see that it is dropped. So tombstones wait until all views that exist now are released, and all other versions are freed at
- * once.
+ * Most detached versions are freed immediately, because a reader stops at the newest version at or below its compacted revision. If that
+ * version is a tombstone, however, a frozen view may still read its revision to learn that it was compacted. Tombstones are therefore freed
+ * only after all current views are released.
  */
 import { Cursor } from './cursor.js';
 import { KEY_OVERHEAD_BYTES, type Keyspace, VERSION_OVERHEAD_BYTES } from './keyspace.js';
@@ -63,8 +62,8 @@ export class Sweeper {
   }
 
   /**
-   * Does one slice of about `keysMax` keys; true if there is more to do now. `trimRevision`: the lowest compacted revision of all readers.
-   * `oldestView`: the number of the oldest view's freeze, counted from 1, or infinity.
+   * Sweeps about `keysMax` keys and returns true if more work is ready. `trimRevision` is the lowest compacted revision among all readers.
+   * `oldestView` is the freeze number (from 1) of the oldest unreleased view, or Infinity if there is none.
    */
   sweep(keysMax: number, trimRevision: number, oldestView: number): boolean {
     this.#budget = keysMax;

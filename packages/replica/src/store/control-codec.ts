@@ -1,5 +1,5 @@
 /**
- * Lease and alarm operations as bytes: a part of the command format (command-codec.ts).
+ * Binary encoding of lease and alarm operations, part of the command format (command-codec.ts).
  *
  *     lease-grant   kind u8 | time u64 | lease int64 | ttl signed
  *     lease-renew   kind u8 | time u64 | lease int64
@@ -7,8 +7,8 @@
  *     lease-revoke  kind u8 | lease int64
  *     alarm         kind u8 | 0 activate, 1 deactivate | 1 no-space, 2 corrupt | member varint
  *
- * These commands have no limits, so the time of the first three is always at TIME_OFFSET. The leader overwrites it there (stampTime) in
- * commands that another member has encoded, without decoding them. Commands on keys have a time only with the flag TIMED, right after it.
+ * These commands never carry write limits, so the timestamp is always at TIME_OFFSET. This lets the leader stamp a forwarded command
+ * without decoding it (stampTime). Key commands have a timestamp only if TIMED is set; it then follows the flags byte.
  */
 import { INT64_BYTES, VARINT_BYTES_MAX, writeU64 } from '../codec/integers.js';
 import { type ByteReader, type ByteWriter, codeOf, StoreCodecError, unreachable } from './bytes.js';
@@ -38,7 +38,7 @@ const FLAGGED_TIME_OFFSET = 2;
 export const TIME_MS_MAX: number = 2 ** 52;
 
 const ALARM_ACTIONS: readonly AlarmOperation['action'][] = ['activate', 'deactivate'];
-/** In the order of their numbers in etcd's API, from 1. */
+/** Alarm kinds, ordered by their numbers in etcd's API, starting at 1. */
 const ALARM_KINDS: readonly AlarmKind[] = ['no-space', 'corrupt'];
 
 /** Writes the leader's cluster time into an encoded command. False if the command has no time. */
@@ -58,7 +58,7 @@ export function carriesTime(data: Uint8Array): boolean {
   if (isFlagged(data)) return data.length >= FLAGGED_TIME_OFFSET + INT64_BYTES;
   const kind = data[TIME_OFFSET - 1] ?? 0;
   const isTimed = kind >= KIND_LEASE_GRANT && kind <= KIND_LEASE_EXPIRE;
-  // With an author, the command is of version 3, and the author comes last.
+  // The timestamp has the same offset in version 3 commands, because the author is encoded last.
   const isPlain = data[0] === COMMAND_FORMAT_VERSION && data[1] === 0;
   const isAuthored = data[0] === THIRD_VERSION && ((data[1] ?? 0) & LIMITS) === 0;
   return isTimed && (isPlain || isAuthored) && data.length >= TIME_OFFSET + INT64_BYTES;

@@ -1,13 +1,11 @@
 /**
- * Cluster time, leases and alarms: the part of the state that is not keys.
+ * The store's non-key state: cluster time, leases and alarms.
  *
- * Cluster time is a clock in milliseconds inside the replicated state. Only the time stamps of commands move it, also those of refused
- * commands, and never back; while the whole cluster is down, it stops. The leader writes its estimate of the present time into each command
- * (stampTime).
+ * Cluster time is a replicated, monotonic clock in milliseconds. Only command timestamps advance it, including those of rejected commands,
+ * so it stops while the whole cluster is down. The leader stamps commands with its estimate of the current time (stampTime).
  *
- * A lease's deadline is the cluster time at its grant or renewal plus its time to live. A lease lives until a `lease-expire` command names
- * it after its deadline, so a renewal that comes first saves it. A leader that is late or deposed cannot end a lease that was renewed
- * meanwhile.
+ * A lease's deadline is the cluster time of its last grant or renewal plus its TTL. The lease expires only when a `lease-expire` command
+ * for it is applied after the deadline. A slow or deposed leader therefore cannot expire a lease that has since been renewed.
  *
  * A renewal adds some slack to the deadline. During the slack period, the server answers further renewals of the lease without a command,
  * so that clients which renew in quick succession do not fill the log.
@@ -52,7 +50,7 @@ export interface ControlState {
   readonly timeMs: number;
   /** Sorted by member, then by kind. */
   readonly alarms: readonly Alarm[];
-  /** In the order of their grants. */
+  /** Leases in the order in which they were granted. */
   readonly leases: FrozenGrants;
   readonly auth: AuthState;
   /** See auth/authors.ts. */

@@ -1,6 +1,6 @@
 /**
- * Leases in the order of their grants, for snapshots. They are in blocks, and a block is copied before its first change after a freeze. So
- * freezing a million leases copies a pointer per block, in microseconds.
+ * Keeps leases in grant order, for snapshots. Leases are stored in copy-on-write blocks, so a freeze copies only one pointer per block and
+ * takes microseconds even for a million leases.
  */
 import type { LeaseInfo } from './types.js';
 
@@ -10,7 +10,7 @@ export class GrantBlock {
   /** The slot of a lease that has ended is undefined. */
   infos: (LeaseInfo | undefined)[] = [];
   live = 0;
-  /** Freeze count when `infos` was created or last copied. After a later freeze, a frozen view shares the array. */
+  /** The freeze count when `infos` was created or copied. If the count has since grown, copy the shared array before writing. */
   edition: number;
 
   constructor(edition: number) {

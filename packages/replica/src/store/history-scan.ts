@@ -14,7 +14,7 @@ import { isTombstone, NO_VERSION, type Version } from './versions.js';
 export interface HistoryScan {
   /** The last revision whose events have been returned. */
   readonly revision: number;
-  /** Whether compaction has passed the scan: next() then returns undefined. */
+  /** True if the scan's next revision has been compacted, in which case next() returns undefined. */
   readonly isCompacted: boolean;
   /**
    * Scans about `versionsMax` changes and returns the events within the key range, possibly none. Returns undefined when the scan is
@@ -91,7 +91,7 @@ class Scan implements HistoryScan {
       : { type: 'put', keyValue: this.#record.keyValue(key, version, false), previous };
   }
 
-  /** The key's value at the revision before; undefined if that is compacted [E21]. */
+  /** Returns the key's value before this change, or undefined if the previous revision has been compacted [E21]. */
   #before(key: Key, version: Version, revision: number): KeyValue | undefined {
     if (revision < this.#store.compactRevision) return undefined;
     const { versions } = this.#record;

@@ -36,7 +36,7 @@ export function checkKeyspace(
   const attached = keyspace.leases.attached();
   const marked: Node[] = [];
   checkNode(keyspace.tree.root, undefined, undefined, marked, (key, head) => {
-    // A key under a deletion mark may still name an ended lease, which detached all its keys at once. Treat such a key as attached.
+    // A lazily deleted key may still refer to a lease that has ended. Treat the key as attached, so that the lease check passes.
     if (marked.length > 0 && !attached.has(key)) attached.set(key, leaseOf(head, record));
     checkChain(key, head, revision, account);
     checkLease(key, head, attached, account.record);
@@ -44,7 +44,7 @@ export function checkKeyspace(
   });
   check(attached.size === 0, 'no lease holds a key that does not name it');
   keyspace.leases.check();
-  // Reading the index would open the marked nodes, and a check must not change what it checks.
+  // Skip this check while lazy deletions are pending: reading the index would expand them and so modify the tree.
   if (marked.length === 0) checkChanges(keyspace, compactRevision, changes);
   for (const chain of detached) {
     for (let version = chain; version !== NO_VERSION; version = versions.previous(version)) {

@@ -1,6 +1,6 @@
 /**
- * The keys with everything that belongs to them: the tree, versions, slabs, leases and the index of changes. Each change here updates all
- * of them and the estimates of memory. Revisions and checks are the callers' duty.
+ * Owns the key tree, versions, slabs, leases and change index, and keeps them and the memory estimates consistent. Callers are responsible
+ * for validation and for assigning revisions.
  */
 import type { Platform } from '../seams/platform.js';
 import { Leases } from './leases.js';
@@ -11,9 +11,9 @@ import { Tree } from './tree.js';
 import { type Key, type KeyValue, type LeaseId, NO_LEASE } from './types.js';
 import { isTombstone, NO_VERSION, ROW_BYTES, type Version, Versions } from './versions.js';
 
-/** Estimated bytes of a key besides its chars: a string's header, and two slots of a leaf that is two thirds full. */
+/** Estimated overhead per key in bytes: a string header plus two leaf slots, assuming leaves are two-thirds full. */
 export const KEY_OVERHEAD_BYTES = 40;
-/** Bytes of a version besides its record. Free rows of a page are not counted. */
+/** Overhead per version in bytes, excluding its record and any unused rows in the version table. */
 export const VERSION_OVERHEAD_BYTES: number = ROW_BYTES;
 
 export class Keyspace {
@@ -28,7 +28,7 @@ export class Keyspace {
   bytes = 0;
   /** The part of `bytes` for history: old versions and deleted keys. */
   historyBytes = 0;
-  /** Running totals of charge(), so that a transaction rollback can preserve these amounts. */
+  /** Total bytes added by charge(). Tracked separately because a transaction rollback must not undo these amounts. */
   chargedBytes = 0;
   chargedHistoryBytes = 0;
 

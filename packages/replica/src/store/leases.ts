@@ -94,7 +94,7 @@ export class Leases {
     return this.keysNow(lease).size;
   }
 
-  /** A range with all keys of the lease; undefined if there are none. */
+  /** Returns a range that covers all of the lease's keys, or undefined if the lease has no keys. */
   span(lease: LeaseId): KeyRange | undefined {
     const found = this.#byId.get(lease);
     if (found === undefined || found.keys.size === 0) return undefined;

@@ -83,7 +83,7 @@ export class StoreLoader<Store> {
   }
 }
 
-/** Puts the items of a stream into a keyspace. */
+/** Loads the items of a snapshot stream into a keyspace. */
 class Content implements StateSink {
   readonly #keyspace: Keyspace;
   readonly tree: TreeBuilder = Tree.builder();

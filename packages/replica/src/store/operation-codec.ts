@@ -56,7 +56,7 @@ const COMPARE_TARGET_FACTOR = 32;
 const SORT_ORDERS: readonly SortOrder[] = ['none', 'ascending', 'descending'];
 const SORT_TARGETS: readonly SortTarget[] = ['key', 'version', 'create', 'mod', 'value'];
 const COMPARE_RESULTS: readonly CompareResult[] = ['equal', 'greater', 'less', 'not-equal'];
-/** In the order of their codes, from 1. */
+/** Ordered by their codes in the binary format, starting at 1. */
 const COMPUTATIONS: readonly Computation[] = ['increment', 'append', 'merge'];
 const COMPARE_TARGETS: readonly Compare['target'][] = ['version', 'create', 'mod', 'value', 'lease'];
 
@@ -98,7 +98,7 @@ export function operationBytesMax(operation: Operation | CompactOperation): numb
   }
 }
 
-/** Sizes a put tightly: puts make up most of the log, and their buffers stay in memory at the allocated size. */
+/** Returns a tight bound on a put's encoded size. Puts make up most of the log, so oversized buffers would waste memory. */
 function putBytes({ key, value, lease, update }: PutOperation): number {
   const leaseBytes = (lease === NO_LEASE ? 0 : INT64_BYTES) + (update === undefined ? 0 : 1 + VARINT_BYTES_MAX);
   const valueBytes = lengthOf(value);

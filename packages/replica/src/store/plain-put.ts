@@ -58,7 +58,7 @@ export class PlainPutReader {
     return true;
   }
 
-  /** Undefined unless bytes[start, end) are exactly one author. */
+  /** Decodes the author in bytes[start, end). Returns undefined if the bytes are not exactly one author. */
   #readAuthor(bytes: Uint8Array, start: number, end: number): NamedAuthor | undefined {
     const length = readVarint(bytes, start, end);
     if (length < 0) return undefined;

@@ -10,13 +10,13 @@
  * A mark is expanded lazily into tombstones, one level at a time, on the first descent into the node (opened() in tree.ts). The deletion is
  * therefore atomic and blocks no reader. Invariants:
  *
- * - A marked node has no live keys, and its arrays belong to the node that it stands for, which frozen views from before may still read.
+ * - A marked node has no live keys, and shares its arrays with the node that it replaced, which older frozen views may still read.
  * - Nobody reads the arrays of a marked node, and it is never copied: views that share the node also share the tombstones.
- * - Opening a node changes no answer. It only updates the memory estimates and detaches keys from their leases.
+ * - Opening a node does not affect read results. It only updates the memory estimates and detaches keys from their leases.
  * - The index of changes has one entry for the whole deletion. DeletionWalk finds the deleted keys in the tree, in key order.
  *
- * expand() opens all nodes in the background, so that the estimate of the history's memory becomes exact, and compaction can free it. It also
- * lists the deleted keys, so that reading them stays fast when new keys are inserted between them.
+ * expand() opens all marked nodes in the background, so that the memory estimate becomes exact and compaction can free the history. It also
+ * records the deleted keys, so that iterating over them stays fast after new keys are inserted into the range.
  */
 import { Cursor, EVERY_KEY_FROM, isBeforeEnd } from './cursor.js';
 import { KEY_OVERHEAD_BYTES, type Keyspace, VERSION_OVERHEAD_BYTES } from './keyspace.js';
@@ -62,7 +62,7 @@ export class RangeDeletion implements Mark, ManyChanges {
     changes.pushDeletion(this);
   }
 
-  /** Deletes the keys of the range below `source`, whose keys are in [low, high). Returns `source`, or its copy if a view may share it. */
+  /** Applies the deletion to the subtree `source`, which spans [low, high). Returns `source`, or a copy if a frozen view may share it. */
   #cut(source: Node, edition: number, low: Key | undefined, high: Key | undefined): Node {
     if (source.live === 0) return source;
     const node = source.edition === edition ? source : source.copy(edition);

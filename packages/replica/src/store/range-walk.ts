@@ -1,11 +1,11 @@
 /**
- * Visits the results of a range one after another, by the rules [E1] to [E6], without an object for each.
+ * Iterates over the results of a range request without allocating an object per result. Implements rules [E1] to [E6].
  *
- * step() does a short piece of work: it visits a key, or sorts a result. So a caller can stop after any step, and go on in a later turn if
- * it has called keep() in the first one. `work` tells how long the steps have taken.
+ * Each step() visits one key or sorts one result, and `work` accumulates the cost. The caller can pause after any step. To resume in a
+ * later event loop turn, call keep() in the turn that created the walk.
  *
- * A kept walk reads a frozen view, which keeps the history from compaction. After a compaction the store reads the rest of the results
- * ahead (results-ahead.ts), and releases the view.
+ * After keep(), the walk reads from a frozen view, which pins history in memory. If a compaction happens, the store buffers the remaining
+ * results (results-ahead.ts) and releases the view.
  *
  *     in the order of keys      visit keys until the limit is reached, then count the others
  *     in another order          visit all keys and select results (selection.ts), sort them, return them
@@ -77,7 +77,7 @@ export class RangeWalk {
     this.#cursor = new Cursor(view.root, operation.key, this.#isLatest);
     if (!this.#isLatest && (countOnly || limit > 0)) this.#knownCount = view.countAt?.(operation);
     this.#isSelecting = !countOnly && (sortTarget !== 'key' || sortOrder === 'descending');
-    // Without an explicit order etcd sorts only the first `limit` + 1 keys by the target.
+    // If no sort order is given, etcd takes the first `limit` + 1 keys and sorts only those by `sortTarget`.
     const isCutFirst = sortOrder === 'none' && !this.#hasFilters;
     this.#offersMax = isCutFirst ? this.#limit + 1 : Number.POSITIVE_INFINITY;
     const selectedMax = isCutFirst ? this.#offersMax : this.#limit;

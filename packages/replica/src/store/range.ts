@@ -42,11 +42,11 @@ function neverKept(): never {
 
 /** Limits that keep a slice to about a millisecond: SLICE_STEPS walk steps and SLICE_BYTES of returned keys and values. */
 export const SLICE_STEPS = 1000;
-/** A walk of up to this many steps costs no more than an ordinary request. */
+/** A range read of at most this many steps is as cheap as an ordinary request. */
 export const FEW_STEPS = 128;
 const SLICE_BYTES = 256 * 1024;
 
-/** The next results of a walk, perhaps none. */
+/** Returns the walk's next batch of results, which may be empty. */
 export function nextSlice(walk: RangeWalk, stepsMax: number = SLICE_STEPS): readonly KeyValue[] {
   const keyValues: KeyValue[] = [];
   let bytes = 0;
@@ -61,7 +61,7 @@ export function nextSlice(walk: RangeWalk, stepsMax: number = SLICE_STEPS): read
 
 /** A range that is read in slices from a frozen view. */
 export interface RangeInSlices {
-  /** The next key-values, perhaps none. Call it until `isDone`. */
+  /** Returns the next batch of key-values, which may be empty. Call repeatedly until `isDone`. */
   next(): readonly KeyValue[];
   readonly isDone: boolean;
   /** As in a RangeResponse. Valid once `isDone`. */

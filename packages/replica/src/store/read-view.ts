@@ -5,7 +5,7 @@ import type { AheadMemory } from './results-ahead.js';
 import { type Node, rank } from './tree.js';
 import type { KeyRange, RangeOperation } from './types.js';
 
-/** The state to read: the latest, a frozen one, or the one within a transaction. */
+/** The state that a read sees: the current state, a frozen view, or the intermediate state of a transaction. */
 export interface ReadView {
   readonly root: Node;
   readonly record: RecordReader;

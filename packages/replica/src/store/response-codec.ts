@@ -38,7 +38,7 @@ const KIND_AUTH = 10;
 const PREVIOUS = 1;
 const VALUE = 2;
 
-/** Bytes of a response without its items, and of a key-value without key and value. */
+/** Size overheads in bytes: per response, excluding its items, and per key-value, excluding the key and value. */
 const RESPONSE_BYTES_MAX = 2 + 3 * VARINT_BYTES_MAX;
 const KEY_VALUE_BYTES_MAX = 1 + 5 * VARINT_BYTES_MAX + INT64_BYTES;
 const KEY_VALUE_BYTES_MIN = 6;

@@ -1,19 +1,19 @@
 /**
- * All changes since the last compaction, in order. Watchers catch up from it: asking the tree for changes would mean searching the versions
- * of all keys, while this takes a binary search.
+ * An ordered index of all changes since the last compaction. Watchers use it to catch up with a binary search instead of scanning every
+ * key's versions.
  *
- * An entry is a key, its Version and its revision, in chunks of parallel arrays: 16 bytes a change. Entries are ordered by (modRevision,
- * order, key), because the operations of a command run in order, and each deletes its keys in order.
+ * Each entry has a key, a Version and a revision, stored in chunks of parallel arrays at 16 bytes per change. Entries are sorted by
+ * (modRevision, order, key), which is the order in which commands make changes.
  *
- * Compaction removes the entries below its revision, so that they keep no memory that the sweep frees. If that revision itself has changed
- * a key several times, only the last change stays visible, but the index has the others until the next compaction: ask isCurrentAt().
+ * Compaction removes the entries below its revision, so that they do not pin memory. If a key changed several times at exactly the
+ * compacted revision, only the last change remains visible. The hidden changes stay in the index until the next compaction; filter them out
+ * with isCurrentAt().
  *
- * The deletion of a large range has one entry, whose version is the negative number of the deletion. A cursor finds its keys in the tree
+ * A large range deletion is a single entry whose version field is the deletion's id, negated. Cursors look up the deleted keys in the tree
  * (range-deletion.ts).
  *
- * The sweep may have freed the versions of the hidden changes at the compacted revision, but no other version in the index. So a version
- * above that revision may be dereferenced, while a version at that revision may only be compared. A reused row cannot be mistaken for the
- * old version, because it has a later revision.
+ * The sweep may have freed the versions of hidden changes, but no others in the index. Version handles at the compacted revision may
+ * therefore only be compared, never dereferenced. A reused handle cannot be mistaken for the old version, because its revision is later.
  */
 
 import { EVERY_KEY_FROM } from './cursor.js';
@@ -51,8 +51,8 @@ export class Chunk {
   // Preallocated, because growing the array costs 50% more. Copying a template is faster than Array.from().
   readonly keys: (Key | undefined)[] = EMPTY_CHUNK.slice();
   /**
-   * Two numbers for each change: its version (NO_VERSION after the last one), and the distance of its revision from the first. The revision
-   * is kept here too, because the sweep may have freed the version: see isCurrentAt().
+   * Two integers per change: the version (NO_VERSION marks the end) and the revision relative to `firstRevision`. The revision is
+   * duplicated here because the sweep may have freed the version: see isCurrentAt().
    */
   readonly #ints: Int32Array;
   /** At most CHUNK_CHANGES, except in a loaded index, where all changes of a revision are in one chunk. */
@@ -191,7 +191,7 @@ export class RevisionIndex {
   }
 
   #find(revision: number): { readonly chunk: number; readonly index: number } {
-    // The last chunk that starts before `revision` contains the first change at or above it, or the next chunk starts with that change.
+    // Find the last chunk that starts before `revision`. The target is either in that chunk or at the start of the next.
     let low = 0;
     let high = this.#chunks.length;
     while (low < high) {

@@ -17,7 +17,7 @@ const COMPARED_BYTES_PER_STEP = 512;
 export class Selection {
   /** Number of selected results. */
   size = 0;
-  /** Work of comparing values, in steps of a walk. */
+  /** Accumulated cost of value comparisons, in the units of RangeWalk.work. */
   work = 0;
   readonly #record: RecordReader;
   readonly #compare: NonNullable<ReadView['compare']>;

@@ -47,7 +47,7 @@ export const CRC_BYTES = 4;
 const HEADER_BYTES_MAX = SNAPSHOT_MAGIC.length + 1 + 5 * VARINT_BYTES_MAX;
 const LEASE_BYTES_MAX = INT64_BYTES + 1 + 2 * VARINT_BYTES_MAX;
 const TRAILER_BYTES_MAX = 1 + 2 * VARINT_BYTES_MAX;
-/** Bytes of a version without its record: revision, and flags and order of a tombstone. */
+/** Encoded overhead per version in bytes: the revision, plus the flags and order if the version is a tombstone. */
 const VERSION_BYTES_MAX = 1 + 2 * VARINT_BYTES_MAX;
 /** Bytes hashed per slice: about half a millisecond of work. */
 const HASH_SLICE_BYTES = 256 * 1024;
@@ -78,7 +78,7 @@ class EntryStream {
   #key: Key | undefined;
   /** The next version to write. NO_VERSION during a search and at the end of the stream. */
   #version: Version = NO_VERSION;
-  /** The next version of the cursor's key that the search visits; NO_VERSION means the newest. */
+  /** Where the search resumes in the current key's version chain. NO_VERSION means that it starts at the newest version. */
   #older: Version = NO_VERSION;
   isDone = false;
   entries = 0;
@@ -365,8 +365,9 @@ export interface HashInSlices {
 }
 
 /**
- * Hashes the key-values of a revision a slice at a time: CRC-32 of the entries that compaction at that revision would leave. So the hash
- * does not depend on earlier compactions, and members with equal data agree. The state must be frozen, or all slices be done in one turn.
+ * Incrementally computes a CRC-32 of the key-values at a revision. Only entries that would survive a compaction at that revision are
+ * hashed, so members with equal data agree regardless of earlier compactions. Use a frozen state unless hashing finishes within one event
+ * loop turn.
  */
 export class StateHasher {
   readonly #platform: Platform;
@@ -424,7 +425,7 @@ export class FrozenStore {
   readonly keyCount: number;
   /** Estimated memory of keys, values and history. */
   readonly bytes: number;
-  /** This view's freeze number: how often the tree has been frozen, including for this view. */
+  /** Sequence number of the freeze that created this view, starting at 1. */
   readonly freezes: number;
   readonly #platform: Platform;
   readonly #onRelease: (view: FrozenStore) => void;

@@ -14,15 +14,15 @@ import type { Key, LeaseId, LeaseInfo } from './types.js';
 const EMPTY: Uint8Array = new Uint8Array(0);
 
 /**
- * Forwards encoded entries. If `compactRevision` is set, which no version may exceed, only entries that survive that compaction are
- * forwarded. A key is held back until its newest version arrives, because that version may be dropped.
+ * Forwards encoded snapshot entries, dropping those that a compaction at `compactRevision` (if set) would remove. No version may be newer
+ * than that revision. Each key is buffered until its newest version shows whether the key survives.
  */
 class EntryFilter {
   readonly #platform: Platform;
   readonly #compactRevision: number | undefined;
   /** Output callback. `piece` is valid only during the call. */
   readonly #take: (piece: Uint8Array) => void;
-  /** Bytes to pass on: [start, end) of `source`. */
+  /** The pending output is #source[#start, #end). */
   #source: Uint8Array = EMPTY;
   #start = 0;
   #end = 0;

@@ -68,7 +68,7 @@ export class StateReader {
   #leases = 0;
   #expected: Expectation = 'header';
   #key: Key = '';
-  /** The version read last: its revisions, its number (0 for a tombstone) and its order. */
+  /** Fields of the previously read version, used to validate the next older one. #newerNumber is 0 for a tombstone. */
   #newerModRevision = 0;
   #newerCreateRevision = 0;
   #newerNumber = 0;

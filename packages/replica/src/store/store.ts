@@ -114,14 +114,14 @@ export class Store {
   readonly #sweeper: Sweeper;
   readonly #txnOperationsMax: number;
   readonly #frozen: Set<FrozenStore> = new Set();
-  /** Ranges that are read over several turns, with their views. */
+  /** Range reads that span several event loop turns, each mapped to its frozen view. */
   readonly #walks: Map<RangeWalk, FrozenStore> = new Map();
   readonly #aheadMemory: AheadMemory = { bytes: 0 };
   readonly #slowReadersBytesMax: number;
   readonly #plainPut: PlainPutReader;
   readonly #earlierCounts: EarlierCounts;
   readonly #markedKeysMin: number;
-  /** Deletions of large ranges that are not expanded, the oldest first. */
+  /** Lazy range deletions that have not been fully expanded into tombstones, oldest first. */
   readonly #deletions: RangeDeletion[] = [];
   #revision: number;
   #compactRevision: number;
@@ -385,7 +385,9 @@ export class Store {
     return control.hasAlarm('no-space') && mayPut(operation) ? 'no-space' : undefined;
   }
 
-  /** A corrupt store accepts only renewals and alarms. etcd does not replicate renewals, so they succeed there as well. */
+  /**
+   * Applies a lease or alarm operation. During a corrupt alarm only alarms and renewals succeed, as in etcd, which does not log renewals.
+   */
   #applyControl(operation: ControlOperation): Applied {
     const control = this.#control;
     control.advance(operation);
@@ -415,7 +417,7 @@ export class Store {
     return { response: { kind: 'lease', revision: this.#revision, lease, ttlSeconds }, events: NO_EVENTS };
   }
 
-  /** Ends existing leases. Each one with keys takes a revision of its own [E28]. */
+  /** Removes the leases, which must exist. Each lease's keys are deleted in a separate revision [E28]. */
   #endLeases(leases: readonly LeaseId[]): Applied {
     const events: StoreEvent[] = [];
     let isPartial = false;
@@ -521,7 +523,7 @@ export class Store {
 
   readonly #countAt = (operation: RangeOperation): number | undefined => this.#earlierCounts.count(operation);
 
-  /** Runs a transaction that only reads (isReadOnly()). Alarms make no difference. */
+  /** Runs a read-only transaction (see isReadOnly()), even if an alarm is active. */
   query(operation: TxnOperation): Response {
     if (!isReadOnly(operation)) throw new Error('a transaction that may write is a command');
     const invalid = validateOperation(operation, this.#txnOperationsMax);
@@ -632,7 +634,7 @@ export class Store {
     return hashSnapshot(this.#platform, state);
   }
 
-  /** Throws if the inner counts and orders are wrong. Linear; for tests. */
+  /** Checks the store's internal invariants and throws on a violation. Takes linear time; intended for tests. */
   checkInvariants(): void {
     checkKeyspace(this.#keyspace, this.#revision, this.#compactRevision, this.#sweeper.detached);
   }

@@ -1,18 +1,18 @@
 /**
  * The ordered map from keys to their newest versions: a B+tree that can be frozen in O(1).
  *
- * Each node has the edition in which it was made. freeze() returns the root and begins a new edition. A change then copies the nodes of
- * older editions on its path from the root (copy on write); nodes of the present edition are changed in place. So without frozen views
- * nothing is copied.
+ * Each node is tagged with the edition (generation number) in which it was created. freeze() returns the root and starts a new edition. A
+ * write copies the older nodes on its path (copy-on-write) and modifies current nodes in place, so nothing is copied unless the tree is
+ * frozen.
  *
  *                     [ m ]                 inner: keys are separators, children[i] has the keys in [keys[i-1], keys[i])
  *                    /     \
- *            [ d  h ]       [ q ]           live: number of keys below the node whose newest version is no tombstone,
+ *            [ d  h ]       [ q ]           live: number of keys below the node whose newest version is not a tombstone,
  *           /   |    \      /    \                so that counting a range is O(log n)
  *        abc   dfg   hkl  mnp    qrs        leaves: keys[i] -> versions[i], which may be a tombstone
  *
- * A change is a call of locate(), which remembers its path, and then one of replace(), insert() or remove(). A node with more than
- * NODE_ITEMS_MAX items is split. A node with fewer than NODE_ITEMS_MIN is merged with a neighbour if both fit into one node.
+ * To modify the tree, call locate(), which saves the path, and then replace(), insert() or remove(). A node with more than NODE_ITEMS_MAX
+ * items is split. A node with fewer than NODE_ITEMS_MIN is merged with a neighbour if both fit into one node.
  */
 import type { Key } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
@@ -25,7 +25,7 @@ const NODE_ITEMS_LOADED = 56;
 
 /** A deletion that is recorded for a whole subtree (range-deletion.ts). */
 export interface Mark {
-  /** Replaces the mark by tombstones in a leaf, or by marks of the children. */
+  /** Expands the deletion by one level: writes tombstones in a leaf, or marks the children of an inner node. */
   open(node: Node): void;
 }
 
@@ -96,7 +96,7 @@ export function lowerBound(keys: readonly Key[], key: Key): number {
   return low;
 }
 
-/** Index of the child that `key` belongs to: the number of separators that are not greater. */
+/** Index of the child that covers `key`, which equals the number of separators <= `key`. */
 export function childIndex(separators: readonly Key[], key: Key): number {
   let low = 0;
   let high = separators.length;
@@ -406,7 +406,7 @@ export class TreeBuilder {
     this.#wrap = wrap;
   }
 
-  /** `key` must be greater than all before. */
+  /** Keys must be added in strictly ascending order. */
   push(key: Key, version: Version): void {
     if (this.#keys.length === NODE_ITEMS_LOADED) this.#closeLeaf();
     this.#keys.push(key);

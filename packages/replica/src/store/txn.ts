@@ -1,13 +1,13 @@
 /**
- * Validates a transaction and chooses the branch that it takes, by the rules [E10] to [E12]. Both use only the request and the state before
- * the transaction, so that a refusal changes nothing.
+ * Validates a transaction and chooses its branch, following rules [E10] to [E12]. Both steps run before any write, so a rejected
+ * transaction has no effect.
  *
  * No branch may put a key twice, or put a key that it deletes [E11]. As in etcd there are two exceptions, by which one revision may change
  * a key several times:
  *
  * - The deletes of a branch are checked first, then nested transactions, then its own puts. So a put in a nested transaction may come
  *   before a delete in a later one.
- * - A delete whose `rangeEnd` is '\0' does not count.
+ * - A delete whose `rangeEnd` is '\0' is exempt from the check.
  */
 import { compareBytes, unreachable } from './bytes.js';
 import { Cursor, EVERY_KEY_FROM, isBeforeEnd } from './cursor.js';
@@ -104,7 +104,7 @@ function writesOf(branch: readonly Operation[]): Writes | undefined {
   return { puts, deletes };
 }
 
-/** Whether the transaction only reads, whichever branch it takes: then it needs no command [E14]. */
+/** Whether every branch of the transaction is read-only. Read-only transactions bypass the log [E14]. */
 export function isReadOnly(txn: TxnOperation): boolean {
   const onlyReads = (operation: Operation): boolean =>
     operation.kind === 'range' || (operation.kind === 'txn' && isReadOnly(operation));
@@ -112,8 +112,8 @@ export function isReadOnly(txn: TxnOperation): boolean {
 }
 
 /**
- * The branch that each transaction takes, the outer one first, nested ones in the order in which they run. All compares use the state
- * before the transaction [E12].
+ * Returns the branch taken by the transaction and by each nested transaction, in execution order. All compares see the state before the
+ * outer transaction [E12].
  */
 export function choosePath(txn: TxnOperation, root: Node, record: RecordReader): boolean[] {
   const path: boolean[] = [];
@@ -128,7 +128,7 @@ export function choosePath(txn: TxnOperation, root: Node, record: RecordReader):
   return path;
 }
 
-/** Whether all keys of the range satisfy the compare. If there are none, a value compare is false and all others compare with 0 [E12]. */
+/** Whether every key in the range satisfies the compare. For an empty range, a value compare fails and other fields count as 0 [E12]. */
 function isSatisfied(compare: Compare, root: Node, record: RecordReader): boolean {
   if (compare.rangeEnd === undefined) {
     const version = newestVersion(root, compare.key);

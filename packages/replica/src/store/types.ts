@@ -30,7 +30,7 @@ export interface KeyValue {
   readonly lease: LeaseId;
 }
 
-/** The key as the event of a delete reports it [E21]. */
+/** Builds the KeyValue that a delete event reports [E21]. */
 export function deletedKeyValue(key: Key, modRevision: number): KeyValue {
   return { key, value: NO_VALUE, createRevision: 0, modRevision, version: 0, lease: NO_LEASE };
 }
@@ -163,7 +163,7 @@ export type Operation = PutOperation | DeleteOperation | RangeOperation | TxnOpe
  */
 export interface LeaseGrantOperation {
   readonly kind: 'lease-grant';
-  /** Never 0: a client that leaves the choice to the server gets a random id before this operation is proposed. */
+  /** Never 0. If the client does not choose an id, the server picks a random one before proposing the operation. */
   readonly lease: LeaseId;
   readonly ttlSeconds: number;
   /** Cluster time in milliseconds, written by the leader that proposes this: see stampTime(). */
@@ -184,8 +184,8 @@ export interface LeaseRevokeOperation {
 }
 
 /**
- * Ends each of `leases` whose deadline is not after `timeMs`; a lease that was renewed meanwhile stays. Each lease with keys takes a
- * revision of its own. Without leases this only moves the clock.
+ * Expires those `leases` whose deadline is at or before `timeMs`, so a lease that has since been renewed survives. Each lease's keys are
+ * deleted in a separate revision. An empty list only advances cluster time.
  */
 export interface LeaseExpireOperation {
   readonly kind: 'lease-expire';

@@ -1,24 +1,23 @@
 /**
- * All versions of all keys, in a table of typed arrays: a million versions are 245 pages to the garbage collector, which neither marks nor
- * copies their content.
+ * Stores every version of every key in a table of typed arrays. A million versions take only 245 pages, whose contents the garbage
+ * collector neither scans nor copies.
  *
  * A Version is a handle: a small integer that names a row of the table. Rows are grouped in pages.
  *
  *     handle    number of the page | row in the page, 12 bits | 1 if it is a tombstone
  *     row       modRevision, low and high half | number of the record's slab | offset of the record there | previous, each an i32
  *
- * A key's versions are a chain by `previous`, newest first. A read at revision r takes the first version that is not newer than r. All
- * other fields of a version are in its record (record.ts). A delete leaves a tombstone: a version without a record, which has its order
- * instead of the offset.
+ * A key's versions are linked through `previous`, newest first. A read at revision r uses the first version at or below r. A version's
+ * other fields are in its record (record.ts). A delete leaves a tombstone, which has no record and stores its `order` in the offset field.
  *
  * A version does not change, with two exceptions: the sweep moves records to another slab, and cuts `previous` after the last version that
  * a reader can still ask for.
  *
- * **Freeing rows.** A freed row is written again, so a handle that was kept would name another version. Two callers free rows:
+ * **Freeing rows.** A freed row is reused, so a stale handle would refer to another version. Two callers free rows:
  *
  * - Keyspace.restore(), which undoes a transaction, frees a key's newest version within the command that has made it. No view can be frozen
  *   and no sweep can run in between; responses and events contain bytes, not handles.
- * - The sweep (compaction.ts) frees versions that no reader can reach, and tombstones after the frozen views that refer to them.
+ * - The sweep (compaction.ts) frees versions that no reader can reach, and tombstones once no frozen view refers to them.
  *
  * All other code keeps a handle only during one call, or keeps handles that are not freed: those that a frozen view can see, and the
  * sweep's own position in a chain. The index of changes may keep handles of freed rows, and never follows them: see isCurrentAt().
@@ -28,14 +27,14 @@ import type { Slab, Slabs } from './slabs.js';
 /** Handle of a version, valid only in the table that issued it. */
 export type Version = number & { readonly kind: 'version' };
 
-/** Page 0 is never used, so 0 is no version. */
+/** The null handle. Page 0 is never used, so no real version has handle 0. */
 export const NO_VERSION: Version = 0 as Version;
 
 const ROW_BITS = 12;
 const PAGE_ROWS: number = 1 << ROW_BITS;
 /** Number of bits below the page's number in a handle. */
 const PAGE_SHIFT: number = ROW_BITS + 1;
-/** Handles have 31 bits, so that they fit into an Int32Array and V8 does not allocate them. */
+/** Handles are limited to 31 bits, so that they fit into an Int32Array and V8 does not box them. */
 const PAGES_MAX: number = 1 << (31 - PAGE_SHIFT);
 
 /** A version's fields are next to each other, not in one array per field: most readers need most of them. */
@@ -91,7 +90,7 @@ export class Versions {
   readonly #pages: Page[] = [NO_PAGE];
   readonly #ints: Int32Array[] = [NO_PAGE.ints];
   readonly #freeNumbers: number[] = [];
-  /** The page for new versions until it is full. It is kept when empty, so that undoing a put does not drop it. */
+  /** The page that new versions are allocated from. It is kept even when empty, so that rolling back a put does not free the page. */
   #current: Page = NO_PAGE;
   /** Other pages with both used and free rows. */
   readonly #roomy: Page[] = [];
@@ -106,7 +105,7 @@ export class Versions {
     const ints = this.#intsOf(version);
     const low = ints[startOf(version) + REVISION_LOW] as number;
     const high = ints[startOf(version) + REVISION_HIGH] as number;
-    // Most revisions are small integers. This path returns them without a floating-point number.
+    // Fast path: most revisions fit into 31 bits and need no floating-point arithmetic.
     return high === 0 && low >= 0 ? low : high * HALF + (low >>> 0);
   }
 
@@ -182,8 +181,8 @@ export class Versions {
   }
 
   /**
-   * `version`, or NO_VERSION for a tombstone older than `compactRevision`. A tombstone of that very revision stays, because a watch from
-   * there must see the delete (etcd since 3.6) [B76].
+   * Returns `version`, or NO_VERSION if it is a tombstone older than `compactRevision`. A tombstone at exactly that revision stays visible,
+   * because a watch that starts there must see the delete (as in etcd 3.6 and later) [B76].
    */
   visible(version: Version, compactRevision: number): Version {
     return isTombstone(version) && this.modRevision(version) < compactRevision ? NO_VERSION : version;

@@ -1,8 +1,8 @@
 /**
- * Runs the operations of one command at one revision: puts, deletes, and ranges, which see the writes before them [E12].
+ * Executes a command's puts, deletes and range reads at a single revision. Reads see the command's earlier writes [E12].
  *
- * Nearly all refusals are decided before the first write. Two depend on earlier operations of the same transaction: `too-many-keys`, and
- * `key-not-found` for a key that the transaction has deleted. Where these are possible, the writer keeps a list of changes to undo.
+ * Nearly all errors are detected before the first write. Two can occur mid-transaction: `too-many-keys`, and `key-not-found` for a key that
+ * the transaction has deleted. The writer keeps an undo log whenever either error is possible.
  */
 import { updatedValue } from '@quorate/proto/updates';
 import { unreachable } from './bytes.js';
@@ -75,7 +75,7 @@ export class Writer {
   readonly #compactRevision: number;
   /** Number of changes so far. */
   #changes = 0;
-  /** Index of the current operation among all that run. */
+  /** Index of the current operation in execution order. */
   #order = 0;
   readonly #events: StoreEvent[] = [];
   #undo: Undo[] | undefined;
@@ -343,8 +343,8 @@ export class Writer {
   }
 
   /**
-   * Whether `key` is the only key of its lease. The other keys are looked up first, because a large range deletion, even in this command,
-   * detaches a key only on lookup.
+   * Whether `key` is the only key attached to the lease. Looks up the lease's other keys first, because a lazily deleted key stays attached
+   * until it is looked up, even if this command deleted it.
    */
   #isSole(key: Key, lease: LeaseId): boolean {
     const { leases, tree } = this.#keyspace;
@@ -469,7 +469,7 @@ export class Writer {
     this.#events.push({ type: 'delete', keyValue, previous: this.#before(key, head) });
   }
 
-  /** The key before this revision, for events [E21]. */
+  /** Returns the key's state before this command, which events report as `previous` [E21]. */
   #before(key: Key, head: Version): KeyValue | undefined {
     const version = this.#keyspace.versions.at(head, this.#revision);
     return version === NO_VERSION || isTombstone(version) ? undefined : this.#keyspace.keyValue(key, version);

@@ -1,9 +1,8 @@
 /**
- * Consecutive log entries, as arrays of their fields and positions of their data.
+ * Consecutive log entries, stored as parallel arrays instead of objects.
  *
- * Startup may read a million entries, nearly all of which only the state machine needs. An object and a view for each would take more
- * memory than the state itself and would survive the young generation of the garbage collector. So at() makes an Entry only when it is
- * asked for one.
+ * Startup may read a million entries, most of which are applied and then discarded. An object and a view per entry would use more memory
+ * than the state itself and would survive young-generation garbage collection. So at() creates Entry objects on demand.
  */
 import type { Entry } from '@quorate/raft';
 

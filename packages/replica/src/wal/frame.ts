@@ -17,9 +17,9 @@ import { readU32, writeU32, writeU64 } from '../codec/integers.js';
 import type { Platform } from '../seams/index.js';
 
 export const FRAME_HEADER_BYTES = 20;
-/** Last payload byte of a frame. It is not zero, so that the sector where a frame ends differs from an unwritten one. */
+/** Terminator byte of a frame's payload. It is nonzero, so that the frame's last sector cannot look unwritten. */
 export const FRAME_END = 0xff;
-/** 'QFr' and 1. No byte is zero. */
+/** Frame magic: 'QFr' followed by the byte 1. All four bytes are nonzero. */
 const FRAME_MAGIC = 0x0172_4651;
 const FRAME_MAGIC_FIRST_BYTE: number = FRAME_MAGIC & 0xff;
 

@@ -4,9 +4,9 @@
  * Appends that arrive during a write are queued, and go into the next write together: one write and one sync (group commit). Only one write
  * runs at a time. So a crash can damage only the last write, or the last few if they contained only a commit index, which needs no sync.
  *
- * Term and vote are in the same stream as the entries, so one write makes both durable together [B2] [B3] [B68]. If term or vote changed, a
- * hard state with the former commit index comes before the entries of the batch. If the commit index moved, another one comes after them.
- * So at any point of the stream, the commit index covers only entries before that point, and no entry has a later term than the hard state.
+ * The term and vote share a stream with the entries, so one write makes all of them durable [B2] [B3] [B68]. A new term or vote is written
+ * before the batch's entries, with the old commit index. A new commit index is written after the entries. So in any prefix of the log, the
+ * commit index refers only to entries in that prefix, and no entry's term exceeds the hard state's.
  *
  * docs/disk-format.md describes the format, the assumptions about disks, and each case of a crash.
  */
@@ -34,7 +34,7 @@ export const UNSYNCED_BYTES_MAX: number = 64 * 1024;
 
 assert(FIRST_SEGMENT_BYTES >= SEGMENT_BYTES_MIN && SEGMENT_BYTES_DEFAULT <= SEGMENT_BYTES_MAX, 'sizes of segments fit');
 assert(SEGMENT_HEADER_BYTES + FRAME_HEADER_BYTES < SEGMENT_BYTES_MIN, 'the smallest segment has room for a frame');
-// A frame's length and its distance from the last durable byte have 32 bits.
+// The frame header stores the payload length and the unsynced byte count in 32-bit fields.
 assert(ENTRY_DATA_BYTES_MAX + GATHERED_BYTES + UNSYNCED_BYTES_MAX < 2 ** 31, 'one write fits into 32 bits');
 
 export interface WalOptions {
@@ -56,7 +56,7 @@ export interface WalBatch {
   readonly entries: readonly Entry[];
   /** Replaces the log: it then starts after this snapshot, whose file is already durable. */
   readonly reset: { readonly index: number; readonly term: number } | undefined;
-  /** False if losing the batch is harmless (Ready.mustSync). Even then, the sync is skipped only if just the commit index changed. */
+  /** See Ready.mustSync. The sync is skipped only if this is false and the batch changes nothing but the commit index. */
   readonly mustSync: boolean;
 }
 
@@ -232,7 +232,7 @@ export class Wal {
     this.#pump();
   }
 
-  /** Bytes of log after `index`, accurate to 64 KiB: a restart with a snapshot at `index` would replay them. */
+  /** Returns how many bytes of log a restart would replay after a snapshot at `index`, accurate to 64 KiB. */
   bytesAfter(index: number): number {
     return this.#marks.bytesAfter(index);
   }
@@ -272,7 +272,7 @@ export class Wal {
     let recordBytes = 2 * HARD_STATE_BYTES;
     const { hardState, entries, reset } = batch;
     if (reset !== undefined) {
-      // An older snapshot would drop acknowledged entries [B5] [B64].
+      // Reject a reset to an older snapshot, which would drop acknowledged entries [B5] [B64].
       assert(reset.index >= before.commit, `reset to ${reset.index} behind commit ${before.commit}`);
       before = { ...before, commit: reset.index };
       last = reset;
@@ -361,13 +361,13 @@ export class Wal {
     const at = { sequence, offset, syncedBytes: this.#syncedBytes, chain: this.#chain };
     this.#writer.begin(at, recordBytes);
     if (offset === 0) this.#writer.segmentHeader(this.#segmentHeader());
-    // Any segment can become the oldest, so its first record is the full hard state, even if a crash left only its header. With a reset,
-    // the hard state is written after the reset instead; otherwise the commit index would refer to missing entries.
+    // Start each segment with the hard state, since earlier segments will be deleted. This includes a segment that a crash left with only a
+    // header. If the batch has a reset, the reset goes first, or the commit index would refer to missing entries.
     const isReset = gathered[0]?.batch.reset !== undefined;
     if (offset <= SEGMENT_HEADER_BYTES && sequence > 1 && !isReset) this.#writer.hardState(this.#hardState);
     for (const { batch } of gathered) this.#encode(batch);
     const { bytes, end, chain } = this.#writer.finish();
-    // The first write of a segment is always synced: a later file proves that the segment was used, so its header must not be lost.
+    // Always sync a segment's first write: once a later segment file exists, recovery requires this segment to have a header.
     const unsyncedBytes = end - this.#syncedBytes;
     const mustSync = offset === 0 || unsyncedBytes > UNSYNCED_BYTES_MAX || gathered.some((one) => one.mustSync);
     const { clock, onSync, onWrite } = this.#options;
@@ -571,7 +571,7 @@ export class Wal {
   }
 }
 
-/** Throws the reason why `entry` cannot follow the log's end. */
+/** Throws an error that explains why `entry` cannot be appended to the log. */
 function refuse({ index, term, data }: Entry, commit: number, lastIndex: number, lastTerm: number): never {
   assert(Number.isSafeInteger(index) && Number.isSafeInteger(term), `entry ${index} of term ${term}`);
   assert(data.length <= ENTRY_DATA_BYTES_MAX, `entry ${index} has ${data.length} bytes`);

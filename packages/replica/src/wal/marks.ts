@@ -15,7 +15,7 @@ export class LogMarks {
 
   /** Records a write of `bytes`, after which the log's last index is `index`. */
   add(index: number, bytes: number): void {
-    // Entries after `index` were replaced, so the marks of those indexes are wrong now.
+    // Drops the marks after `index`, because those entries have been replaced.
     while (this.#marks.length > 0 && (this.#marks.at(-1) as Mark).index > index) this.#marks.pop();
     this.#bytes += bytes;
     const last = this.#marks.at(-1);

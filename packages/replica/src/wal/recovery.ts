@@ -1,19 +1,17 @@
 /**
- * Recovery: reads the log after a start, in bounded pieces.
+ * Recovers the log at startup, reading a bounded amount at a time.
  *
- * The segments are read from the oldest on, frame by frame, and the records go to Replay. At the position of the next frame there is one of
- * these:
+ * Segments are read oldest first, frame by frame, and their records are passed to Replay. Reading a frame has four possible outcomes:
  *
- * - a frame that continues the chain: its records are taken;
- * - bytes of which a part was never written (see sectors.ts): the end of the log, clean or torn by a crash;
- * - bytes that were all written, but have changed: damage, the start is refused;
- * - in any segment but the last, something other than the end that the next segment's header names: damage, the start is refused.
+ * - The frame continues the checksum chain: its records are replayed.
+ * - Part of the frame was never written (see sectors.ts): the log ends here, either cleanly or with a torn write.
+ * - The frame was fully written but is corrupt: startup fails.
+ * - The segment ends, but its end does not match the next segment's header: startup fails.
  *
- * After the end of the log, the rest of the segment is searched for a frame that was written when bytes after that end were already
- * durable. If there is one, the disk has lost acknowledged data, and the start is refused. Otherwise the bytes there were never
- * acknowledged.
+ * Recovery then scans the rest of the last segment. If a frame there shows that bytes past the log's end had been synced, the disk has lost
+ * acknowledged data and startup fails. Otherwise the remaining bytes were never acknowledged.
  *
- * So recovery either restores everything that was acknowledged, or refuses the start. docs/disk-format.md proves it case by case.
+ * Recovery thus either restores all acknowledged data or fails. docs/disk-format.md proves this case by case.
  */
 import type { Entry, HardState } from '@quorate/raft';
 import type { Disk, Platform } from '../seams/index.js';
@@ -198,8 +196,8 @@ class Recovery {
   }
 
   /**
-   * Whether the file has only zeros from `offset` on. After an incomplete header this means that the first write failed: a frame ends with
-   * a byte that is not zero, so no frame was acknowledged.
+   * Whether the file contains only zeros from `offset` on. If zeros follow an incomplete header, the segment's first write failed and
+   * nothing was acknowledged, because every complete frame ends with a nonzero byte.
    */
   #endsWithin(path: string, offset: number): boolean {
     const sizeBytes = this.#disk.size(path);
@@ -275,7 +273,7 @@ class Recovery {
     }
   }
 
-  /** Frees memory of entries that the caller no longer needs. Entries that were not yielded yet have higher indexes. */
+  /** Frees the memory of entries up to `index`, which the caller has finished with. Entries not yet yielded are unaffected. */
   #release(index: ReleasedIndex): void {
     // Entries up to the snapshot are not yielded.
     this.#memory.release(Math.max(this.#snapshot.index, index ?? 0));

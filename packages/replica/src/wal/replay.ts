@@ -10,7 +10,7 @@ import { EntryRun } from './entry-run.js';
 import type { WalErrorCode } from './errors.js';
 import type { LogPosition } from './log.js';
 
-/** The reason for a refusal. The caller adds file and offset. */
+/** Describes why replay failed. The caller adds the file name and offset. */
 export interface ReplayRefusal {
   readonly code: WalErrorCode;
   readonly detail: string;
@@ -25,7 +25,7 @@ export class Replay {
   #lastTerm = 0;
   /** Term of the entry at the snapshot's index; undefined while the log ends before it. */
   #termAtSnapshot: number | undefined;
-  /** Entries after the snapshot, without gaps, to the log's end. takeFinal() has returned the first `#taken`. */
+  /** Contiguous entries after the snapshot, up to the end of the log. takeFinal() has already returned the first `#taken` of them. */
   #entries = new EntryRun();
   #taken = 0;
 
@@ -66,7 +66,7 @@ export class Replay {
     return { code: 'gap', detail: `the log begins after index ${position.index}, ${reach}` };
   }
 
-  /** The next final entries: at most `bytesMax` of data, but at least one entry; empty if there are none. */
+  /** Returns the next committed entries, if any, up to `bytesMax` of data. The first entry is returned regardless of its size. */
   takeFinal(bytesMax: number): EntryRun {
     const entries = this.#entries;
     const begin = this.#taken;
@@ -89,11 +89,11 @@ export class Replay {
   finish(): { readonly hardState: HardState; readonly reset: LogPosition | undefined } {
     const { index, term } = this.#snapshot;
     const { term: oldTerm, vote, commit } = this.#hardState;
-    // If the snapshot has a newer term, it became durable before the log recorded that term, so this member cannot have voted in it.
+    // If the snapshot has a newer term, adopt that term with no vote. Any vote in that term would have been recorded in the log.
     const raised = term > oldTerm ? { term, vote: 0 } : { term: oldTerm, vote };
     const hardState = { ...raised, commit: Math.max(commit, index) };
     if (this.#termAtSnapshot === term) return { hardState, reset: undefined };
-    // A snapshot was installed that the log does not record, and no entry matches it: the log restarts after it (Raft paper 7).
+    // The log neither records nor matches the installed snapshot. Discard the entries and restart after the snapshot (Raft paper 7).
     this.#dropEntries();
     this.#lastIndex = index;
     this.#lastTerm = term;
@@ -189,7 +189,7 @@ export class Replay {
   }
 }
 
-/** Returned when no entry is final. Never changed. */
+/** Shared empty result, returned when there are no new committed entries. Never modify it. */
 const NONE = new EntryRun();
 
 function corrupt(detail: string): ReplayRefusal {

@@ -52,7 +52,7 @@ export function copyStream(
   }
 }
 
-/** Whether a portion of the frame in [start, end) of the file was not written, or not completely. `bytes` starts at file offset `base`. */
+/** Whether any sector of the frame at file offsets [start, end) was not fully written. `bytes` starts at file offset `base`. */
 export function hasUnwrittenPortion(bytes: Uint8Array, base: number, start: number, end: number): boolean {
   let from = start;
   while (from < end) {
@@ -112,7 +112,7 @@ export class SectorWriter {
       bytes.copyWithin(to, from, from + room);
       from += room;
       to += room;
-      // fileBytesMax() has counted this marker, so it does not overwrite the next stream byte.
+      // fileBytesMax() reserved space for this marker, so writing it cannot overwrite staged data.
       bytes[to] = SECTOR_MARKER;
       to += 1;
       room = SECTOR_DATA_BYTES;

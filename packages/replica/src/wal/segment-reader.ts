@@ -119,7 +119,7 @@ export class SegmentReader {
     const bytes = this.bytes(position, sectorEnd - position);
     const sector = sectorEnd - SECTOR_BYTES;
     if (sector > position && hasUnwrittenPortion(bytes, position, position, sector)) return true;
-    // A header that fills its sector ends with the marker.
+    // If the header ends at the sector boundary, only the sector marker is left to check.
     const behind = payloadStart === sectorEnd ? sectorEnd - 1 : payloadStart;
     return firstNonZero(bytes, behind - position, bytes.length) === bytes.length;
   }

@@ -8,7 +8,7 @@ import { SECTOR_DATA_BYTES } from './sectors.js';
 export const WAL_DIRECTORY = 'wal';
 /** Format version of all files in a data folder. This program reads no other. */
 export const FORMAT_VERSION = 1;
-/** 'QUORWAL' and a line feed, which a transfer in text mode would change. */
+/** File magic: 'QUORWAL' plus a line feed, which detects corruption by text-mode file transfers. */
 const MAGIC: readonly number[] = [0x51, 0x55, 0x4f, 0x52, 0x57, 0x41, 0x4c, 0x0a];
 /** The header fits into the first sector, so it is written wholly or not at all. */
 export const SEGMENT_HEADER_BYTES = 64;
@@ -26,10 +26,10 @@ export interface SegmentHeader {
   readonly sequence: number;
   /** Size of the file when it was created. A shorter file has been cut off. */
   readonly capacityBytes: number;
-  /** The log's last position before this segment. If earlier segments are gone, a snapshot must reach it. */
+  /** Index and term of the last entry before this segment. If earlier segments were deleted, a snapshot must cover that entry. */
   readonly beginIndex: number;
   readonly beginTerm: number;
-  /** Chain value at the end of the segment before; 0 in the first one. */
+  /** The chained checksum at the end of the previous segment, or 0 for the first segment. */
   readonly chain: number;
 }
 

@@ -276,8 +276,8 @@ export function listSnapshots(disk: Disk): readonly SnapshotFile[] {
 }
 
 /**
- * Removes snapshots older than `keep`, and abandoned temporary files. `keep` must be readable: this process has written it, or read it to
- * its end. Its name is made durable first.
+ * Removes abandoned temporary files and snapshots older than `keep`, after syncing the directory so that `keep` survives a crash. `keep`
+ * must be known to be intact: this process must have written it or read it in full.
  */
 export function removeSnapshots(disk: Disk, keep: SnapshotFile | undefined, done: DiskDone = () => {}): void {
   const files = filesUnderWay(disk);

@@ -42,7 +42,7 @@ export class SnapshotFramer {
     this.#chain = platform.crc32(this.header, 0);
   }
 
-  /** The next bytes of the state's stream as blocks, which contain views of `chunk`. */
+  /** Encodes the next chunk of state as checksummed blocks. The result contains views into `chunk`. */
   blocks(chunk: Uint8Array): Uint8Array[] {
     const framed: Uint8Array[] = [];
     for (let from = 0; from < chunk.length; from += BLOCK_BYTES_MAX) {

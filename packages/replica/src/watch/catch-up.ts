@@ -1,16 +1,16 @@
 /**
  * Catching up: watchers that are behind read the store's history in slices until they are synced.
  *
- * Watchers with about the same distance to catch up form a *cohort*, and one read of the history serves all of them. Cohorts take turns, so
- * one that is far behind does not delay one that is nearly synced. A cohort keeps what it has read only until all its watchers have it.
+ * Watchers that lag by a similar amount form a *cohort* and share each history read. Cohorts are served round-robin, so a cohort that is
+ * far behind does not delay the others. Events are buffered only until all of the cohort's watchers have received them.
  *
- * A cohort that reaches another one joins it. Cohorts join only those that are behind them or, at the same revision, older ones, so at
- * least one of them always continues. Together they read about three times what the slowest one reads.
+ * Cohorts merge when they get close. The cohort that is ahead joins the one behind, and on a tie the newer joins the older, so at least one
+ * always makes progress. In total, the cohorts read about three times as much history as the slowest cohort alone.
  *
  * Why no event is lost or repeated [B73] [B74] [B79]:
  *
  * - A watcher is in one set at most: the synced set, one cohort, or none while it is paused.
- * - It enters a set whose position is not after its own, and receives nothing below its own `next`.
+ * - A watcher joins only a set at or behind its own position, and skips events below its own `next`.
  * - A set's position moves only after all watchers concerned have received the revisions. A watcher that leaves a set keeps its position.
  * - A read ends at the frontier, so it never includes events that are still to be published.
  * - A watcher enters the synced set only at the first revision after the frontier, and nothing can be published in that moment.
@@ -20,7 +20,7 @@ import { assert } from './assert.js';
 import type { WatchEvent, WatchLimits } from './types.js';
 import { type HubWatcher, type Match, WatcherSet } from './watcher-set.js';
 
-/** The parts of the hub that catching up needs. */
+/** The hub interface that the catch-up code depends on. */
 export interface CatchUpOwner {
   readonly limits: WatchLimits;
   store(): Store;
@@ -35,7 +35,7 @@ export interface CatchUpOwner {
   endCompacted(watcher: HubWatcher): void;
 }
 
-/** Events that were read, and are delivered in calls of limited size. */
+/** The events from one history read, which are delivered in batches of limited size. */
 interface Reading {
   readonly events: readonly WatchEvent[];
   /** The last revision that was read. */
@@ -79,7 +79,7 @@ export class CatchUp {
     return this.#cohorts.length > 0 || this.#lost.size > 0;
   }
 
-  /** Number of watchers that wait for their turn. */
+  /** Number of watchers waiting to catch up. */
   get pending(): number {
     return this.#cohorts.reduce((sum, { set }) => sum + set.size, this.#lost.size);
   }
@@ -99,7 +99,7 @@ export class CatchUp {
     return positions.length === 0 ? undefined : Math.min(...positions);
   }
 
-  /** Adds a watcher that is in no set and whose next revision is not after the frontier. */
+  /** Starts catch-up for a watcher whose next revision has already been published. The watcher must not be in a WatcherSet. */
   enter(watcher: HubWatcher): void {
     const { compactRevision } = this.#owner.store();
     if (watcher.next < compactRevision) {
@@ -119,7 +119,7 @@ export class CatchUp {
     this.enterSet(set);
   }
 
-  /** Adds a set that is behind: a new one, or the former synced set. */
+  /** Adds a lagging WatcherSet as a cohort. The set is either new or the hub's former synced set. */
   enterSet(set: WatcherSet): void {
     this.#cohorts.push({ number: this.#nextNumber++, set, reading: undefined });
   }
@@ -174,8 +174,8 @@ export class CatchUp {
   }
 
   /**
-   * Finds a cohort for a watcher at `position`, or for the cohort `joining`. The result must not be ahead of `position`, and must trail it
-   * by less than the larger of `cohortRevisions` and half the distance to the frontier. Revisions being delivered count as already passed.
+   * Finds a nearby cohort at or behind `position` for a watcher, or the cohort `joining`, to join. The gap must be less than
+   * max(cohortRevisions, half the distance to the frontier). A cohort in mid-delivery is measured from the end of the events it has read.
    */
   #joinable(position: number, joining: Cohort | undefined): Cohort | undefined {
     const oldest = joining?.number ?? Number.POSITIVE_INFINITY;
@@ -187,7 +187,7 @@ export class CatchUp {
     });
   }
 
-  /** Moves up to `stepsMax` watchers into a set that is not ahead of theirs. */
+  /** Moves up to `stepsMax` watchers between sets. `into` must not be ahead of `from`. */
   #move(from: WatcherSet, into: WatcherSet, stepsMax: number): number {
     const moved: HubWatcher[] = [];
     for (const watcher of from.all()) {
@@ -236,7 +236,7 @@ export class CatchUp {
     return Math.max(events.length, scan.revision - set.position + 1);
   }
 
-  /** Continues the delivery of a reading. */
+  /** Continues delivering the events in `reading` to the cohort's watchers. */
   #handOut(cohort: Cohort, reading: Reading, stepsMax: number): number {
     reading.call ??= nextCall(cohort.set, reading, this.#owner.limits.bytesPerCallMax);
     const { call } = reading;
@@ -250,7 +250,7 @@ export class CatchUp {
       call.match++;
       call.watchers = undefined;
     }
-    // All watchers concerned have the events, so the set's position can move.
+    // All matching watchers have received the events, so advance the set's position.
     cohort.set.position = call.through + 1;
     reading.handed = call.end;
     reading.call = undefined;

@@ -1,6 +1,6 @@
 /**
- * The events of a delivery, filtered for each watcher. There is one array per filter, made when it is first needed, so that watchers with
- * equal filters receive the same object. A filter that drops nothing gives the original array.
+ * Filters a batch of events for watchers. Results are computed lazily and cached per filter, so watchers with the same filter share an
+ * array. If a filter drops nothing, the original array is returned.
  */
 import type { WatchEvent, WatchOptions } from './types.js';
 

@@ -1,17 +1,17 @@
 /**
  * The watch hub of a member: reports each change of the store to its watchers, as etcd v3 does.
  *
- *     apply -> publish(events)  calls the sinks of synced watchers that the events concern
+ *     apply -> publish(events)  delivers events to the sinks of matching synced watchers
  *              poll()           watchers that are behind read the store's history, a slice at a time (catch-up.ts)
- *     gather()                  publish() until deliver() joins the events of several commands: one call of a sink instead of many
- *     watch()                   synced if it starts after the frontier, otherwise behind
- *     a sink wants no more      its watcher is paused; resume() continues where it stopped
+ *     gather()                  buffers published events until deliver(), so that several commands need only one sink call
+ *     watch()                   opens a watcher, which must catch up unless it starts after the frontier
+ *     sink backpressure         pauses the watcher; resume() continues where it stopped
  *
- * The hub buffers nothing for slow sinks: they read what they have missed from the store's history. So a slow or dead client takes no
- * memory and delays no other. It loses events only if compaction passes it: see WatchSink.compacted().
+ * The hub buffers nothing for slow sinks; their watchers catch up from the store's history instead. A slow or dead client therefore uses no
+ * extra memory and delays no one. It misses events only if they are compacted first: see WatchSink.compacted().
  *
- * The *frontier* is the last published revision. The hub compares with it and not with the store's revision, which may be ahead by commands
- * whose events are not published yet.
+ * The *frontier* is the last published revision. The hub uses the frontier rather than the store's revision, which may include commands
+ * whose events have not been published yet.
  */
 import { EVERY_KEY_FROM, type Store, type StoreEvent } from '../store/index.js';
 import { assert } from './assert.js';
@@ -154,11 +154,11 @@ export class WatchHub {
     assert(Number.isSafeInteger(startRevision) && startRevision >= 0, () => `a watch from ${startRevision}`);
     const store = this.#source();
     if (this.#watchers === 0) {
-      // Without watchers nothing was published, so continue from the store's revision.
+      // Nothing is published while there are no watchers, so skip ahead to the store's current revision.
       this.#skipTo(store.revision);
       this.#collectFrom(store);
     }
-    // The store may be ahead of the frontier. A client that asks for new events does not want those that are already applied.
+    // A watch without a start revision must skip every applied change, including changes that have not been published yet.
     const next = startRevision === 0 ? Math.max(store.revision, this.#frontier) + 1 : startRevision;
     const watcher = new HubWatcher(this.#watcherOwner, options, next, sink);
     this.#watchers++;
@@ -193,9 +193,9 @@ export class WatchHub {
   }
 
   /**
-   * Continues after a snapshot has replaced the store. Each watcher continues with its first new revision, from the new store's history
-   * [B73]. So the synced set becomes a cohort with its position, including watchers that wait for a later start [B80]. Events read from the
-   * old store are still delivered.
+   * Call this after a snapshot has replaced the store. Watchers catch up on missed revisions from the new store's history [B73]. All synced
+   * watchers become one catch-up cohort, including those with a future start revision [B80]. Events already read from the old store are
+   * still delivered.
    */
   replaced(): void {
     assert(!this.#isPublishing && !this.#isPolling, () => 'the store is replaced from within a sink');
@@ -219,8 +219,8 @@ export class WatchHub {
   }
 
   /**
-   * Serves the watchers that are behind for about `budget` steps (a change read, or a call of a sink), at least one slice. True if there is
-   * more to do. Within a sink's call, and between gather() and deliver(), it does nothing.
+   * Runs about `budget` steps of catch-up work, and at least one slice. A step is one change read or one sink call. Returns true if work
+   * remains. Does nothing if called from a sink, or between gather() and deliver().
    */
   poll(budget: number): boolean {
     if (this.#isPolling || this.#isPublishing || this.#isGathering) return this.#catchUp.hasWork;
@@ -279,7 +279,7 @@ export class WatchHub {
     assert(isPartial || first === this.#frontier + 1, () => `published ${first} after ${this.#frontier}`);
     assert(isPartial || events.at(-1)?.keyValue.modRevision === revision, () => `events end before ${revision}`);
     const late = this.#early.size === 0 ? [] : this.#takeLate(revision, isPartial);
-    // From here on a watcher that starts at this revision is behind, and one that starts at the next is not.
+    // Advance the frontier before calling the sinks, so that a watcher they open at this revision catches up from history.
     this.#frontier = revision;
     for (const match of this.#synced.match(events)) {
       for (const watcher of match.group.watchers) this.#hand(watcher, match, revision);
@@ -307,7 +307,7 @@ export class WatchHub {
     this.#synced.position = this.#frontier + 1;
   }
 
-  /** Adds a watcher that is in no set to the synced set or to a cohort. */
+  /** Assigns a watcher to the synced set or to a catch-up cohort. The watcher must not already be in a set. */
   #enter(watcher: HubWatcher): void {
     if (watcher.next > this.#frontier) {
       this.#synced.add(watcher);

@@ -108,7 +108,7 @@ function removeBelow<Item>(node: Node<Item> | undefined, interval: Interval): No
 function findBelow<Item>(node: Node<Item> | undefined, key: Key, found: (item: Item) => void): void {
   if (node === undefined || !isAfter(node.maxEnd, key)) return;
   findBelow(node.left, key, found);
-  // Nodes to the right start no earlier.
+  // Skip the right subtree if this interval starts after the key: all intervals there do too.
   if (node.start > key) return;
   if (isAfter(node.end, key)) found(node.item);
   findBelow(node.right, key, found);

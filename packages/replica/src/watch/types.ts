@@ -54,7 +54,7 @@ export interface Watcher {
   readonly isSynced: boolean;
   /** Whether the watcher is catching up or paused. WatchSink.caughtUp() is called once it has caught up. */
   readonly isBehind: boolean;
-  /** The last revision whose events have all been delivered. It is right at any time, also during a delivery. */
+  /** The last revision whose events have all been delivered. Accurate even in the middle of a delivery. */
   readonly revision: number;
   /** Resumes the watcher if it is paused. */
   resume(): void;

@@ -20,7 +20,7 @@ export class WatchGroup implements KeyRange {
   readonly key: Key;
   readonly rangeEnd: Key | undefined;
   readonly watchers: Set<HubWatcher> = new Set();
-  /** The events that concern the group, while WatcherSet.match() runs. */
+  /** Scratch list in which WatcherSet.match() collects this group's events. */
   matched: WatchEvent[] | undefined;
 
   constructor(range: KeyRange) {
@@ -75,8 +75,8 @@ export class HubWatcher implements Watcher, KeyRange {
   }
 
   /**
-   * The last revision whose events have all been delivered [B72]. During a delivery the store is ahead; the set's position moves only when
-   * all its watchers have been called. A watcher that starts later reports the frontier at most.
+   * The last revision whose events have all been delivered [B72]. This lags the store until every watcher in the set has been called. It is
+   * capped at the last published revision, even for a watcher with a future start revision.
    */
   get revision(): number {
     return Math.min(this.position - 1, this.#owner.frontier());
@@ -106,7 +106,7 @@ function earlierEnd(one: Key, other: Key): Key {
   return other === EVERY_KEY_FROM || one < other ? one : other;
 }
 
-/** A group with the events that concern it. */
+/** A watch group and the events that match its key range. */
 export interface Match {
   readonly group: WatchGroup;
   readonly selection: EventSelection;
@@ -155,7 +155,7 @@ export class WatcherSet {
     return merged;
   }
 
-  /** Adds a watcher that is in no set and whose position is not before the set's. */
+  /** Adds a watcher. The watcher must not belong to another set or be behind this set's position. */
   add(watcher: HubWatcher): void {
     assert(watcher.set === undefined && !watcher.isClosed, () => 'a watcher enters a set from another one');
     assert(watcher.next >= this.position, () => `${watcher.next} enters at ${this.position}`);

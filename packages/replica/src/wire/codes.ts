@@ -28,6 +28,6 @@ export const FORWARD_STATUSES: readonly ForwardReply['status'][] = ['ok', 'refus
 
 export const ACK_STATUSES: readonly SnapshotAck['status'][] = ['receiving', 'installed', 'rejected'];
 
-/** Entry header flags. CONFIG marks a configuration change. TERM means that the term differs from the previous entry's and follows. */
+/** Entry header flags. CONFIG marks a configuration change. TERM means that a term field follows, because the term has changed. */
 export const ENTRY_CONFIG_BIT = 1;
 export const ENTRY_TERM_BIT = 2;

@@ -177,7 +177,7 @@ function readEntries(
     if (position === 0 && term < previousTerm) throw new WireError(`term ${term} follows term ${previousTerm}`);
     const length = reader.varint();
     dataBytes += length;
-    // Checked in each step, so that the sum stays a safe integer.
+    // Check the bound on every iteration, so that the sum remains a safe integer.
     if (dataBytes > reader.remainingBytes) throw new WireError(`entries are longer than their frame`);
     const type = (bits & ENTRY_CONFIG_BIT) === 0 ? 'normal' : 'config';
     entries.push({ index: previousIndex + 1 + position, term, type, data: NO_BYTES });

@@ -9,8 +9,8 @@ import type { InstallSnapshotMessage, Message, SnapshotMetadata } from '@quorate
 export const REASON_CHARS_MAX = 64;
 
 /**
- * An install-snapshot message stays inside a member: snapshot-begin and its chunks are sent instead, and the receiver makes an
- * install-snapshot message for itself.
+ * Raft messages that are sent over the network. An install-snapshot message is sent as snapshot-begin plus chunks instead, and the receiver
+ * reconstructs the message locally.
  */
 export type WireMessage = Exclude<Message, InstallSnapshotMessage>;
 
@@ -19,7 +19,7 @@ export interface RaftPeerMessage {
   readonly message: WireMessage;
 }
 
-/** Forwards a client's command to the leader, once. `requestId` is the sender's, and comes back in the reply. */
+/** Forwards a client's command to the leader, without retries. The sender chooses `requestId`, and the reply echoes it. */
 export interface Forward {
   readonly kind: 'forward';
   readonly requestId: number;
@@ -42,7 +42,7 @@ export interface SnapshotBegin {
   readonly transferId: number;
   readonly term: number;
   readonly metadata: SnapshotMetadata;
-  /** Only for progress reports: the stream may be shorter or longer. */
+  /** Estimated size, used only to report progress. The actual stream may be shorter or longer. */
   readonly totalBytesEstimate: number;
 }
 

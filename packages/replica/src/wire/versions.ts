@@ -35,7 +35,7 @@ export function commonVersion(one: Versions, other: Versions): number | undefine
   return highest >= Math.max(one.lowest, other.lowest) ? highest : undefined;
 }
 
-/** The reason why two members cannot communicate, and the remedy. `own`: versions of the member that reports this. */
+/** Describes a version mismatch between this member (`own`) and a peer (`other`), and how to fix it. */
 export function describeMismatch(own: Versions, other: Versions): string {
   const isOlder = own.highest < other.lowest;
   const remedy = isOlder ? 'start this member with the release that the other one runs' : 'upgrade the other member';

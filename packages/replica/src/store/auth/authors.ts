@@ -22,7 +22,7 @@ const NOBODY = '';
 interface Block {
   /** First revision of the first entry. */
   readonly revision: number;
-  /** Immutable: appending an entry creates a longer view. */
+  /** The encoded entries. Existing bytes never change: an append creates a new, longer view of the buffer. */
   readonly bytes: Uint8Array;
 }
 
@@ -116,7 +116,7 @@ export class Authors {
         throw new StoreCodecError('a block of authors is too short');
       }
       if (index > 0) authors.#begin();
-      // If the block count is at its limit, older blocks may have been dropped, so the first entry may have no user.
+      // The first entry normally has a user. Relax that check at BLOCKS_MAX, because older blocks may have been dropped.
       authors.#take(block, revision + 1, blocks.length === BLOCKS_MAX);
     }
     return authors;

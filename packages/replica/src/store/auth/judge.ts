@@ -28,7 +28,7 @@ export type Demand = Command['operation'] | RangeOperation | OtherDemand;
 /** Looks up the keys attached to leases. Renewing or revoking a lease requires write permission on all its keys. */
 export interface LeaseKeys {
   keysOf(lease: LeaseId): Iterable<Key>;
-  /** A range with all keys of the lease, and perhaps others; undefined if there are none. */
+  /** Returns a range that covers all of the lease's keys and possibly other keys, or undefined if the lease has no keys. */
   span(lease: LeaseId): KeyRange | undefined;
   ids(): Iterable<LeaseId>;
 }

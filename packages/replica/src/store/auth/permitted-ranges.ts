@@ -1,4 +1,4 @@
-/** Disjoint ranges of keys in ascending order: everything that the permissions of a user's roles cover together. */
+/** The union of the key ranges that a user's roles permit, as sorted, disjoint ranges. */
 import type { Permission } from './types.js';
 
 type Bounds = Pick<Permission, 'key' | 'rangeEnd'>;
@@ -30,7 +30,7 @@ export class PermittedRanges {
     }
   }
 
-  /** Whether every key of the range is covered. A range that ends before it begins counts as its first key. */
+  /** Whether every key in the range is permitted. For an inverted range, only the start key is checked. */
   covers(range: Bounds): boolean {
     const { key } = range;
     let low = 0;

@@ -15,7 +15,7 @@ export interface Permission {
 
 export interface User {
   readonly name: string;
-  /** Hash of the password as text; empty: the user has no password and cannot log in with one. */
+  /** Password hash as text. If it is empty, the user cannot log in with a password. */
   readonly passwordHash: string;
   /** Auth revision at which the password was last set. Tokens include this revision, so changing the password invalidates them. */
   readonly passwordRevision: number;
