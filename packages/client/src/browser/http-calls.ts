@@ -8,8 +8,8 @@ import {
   parseJson,
   SERVICES,
 } from '@quorate/proto';
-import { bounded, type CallOptions, systemClock } from '@quorate/recipes';
-import { type CallFailure, ClientError, clientError } from '../common/errors.js';
+import { bounded, type CallOptions, StoreError, systemClock } from '@quorate/recipes';
+import { ClientError, clientError, isPassing } from '../common/errors.js';
 import { isRead } from '../reads.js';
 
 export interface HttpOptions {
@@ -27,14 +27,30 @@ interface Answer {
   readonly result?: unknown;
   readonly error?: unknown;
   readonly code?: unknown;
+  readonly grpc_code?: unknown;
   readonly message?: unknown;
 }
+
+/** A call in progress. */
+interface Exchange {
+  readonly method: Pick<AnyMethod, 'path' | 'httpPaths'>;
+  readonly body: string;
+  readonly isQuestion: boolean;
+  readonly signal: AbortSignal;
+  /** Position of the endpoint that was asked last. */
+  position?: number;
+}
+
+const CALL_TIMEOUT_MS = 10_000;
+/** Errors that a new token resolves. The server returns them before it applies a request. */
+const TOKEN_ERRORS: ReadonlySet<unknown> = new Set(['InvalidAuthToken', 'AuthOldRevision', 'UserEmpty']);
 
 export class HttpCalls {
   readonly #options: HttpOptions;
   readonly #closing = new AbortController();
   #token: Promise<string> | undefined;
-  /** Position of the endpoint that answered last. */
+  #isLoggingIn = false;
+  /** Position of the endpoint that the next call tries first. */
   #present = 0;
 
   constructor(options: HttpOptions) {
@@ -48,108 +64,121 @@ export class HttpCalls {
   async call<Request, Response>(
     method: Method<Request, Response>,
     request: MessageInit<Request>,
-    { deadlineMs = this.#options.callTimeoutMs ?? 10_000, signal }: CallOptions = {},
+    { deadlineMs = this.#options.callTimeoutMs ?? CALL_TIMEOUT_MS, signal }: CallOptions = {},
   ): Promise<Response> {
     const isQuestion = isRead(method, request);
     const limits = { deadlineMs, ...(signal === undefined ? {} : { signal }) };
     const ended = new AbortController();
+    const exchange = { method, body: JSON.stringify(method.request.toJson(request)), isQuestion, signal: ended.signal };
     try {
-      return await bounded(systemClock, limits, isQuestion ? 'rejected' : 'unknown', async () => {
-        const response = await this.#send(method, request, isQuestion, ended.signal);
-        const [line = ''] = (await response.text()).split('\n');
-        return read(method.response, line, response.url);
-      });
+      return await bounded(systemClock, limits, isQuestion ? 'rejected' : 'unknown', () =>
+        this.#send(exchange, async (response) => {
+          const [line = ''] = (await overNetwork(response.text(), isQuestion, response.url)).split('\n');
+          return read(method.response, line, response.url);
+        }),
+      );
+    } catch (error) {
+      this.#failOver(exchange, error);
+      throw error;
     } finally {
       ended.abort();
     }
   }
 
-  /** Sends one request and yields the streamed responses. */
+  /** Sends the messages in one request and yields the responses. Always ends with an error, after which the caller must abort `signal`. */
   async *stream<Request, Response>(
     method: Method<Request, Response>,
-    request: MessageInit<Request>,
+    requests: readonly MessageInit<Request>[],
     signal: AbortSignal,
   ): AsyncGenerator<Response, void, undefined> {
-    const response = await this.#send(method, request, true, signal);
-    const decoder = new TextDecoder();
-    let rest = '';
-    const reader = response.body?.getReader();
-    for (;;) {
-      const { value, done } = (await reader?.read()) ?? { value: undefined, done: true };
-      if (value === undefined || done) break;
-      const lines = (rest + decoder.decode(value, { stream: true })).split('\n');
-      rest = lines.pop() ?? '';
-      for (const line of lines) if (line !== '') yield read(method.response, line, response.url);
+    const body = requests.map((request) => JSON.stringify(method.request.toJson(request))).join('\n');
+    const exchange = { method, body, isQuestion: true, signal };
+    const limits = { deadlineMs: this.#options.callTimeoutMs ?? CALL_TIMEOUT_MS, signal };
+    try {
+      const response = await bounded(systemClock, limits, 'rejected', () => this.#send(exchange, async (same) => same));
+      const decoder = new TextDecoder();
+      let rest = '';
+      const reader = response.body?.getReader();
+      while (reader !== undefined) {
+        const { value, done } = await overNetwork(reader.read(), true, response.url);
+        if (done) break;
+        const lines = (rest + decoder.decode(value, { stream: true })).split('\n');
+        rest = lines.pop() ?? '';
+        for (const line of lines) if (line !== '') yield read(method.response, line, response.url);
+      }
+      throw new ClientError(GRPC_CODES.UNAVAILABLE, 'rejected', 'the stream has ended', { endpoint: response.url });
+    } catch (error) {
+      this.#failOver(exchange, error);
+      throw error;
     }
-    throw new ClientError(GRPC_CODES.UNAVAILABLE, 'rejected', 'the stream has ended', { endpoint: response.url });
   }
 
-  /** Sends the request, failing over to the next endpoint when a retry is safe. Resolves with the first successful response. */
-  async #send<Request>(
-    method: Method<Request, unknown>,
-    request: MessageInit<Request>,
-    isQuestion: boolean,
-    signal: AbortSignal,
-  ): Promise<Response> {
+  /** Discards the auth token if the error says that it is invalid. Returns true if the request can be retried with a new token. */
+  renewsToken(error: unknown): boolean {
+    if (this.#options.auth === undefined || !(error instanceof ClientError) || !TOKEN_ERRORS.has(error.etcdName))
+      return false;
+    // Many calls may fail because of the same old token: fetch only one new one.
+    if (!this.#isLoggingIn) this.#token = undefined;
+    return true;
+  }
+
+  /** Directs later calls to the next endpoint if this one has failed. Concurrent failures of one endpoint advance only once. */
+  #failOver({ position, signal }: Exchange, error: unknown): void {
+    if (signal.aborted || position !== this.#present || !(error instanceof StoreError)) return;
+    if (error.code === 'timeout' || error.code === 'busy' || (error instanceof ClientError && isPassing(error))) {
+      this.#present = (position + 1) % this.#options.endpoints.length;
+    }
+  }
+
+  /** Sends the request and passes the response to `consume`. Tries the next endpoint, or a new token, when a retry is safe. */
+  async #send<Result>(exchange: Exchange, consume: (response: Response) => Promise<Result>): Promise<Result> {
     const { endpoints } = this.#options;
-    const body = JSON.stringify(method.request.toJson(request));
-    let last: unknown;
-    for (let attempt = 0; attempt < endpoints.length; attempt += 1) {
-      const endpoint = endpoints[this.#present] ?? '';
+    const isLogin = exchange.method.path === SERVICES['etcdserverpb.Auth'].Authenticate.path;
+    let mayRenew = !isLogin;
+    for (let failures = 0; ; ) {
+      // Log in before choosing the endpoint, because the login may fail over.
+      const token = isLogin ? undefined : await this.#authenticated();
+      exchange.position ??= this.#present;
       try {
-        return await this.#ask(endpoint, method, body, isQuestion, signal);
+        return await consume(await this.#ask(endpoints[exchange.position] ?? '', exchange, token));
       } catch (error) {
-        last = error;
+        if (mayRenew && this.renewsToken(error)) {
+          mayRenew = false;
+          continue;
+        }
+        failures += 1;
         const mayRepeat = error instanceof ClientError && error.outcome === 'rejected' && error.kind === 'unavailable';
-        if (!mayRepeat || signal.aborted) throw error;
-        this.#present = (this.#present + 1) % endpoints.length;
+        if (!mayRepeat || exchange.signal.aborted || failures === endpoints.length) throw error;
+        this.#failOver(exchange, error);
+        exchange.position = (exchange.position + 1) % endpoints.length;
       }
     }
-    throw last;
   }
 
-  async #ask(
-    endpoint: string,
-    { path, httpPaths }: Pick<AnyMethod, 'path' | 'httpPaths'>,
-    body: string,
-    isQuestion: boolean,
-    signal: AbortSignal,
-  ): Promise<Response> {
+  async #ask(endpoint: string, { method, body, isQuestion, signal }: Exchange, token?: string): Promise<Response> {
     if (this.#closing.signal.aborted) {
       throw new ClientError(GRPC_CODES.UNAVAILABLE, 'rejected', 'the store was closed');
     }
-    const fail = (failure: CallFailure): ClientError => clientError(failure, isQuestion, endpoint);
-    const isLogin = path === SERVICES['etcdserverpb.Auth'].Authenticate.path;
-    const token = isLogin ? undefined : await this.#authenticated();
-    let response: Response;
-    try {
-      response = await fetch(`${endpoint}${httpPaths[0]}`, {
-        method: 'POST',
-        body,
-        signal,
-        headers: token === undefined ? {} : { authorization: token },
-      });
-    } catch (cause) {
-      // A browser does not say whether the request was sent.
-      const message = cause instanceof Error ? cause.message : String(cause);
-      throw fail({ grpcCode: GRPC_CODES.UNAVAILABLE, message, stage: 'sent', cause });
-    }
+    const headers = token === undefined ? {} : { authorization: token };
+    const sent = fetch(`${endpoint}${method.httpPaths[0]}`, { method: 'POST', body, signal, headers });
+    const response = await overNetwork(sent, isQuestion, endpoint);
     if (response.ok) return response;
-    const { code, message } = answerOf(await response.text());
-    if (code === GRPC_CODES.UNAUTHENTICATED) this.#token = undefined;
-    const isAnswer = typeof code === 'number' && typeof message === 'string';
-    throw fail({
-      grpcCode: isAnswer ? code : GRPC_CODES.UNAVAILABLE,
-      message: isAnswer ? message : `HTTP ${response.status}`,
-      stage: 'answered',
-    });
+    const answer = answerOf(await overNetwork(response.text(), isQuestion, endpoint));
+    const failure = failureOf(answer) ?? { grpcCode: GRPC_CODES.UNAVAILABLE, message: `HTTP ${response.status}` };
+    throw clientError({ ...failure, stage: 'answered' }, isQuestion, endpoint);
   }
 
   #authenticated(): Promise<string | undefined> {
     const { auth } = this.#options;
     if (auth === undefined) return Promise.resolve(undefined);
     const request = { name: auth.user, password: auth.password };
-    this.#token ??= this.call(SERVICES['etcdserverpb.Auth'].Authenticate, request).then(({ token }) => token);
+    if (this.#token !== undefined) return this.#token;
+    this.#isLoggingIn = true;
+    this.#token = this.call(SERVICES['etcdserverpb.Auth'].Authenticate, request)
+      .then(({ token }) => token)
+      .finally(() => {
+        this.#isLoggingIn = false;
+      });
     this.#token.catch(() => {
       this.#token = undefined;
     });
@@ -160,12 +189,29 @@ export class HttpCalls {
 /** Decodes one response. In a stream, each line wraps its message in a `result` field. */
 function read<Response>(codec: Codec<Response>, line: string, endpoint: string): Response {
   const answer = answerOf(line);
-  const failure = answer.error === undefined ? undefined : (Object(answer.error) as Answer);
-  if (failure !== undefined) {
-    const { grpc_code: grpcCode, code = grpcCode, message } = failure as Answer & { readonly grpc_code?: unknown };
-    throw new ClientError(Number(code ?? GRPC_CODES.UNKNOWN), 'rejected', String(message), { endpoint });
+  if (answer.error !== undefined) {
+    const { grpcCode, message } = failureOf(answer) ?? { grpcCode: GRPC_CODES.UNKNOWN, message: line };
+    throw new ClientError(grpcCode, 'rejected', message, { endpoint });
   }
   return codec.fromJson(answer.result ?? answer);
+}
+
+/** Returns the gateway's error, if the answer is one. Streams wrap it in an `error` field. */
+function failureOf(answer: Answer): { readonly grpcCode: number; readonly message: string } | undefined {
+  const failure: Answer = typeof answer.error === 'object' && answer.error !== null ? answer.error : answer;
+  const { code: grpcCode = failure.grpc_code, message } = failure;
+  return typeof grpcCode === 'number' && typeof message === 'string' ? { grpcCode, message } : undefined;
+}
+
+/** Turns a failure of fetch(), or of reading its response, into a ClientError. */
+async function overNetwork<Result>(work: Promise<Result>, isQuestion: boolean, endpoint: string): Promise<Result> {
+  try {
+    return await work;
+  } catch (cause) {
+    // A browser does not say whether the request was sent.
+    const message = cause instanceof Error ? cause.message : String(cause);
+    throw clientError({ grpcCode: GRPC_CODES.UNAVAILABLE, message, stage: 'sent', cause }, isQuestion, endpoint);
+  }
 }
 
 function answerOf(text: string): Answer {

@@ -1,22 +1,24 @@
 /** A watch over the JSON gateway. After a disconnect it resumes after the last complete revision. */
-import { GRPC_CODES, SERVICES, type WatchResponse, type KeyValue as WireKeyValue } from '@quorate/proto';
+import { type WatchResponse, type KeyValue as WireKeyValue } from '@quorate/proto';
 import {
   type KeyRange,
   type KeyValue,
   leaving,
   linked,
   octets,
+  onAbort,
   type Watch,
   type WatchBatch,
   type WatchEvent,
   type WatchSettings,
 } from '@quorate/recipes';
-import { ClientError, invalidRequest, isPassing } from '../common/errors.js';
-import type { HttpCalls } from './http-calls.js';
+import { invalidRequest } from '../common/errors.js';
+import type { HttpWatches, Subscriber } from './http-watches.js';
 
-/** Pause in milliseconds before the watch connects again. It doubles up to PAUSE_MS_MAX. */
-const PAUSE_MS = 50;
-const PAUSE_MS_MAX = 2_000;
+/** Unread bytes at which a watch leaves the shared request. It rejoins when its reader has caught up. */
+const UNREAD_BYTES_MAX = 1024 * 1024;
+/** Estimated bytes of an event, apart from its key and values. */
+const EVENT_BYTES = 200;
 
 export function keyValueOf({ key, value, ...numbers }: WireKeyValue): KeyValue {
   const { createRevision, modRevision, version, lease } = numbers;
@@ -24,7 +26,7 @@ export function keyValueOf({ key, value, ...numbers }: WireKeyValue): KeyValue {
 }
 
 export class HttpWatch implements Watch {
-  readonly #calls: HttpCalls;
+  readonly #watches: HttpWatches;
   readonly #range: KeyRange;
   readonly #settings: WatchSettings;
   readonly #closed: AbortSignal;
@@ -32,8 +34,8 @@ export class HttpWatch implements Watch {
   #nextRevision: number;
   #isIterated = false;
 
-  constructor(calls: HttpCalls, range: KeyRange, settings: WatchSettings, closed: AbortSignal) {
-    this.#calls = calls;
+  constructor(watches: HttpWatches, range: KeyRange, settings: WatchSettings, closed: AbortSignal) {
+    this.#watches = watches;
     this.#range = range;
     this.#settings = settings;
     this.#closed = closed;
@@ -56,61 +58,110 @@ export class HttpWatch implements Watch {
 
   async *#batches(): AsyncGenerator<WatchBatch, void, undefined> {
     const ends = linked(this.#settings.signal, this.#closed, this.#left.signal);
-    let pauseMs = PAUSE_MS;
+    const inbox = new Inbox(this.#watches, this.#range, this.#settings);
+    const stop = onAbort(ends.signal, () => inbox.leave());
     try {
       while (!ends.signal.aborted) {
-        try {
-          for await (const response of this.#responses(ends.signal)) {
-            pauseMs = PAUSE_MS;
-            const batch = this.#batch(response);
-            if (batch !== undefined) yield batch;
-          }
-        } catch (error) {
-          if (ends.signal.aborted) return;
-          if (!(error instanceof ClientError) || !isPassing(error)) throw error;
+        const batch = inbox.take();
+        if (batch === undefined) await inbox.wait();
+        else {
+          this.#nextRevision = batch.revision + 1;
+          yield batch;
         }
-        await new Promise((resolve) => setTimeout(resolve, pauseMs));
-        pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX);
       }
     } finally {
-      this.#left.abort();
+      inbox.leave();
+      stop();
       ends.end();
     }
   }
+}
 
-  #responses(signal: AbortSignal): AsyncGenerator<WatchResponse, void, undefined> {
+/** Buffers the batches of one watch, so that a slow reader does not delay the other watches. */
+class Inbox implements Subscriber {
+  readonly #watches: HttpWatches;
+  readonly #range: KeyRange;
+  readonly #settings: WatchSettings;
+  readonly #unread: WatchBatch[] = [];
+  #unreadBytes = 0;
+  /** First revision that has not been received, or 0 if not yet known. */
+  #nextRevision: number;
+  #isCreated = false;
+  #isSubscribed = false;
+  #failure: { readonly error: unknown } | undefined;
+  #wake: () => void = () => {};
+
+  constructor(watches: HttpWatches, range: KeyRange, settings: WatchSettings) {
+    this.#watches = watches;
+    this.#range = range;
+    this.#settings = settings;
+    this.#nextRevision = settings.startRevision;
+  }
+
+  /** Returns the next batch, if there is one. A failure is thrown only after all earlier batches were taken. */
+  take(): WatchBatch | undefined {
+    const batch = this.#unread.shift();
+    if (batch !== undefined) this.#unreadBytes -= bytesOf(batch);
+    else if (this.#failure !== undefined) throw this.#failure.error;
+    return batch;
+  }
+
+  /** Subscribes if necessary, and waits for a batch, a failure or leave(). */
+  wait(): Promise<void> {
+    if (!this.#isSubscribed) this.#watches.add(this);
+    this.#isSubscribed = true;
+    return new Promise((resolve) => {
+      this.#wake = resolve;
+    });
+  }
+
+  leave(): void {
+    this.#isSubscribed = false;
+    this.#watches.remove(this);
+    this.#wake();
+  }
+
+  request(): ReturnType<Subscriber['request']> {
     const { previous, noPut, noDelete } = this.#settings;
     const filters = [...(noPut ? (['NOPUT'] as const) : []), ...(noDelete ? (['NODELETE'] as const) : [])];
-    const createRequest = { ...this.#range, startRevision: this.#nextRevision, prevKv: previous, filters };
-    return this.#calls.stream(SERVICES['etcdserverpb.Watch'].Watch, { createRequest }, signal);
+    return { ...this.#range, startRevision: this.#nextRevision, prevKv: previous, filters, progressNotify: true };
   }
 
-  #batch({ header, created, canceled, compactRevision, cancelReason, events }: WatchResponse): WatchBatch | undefined {
-    if (canceled && compactRevision > 0) {
-      const message = 'etcdserver: mvcc: required revision has been compacted';
-      throw new ClientError(GRPC_CODES.OUT_OF_RANGE, 'invalid', message, { compactRevision });
-    }
-    if (canceled) throw new ClientError(GRPC_CODES.UNAVAILABLE, 'rejected', cancelReason || 'the watch was canceled');
-    if (created) {
-      if (this.#nextRevision === 0) this.#nextRevision = (header?.revision ?? 0) + 1;
-      return { revision: this.#nextRevision - 1, events: [] };
-    }
-    const revision = events.at(-1)?.kv?.modRevision ?? 0;
-    if (revision < this.#nextRevision) return undefined;
-    this.#nextRevision = revision + 1;
-    return {
-      revision,
-      events: events.flatMap(({ type, kv, prevKv }) =>
-        kv === undefined
-          ? []
-          : {
-              type: type === 'DELETE' ? 'delete' : 'put',
-              keyValue: keyValueOf(kv),
-              previous: prevKv && keyValueOf(prevKv),
-            },
-      ),
-    };
+  receive({ header, created, events }: WatchResponse): void {
+    // Use the header's revision only if the response has no events, because the header can be ahead of the events.
+    const revision = events.at(-1)?.kv?.modRevision ?? header?.revision ?? 0;
+    if (created ? this.#isCreated : revision < this.#nextRevision) return;
+    this.#isCreated = true;
+    if (!created || this.#nextRevision === 0) this.#nextRevision = revision + 1;
+    const batch = { revision: this.#nextRevision - 1, events: events.flatMap(eventOf) };
+    this.#unread.push(batch);
+    this.#unreadBytes += bytesOf(batch);
+    // A single large batch is no sign of a slow reader.
+    if (this.#unread.length > 1 && this.#unreadBytes >= UNREAD_BYTES_MAX) this.leave();
+    this.#wake();
   }
+
+  fail(error: unknown): void {
+    this.#failure = { error };
+    this.#wake();
+  }
+}
+
+function eventOf({ type, kv, prevKv }: WatchResponse['events'][number]): WatchEvent | [] {
+  if (kv === undefined) return [];
+  return {
+    type: type === 'DELETE' ? 'delete' : 'put',
+    keyValue: keyValueOf(kv),
+    previous: prevKv && keyValueOf(prevKv),
+  };
+}
+
+function bytesOf({ events }: WatchBatch): number {
+  let bytes = 0;
+  for (const { keyValue, previous } of events) {
+    bytes += EVENT_BYTES + keyValue.key.length + keyValue.value.length + (previous?.value.length ?? 0);
+  }
+  return bytes;
 }
 
 async function* eventsOf(batches: AsyncIterable<WatchBatch>): AsyncGenerator<WatchEvent, void, undefined> {

@@ -9,6 +9,7 @@ import { WireBackend } from '../common/wire-backend.js';
 import { HttpCalls, type HttpOptions } from './http-calls.js';
 import { HttpLeases } from './http-leases.js';
 import { HttpWatch, keyValueOf } from './http-watch.js';
+import { HttpWatches } from './http-watches.js';
 
 export { op, StoreError, when } from '@quorate/recipes';
 export { ClientError } from '../common/errors.js';
@@ -23,11 +24,12 @@ export class BrowserStore extends Store {
   /** Created by connect(). */
   constructor(calls: HttpCalls) {
     const leases = new HttpLeases(calls);
+    const watches = new HttpWatches(calls);
     const backend = new WireBackend({
       name: `browser/${crypto.randomUUID()}`,
       leases,
       call: (method, request, options) => calls.call(method, request, options),
-      watch: (range, settings, closed) => new HttpWatch(calls, range, settings, closed),
+      watch: (range, settings, closed) => new HttpWatch(watches, range, settings, closed),
       keyValueOf,
     });
     super(backend);

@@ -1,0 +1,212 @@
+/**
+ * Carries all watches of a store on one request, because a browser opens only six HTTP/1.1 connections to a server.
+ *
+ * fetch() cannot add to a body that it has sent. So when a watch joins, the request is replaced by one that resumes each watch from its
+ * own next revision. An idle watch cannot resume if that revision has been compacted, so its request stays open beside the new one.
+ */
+import {
+  ETCD_ERRORS,
+  etcdErrorNameOf,
+  GRPC_CODES,
+  type MessageInit,
+  SERVICES,
+  type WatchCreateRequest,
+  type WatchResponse,
+} from '@quorate/proto';
+import { StoreError, systemClock } from '@quorate/recipes';
+import { ClientError, isPassing } from '../common/errors.js';
+import type { HttpCalls } from './http-calls.js';
+
+/** Pause in milliseconds before reconnecting. It doubles up to PAUSE_MS_MAX. */
+const PAUSE_MS = 50;
+const PAUSE_MS_MAX = 2_000;
+/** Maximum requests kept open because of compaction. Beyond it, watches fail as compacted, so that calls still get a connection. */
+const KEPT_MAX = 2;
+
+export interface Subscriber {
+  /** Returns the message that creates the watch at the first revision it has not received. */
+  request(): MessageInit<WatchCreateRequest> & { readonly startRevision: number };
+  receive(response: WatchResponse): void;
+  fail(error: unknown): void;
+}
+
+/** One HTTP request. */
+interface Stream {
+  readonly subscribers: Set<Subscriber>;
+  readonly ended: AbortController;
+  /** Whether the server has sent events for a watch that has left. */
+  isStale: boolean;
+}
+
+export class HttpWatches {
+  readonly #calls: HttpCalls;
+  readonly #streams = new Set<Stream>();
+  /** Watches that are on no stream. */
+  readonly #waiting = new Set<Subscriber>();
+  /** Watches that a server has accepted at least once. */
+  readonly #established = new WeakSet<Subscriber>();
+  #hasChanged = false;
+  #isUpdating = false;
+  #pauseMs = PAUSE_MS;
+  #cancelRetry: (() => void) | undefined;
+
+  constructor(calls: HttpCalls) {
+    this.#calls = calls;
+  }
+
+  add(subscriber: Subscriber): void {
+    this.#waiting.add(subscriber);
+    void this.#update();
+  }
+
+  remove(subscriber: Subscriber): void {
+    this.#waiting.delete(subscriber);
+    if (this.#waiting.size === 0) this.#stopPause();
+    for (const stream of this.#streams) {
+      if (stream.subscribers.delete(subscriber) && stream.subscribers.size === 0) this.#close(stream);
+    }
+  }
+
+  /** Moves the watches onto one stream. Changes during an update are handled together in its next round. */
+  async #update(): Promise<void> {
+    this.#hasChanged = true;
+    if (this.#isUpdating) return;
+    this.#isUpdating = true;
+    // Collect the watches that start in the same tick.
+    await Promise.resolve();
+    while (this.#hasChanged && this.#cancelRetry === undefined) {
+      this.#hasChanged = false;
+      // A watch without a start revision begins when the server creates it, so it must not wait for the compaction checks.
+      if ([...this.#waiting].some((one) => one.request().startRevision === 0)) await this.#open();
+      const streams = [...this.#streams];
+      const compacted = await Promise.all(
+        this.#needsMerge(streams) ? streams.map((one) => this.#isCompacted(one)) : [],
+      );
+      if (this.#cancelRetry !== undefined) break;
+      if (compacted.length > 0) {
+        const kept = streams.filter((_, index) => compacted[index]).slice(0, KEPT_MAX);
+        const movable = streams.filter((stream) => !kept.includes(stream));
+        if (this.#needsMerge(movable)) for (const stream of movable) this.#close(stream);
+      }
+      if (this.#waiting.size > 0) await this.#open();
+    }
+    this.#isUpdating = false;
+  }
+
+  #needsMerge(streams: readonly Stream[]): boolean {
+    return this.#waiting.size > 0 || streams.length > 1 || streams.some(({ isStale }) => isStale);
+  }
+
+  /** Returns whether a watch of the stream would have to resume from a compacted revision. */
+  async #isCompacted({ subscribers, ended: { signal } }: Stream): Promise<boolean> {
+    const [oldest] = Array.from(subscribers, (one) => one.request()).sort((a, b) => a.startRevision - b.startRevision);
+    if (oldest === undefined) return false;
+    const isGone = (revision: number): Promise<boolean> =>
+      this.#calls
+        .call(
+          SERVICES['etcdserverpb.KV'].Range,
+          { key: oldest.key, revision, countOnly: true, serializable: true },
+          { signal },
+        )
+        .then(
+          () => false,
+          (error: unknown) => error instanceof StoreError && error.code === 'compacted',
+        );
+    // Try the preceding revision first: the start revision may not exist yet, and browsers log every failed request.
+    return (await isGone(Math.max(1, oldest.startRevision - 1))) && (await isGone(oldest.startRevision));
+  }
+
+  /** Opens a stream for the waiting watches. Resolves when the server has answered for each of them, or the stream has ended. */
+  #open(): Promise<void> {
+    const stream = { subscribers: new Set(this.#waiting), ended: new AbortController(), isStale: false };
+    this.#waiting.clear();
+    this.#streams.add(stream);
+    return new Promise((resolve) => {
+      void this.#read(stream, resolve)
+        .catch((error: unknown) => {
+          for (const subscriber of stream.subscribers) this.#retryOrFail(subscriber, error);
+        })
+        .finally(resolve);
+    });
+  }
+
+  #close(stream: Stream): void {
+    this.#streams.delete(stream);
+    for (const subscriber of stream.subscribers) this.#waiting.add(subscriber);
+    stream.subscribers.clear();
+    stream.ended.abort();
+  }
+
+  async #read(stream: Stream, onCreated: () => void): Promise<void> {
+    const unanswered = [...stream.subscribers];
+    const byId = new Map<number, Subscriber | undefined>();
+    const requests = unanswered.map((one) => ({ createRequest: one.request() }));
+    for await (const response of this.#calls.stream(
+      SERVICES['etcdserverpb.Watch'].Watch,
+      requests,
+      stream.ended.signal,
+    )) {
+      const { created, canceled, watchId, events } = response;
+      // A refusal has no watch id, so answers to create requests are matched by their order.
+      const subscriber = created ? unanswered.shift() : byId.get(watchId);
+      if (created && !canceled) byId.set(watchId, subscriber);
+      if (subscriber !== undefined && stream.subscribers.has(subscriber)) this.#deliver(subscriber, response);
+      else if (events.length > 0 && !stream.isStale) {
+        stream.isStale = true;
+        void this.#update();
+      }
+      if (created && unanswered.length === 0) {
+        if (this.#cancelRetry === undefined) this.#pauseMs = PAUSE_MS;
+        onCreated();
+      }
+    }
+  }
+
+  #deliver(subscriber: Subscriber, response: WatchResponse): void {
+    if (response.canceled) this.#retryOrFail(subscriber, cancellationOf(response));
+    else {
+      this.#established.add(subscriber);
+      subscriber.receive(response);
+    }
+  }
+
+  #retryOrFail(subscriber: Subscriber, error: unknown): void {
+    this.remove(subscriber);
+    if (!this.#isTransient(subscriber, error)) {
+      subscriber.fail(error);
+      return;
+    }
+    this.#waiting.add(subscriber);
+    this.#cancelRetry ??= systemClock.after(this.#pauseMs, () => {
+      this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MS_MAX);
+      this.#stopPause();
+      void this.#update();
+    });
+  }
+
+  #stopPause(): void {
+    this.#cancelRetry?.();
+    this.#cancelRetry = undefined;
+  }
+
+  #isTransient(subscriber: Subscriber, error: unknown): boolean {
+    if (!(error instanceof StoreError)) return false;
+    // The server may still count the watches of the replaced stream against its limit.
+    if (error.code === 'busy') return this.#established.has(subscriber);
+    return (
+      error.code === 'timeout' || (error instanceof ClientError && isPassing(error)) || this.#calls.renewsToken(error)
+    );
+  }
+}
+
+/** Returns the error for a watch that the server refused or canceled. */
+function cancellationOf({ compactRevision, cancelReason }: WatchResponse): ClientError {
+  if (compactRevision > 0) {
+    const message = 'etcdserver: mvcc: required revision has been compacted';
+    return new ClientError(GRPC_CODES.OUT_OF_RANGE, 'invalid', message, { compactRevision });
+  }
+  const reason = cancelReason.replace(/^rpc error: code = \w+ desc = /, '') || 'etcdserver: watch canceled';
+  const name = etcdErrorNameOf(reason);
+  if (name === undefined) return new ClientError(GRPC_CODES.INVALID_ARGUMENT, 'invalid', reason);
+  return new ClientError(ETCD_ERRORS[name].grpcCode, 'rejected', reason);
+}
