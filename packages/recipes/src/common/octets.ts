@@ -1,12 +1,52 @@
-/** The byte type of results: Buffer in Node.js; in browsers, a Uint8Array whose toString() decodes UTF-8 as Buffer's does. */
+/** The byte type of results: Buffer in Node.js; in browsers, a Uint8Array with Buffer's toString(), equals() and compare(). */
 
 const encoder = new TextEncoder();
-const decoder = new TextDecoder();
+const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
-class TextBytes extends Uint8Array {
-  override toString(): string {
-    return decoder.decode(this);
+export class TextBytes extends Uint8Array {
+  override toString(encoding = 'utf8', start = 0, end: number = this.length): string {
+    const bytes = this.subarray(Math.max(0, start), Math.max(0, end));
+    switch (String(encoding).toLowerCase()) {
+      case 'utf8':
+      case 'utf-8':
+        return decoder.decode(bytes);
+      case 'hex':
+        return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
+      case 'base64':
+        return btoa(characters(bytes));
+      case 'base64url':
+        return btoa(characters(bytes)).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
+      case 'latin1':
+      case 'binary':
+        return characters(bytes);
+      case 'ascii':
+        return characters(bytes.map((byte) => byte & 0x7f));
+      case 'utf16le':
+      case 'utf-16le':
+      case 'ucs2':
+      case 'ucs-2': {
+        const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+        return characters(Array.from({ length: bytes.length >> 1 }, (_, index) => view.getUint16(2 * index, true)));
+      }
+      default:
+        throw Object.assign(new TypeError(`Unknown encoding: ${encoding}`), { code: 'ERR_UNKNOWN_ENCODING' });
+    }
   }
+
+  equals(other: Uint8Array): boolean {
+    return this.compare(other) === 0;
+  }
+
+  compare(other: Uint8Array, otherStart?: number, otherEnd?: number, start?: number, end?: number): number {
+    if (!(other instanceof Uint8Array)) throw new TypeError('bytes can be compared only with a Uint8Array');
+    const [left, right] = [this.subarray(start, end), other.subarray(otherStart, otherEnd)];
+    const index = left.findIndex((byte, at) => byte !== right[at]);
+    return Math.sign(index < 0 ? left.length - right.length : (left[index] ?? 0) - (right[index] ?? -1));
+  }
+}
+
+function characters(codes: Iterable<number>): string {
+  return Array.from(codes, (code) => String.fromCharCode(code)).join('');
 }
 
 const hasBuffer = typeof globalThis.Buffer === 'function';
