@@ -1,17 +1,29 @@
 /** Writes many keys: in transactions, several at a time. */
-import { type ClientStore, op } from '@quorate/client';
+import { ClientError, type ClientStore, op, StoreError } from '@quorate/client';
 
 /** Maximum keys per transaction. Servers accept 128 operations by default. */
 const KEYS_MAX = 100;
 const BYTES_MAX = 512 * 1024;
 const AT_ONCE_MAX = 8;
+/** Concurrent lease grants per transaction. */
+const GRANTS_MAX = 8;
+const ATTEMPTS_MAX = 5;
+
+export interface Entry {
+  readonly key: Buffer;
+  readonly value: Buffer;
+  /** Remaining time in milliseconds, if the key expires. */
+  readonly ttlMs?: number;
+  /** Id of the key's lease. It is preserved because the key of a lock is valid only with the lease that it is named after. */
+  readonly lease?: bigint;
+}
 
 export class Batches {
   readonly #store: ClientStore;
   readonly #sent = new Set<Promise<void>>();
   /** Keys that are queued or in flight. A duplicate key waits until all of them are written, so that its last value wins. */
   readonly #keys = new Set<string>();
-  #waiting: (readonly [key: Buffer, value: Buffer])[] = [];
+  #waiting: Entry[] = [];
   #bytes = 0;
   #count = 0;
   #problem: { readonly error: unknown } | undefined;
@@ -20,11 +32,12 @@ export class Batches {
     this.#store = store;
   }
 
-  async add(key: Buffer, value: Buffer): Promise<void> {
+  async add(entry: Entry): Promise<void> {
+    const { key, value } = entry;
     const id = key.toString('latin1');
     if (this.#keys.has(id)) await this.#all();
     this.#keys.add(id);
-    this.#waiting.push([key, value]);
+    this.#waiting.push(entry);
     this.#bytes += key.length + value.length;
     if (this.#waiting.length < KEYS_MAX && this.#bytes < BYTES_MAX) return;
     this.#send();
@@ -46,17 +59,14 @@ export class Batches {
   }
 
   #send(): void {
-    const pairs = this.#waiting;
+    const entries = this.#waiting;
     this.#waiting = [];
     this.#bytes = 0;
-    const writing = this.#store
-      .txn()
-      .do(...pairs.map(([key, value]) => op.put(key, value)))
-      .commit()
+    const writing = this.#write(entries)
       .then(
         () => {
-          this.#count += pairs.length;
-          for (const [key] of pairs) this.#keys.delete(key.toString('latin1'));
+          this.#count += entries.length;
+          for (const { key } of entries) this.#keys.delete(key.toString('latin1'));
         },
         (error: unknown) => {
           this.#problem ??= { error };
@@ -64,5 +74,39 @@ export class Batches {
       )
       .finally(() => this.#sent.delete(writing));
     this.#sent.add(writing);
+  }
+
+  async #write(entries: readonly Entry[]): Promise<void> {
+    const puts = entries.map(({ key, value, ttlMs, lease }) => {
+      if (lease !== undefined) return op.put(key, value, { lease });
+      return op.put(key, value, ttlMs === undefined ? {} : { ttlMs });
+    });
+    for (let attempt = 1; ; attempt += 1) {
+      await this.#grant(entries);
+      try {
+        await this.#store
+          .txn()
+          .do(...puts)
+          .commit();
+        return;
+      } catch (error) {
+        // A lease with little time left can expire before its keys are written.
+        if (!(error instanceof StoreError) || error.code !== 'lease-not-found' || attempt === ATTEMPTS_MAX) throw error;
+      }
+    }
+  }
+
+  /** Creates the leases of the entries. A lease that already exists keeps its own time. */
+  async #grant(entries: readonly Entry[]): Promise<void> {
+    const pending = new Map(entries.map(({ lease, ttlMs }) => [lease, ttlMs])).entries();
+    const work = async (): Promise<void> => {
+      for (const [id, ttlMs] of pending) {
+        if (id === undefined || ttlMs === undefined) continue;
+        await this.#store.leases.grant({ id, ttlMs, keepAlive: false }).catch((error: unknown) => {
+          if (!(error instanceof ClientError) || error.etcdName !== 'LeaseExists') throw error;
+        });
+      }
+    };
+    await Promise.all(Array.from({ length: GRANTS_MAX }, work));
   }
 }

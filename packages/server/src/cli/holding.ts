@@ -1,15 +1,17 @@
 /** `quorate lock` and `elect`: run a command while this process holds a lock or leads. They use the same queue as etcdctl. */
 import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { constants } from 'node:os';
 import type { Lock } from '@quorate/client';
 import { printable } from '../common/printable.js';
 import type { ClientOptions } from './client-command.js';
+import { CommandProcesses } from './holding-processes.js';
 import { CliFailure, type CliIo, EXIT } from './io.js';
 import { onStopSignals } from './signals.js';
 import { withStore } from './with-store.js';
 
-/** Time that a command gets to end by itself after its lock was lost. */
-const GRACE_MS = 5_000;
+const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 export interface HoldOptions extends ClientOptions {
   readonly ttl: number;
@@ -20,7 +22,7 @@ export interface HoldOptions extends ClientOptions {
 export async function lock(io: CliIo, name: string, command: readonly string[], options: HoldOptions): Promise<number> {
   return await withStore(io, options, async (store) => {
     const stopping = new AbortController();
-    const remove = onStopSignals(['SIGINT', 'SIGTERM'], () => stopping.abort());
+    const remove = onStopSignals(STOP_SIGNALS, () => stopping.abort());
     try {
       const waiting = { ttlMs: options.ttl, ...(options.wait === undefined ? {} : { waitMs: options.wait }) };
       const held = await store.lock(name, { ...waiting, signal: stopping.signal });
@@ -56,7 +58,7 @@ export async function elect(
       return EXIT.ok;
     }
     const stopping = new AbortController();
-    const remove = onStopSignals(['SIGINT', 'SIGTERM'], () => stopping.abort());
+    const remove = onStopSignals(STOP_SIGNALS, () => stopping.abort());
     let code: number = EXIT.ok;
     try {
       const settings = {
@@ -78,7 +80,7 @@ export async function elect(
   });
 }
 
-/** Runs the command, or waits for a signal if there is none. Ends the command when the lock is lost. */
+/** Runs the command, or waits for a signal if there is none. Ends the command when the lock is lost, and awaits all its processes. */
 async function whileHeld(
   io: CliIo,
   held: Lock,
@@ -87,31 +89,35 @@ async function whileHeld(
   { json }: ClientOptions,
 ): Promise<number> {
   const { key, revision, signal } = held;
+  const interrupted = Promise.race([signal, stopping].map((end) => end.aborted || once(end, 'abort')));
   if (program === undefined) {
     io.out(json === true ? `${JSON.stringify({ key, revision })}\n` : `${printable(key)}\n`);
-    await new Promise<void>((resolve) => {
-      for (const end of [signal, stopping]) {
-        if (end.aborted) resolve();
-        end.addEventListener('abort', () => resolve(), { once: true });
-      }
-    });
+    await interrupted;
     if (!stopping.aborted) throw new CliFailure(EXIT.failed, 'the lock was lost');
     return EXIT.ok;
   }
-  const env = { ...io.env, QUORATE_LOCK_KEY: key, QUORATE_LOCK_REVISION: String(revision) };
+  // The name is unique, so that nested locks keep each other's markers.
+  const marker = `_QUORATE_COMMAND_${randomBytes(12).toString('hex')}`;
+  const env = { ...io.env, [marker]: '1', QUORATE_LOCK_KEY: key, QUORATE_LOCK_REVISION: String(revision) };
   const child = spawn(program, words, { stdio: 'inherit', env });
-  const end = (): void => {
-    child.kill('SIGTERM');
-    setTimeout(() => child.kill('SIGKILL'), GRACE_MS).unref();
-  };
-  signal.addEventListener('abort', end, { once: true });
-  stopping.addEventListener('abort', end, { once: true });
-  const [code, name] = await new Promise<readonly [number | null, NodeJS.Signals | null]>((resolve, reject) => {
+  const exited = new Promise<readonly [number | null, NodeJS.Signals | null]>((resolve, reject) => {
     child.once('error', (error) => reject(new CliFailure(EXIT.usage, `${printable(program)}: ${error.message}`)));
     child.once('exit', (exitCode, exitSignal) => resolve([exitCode, exitSignal]));
   });
-  signal.removeEventListener('abort', end);
-  stopping.removeEventListener('abort', end);
+  const processes = new CommandProcesses(child, marker);
+  // A second signal exits at once, which must not leave the command running.
+  const kill = (): void => processes.kill();
+  process.once('exit', kill);
+  try {
+    await Promise.race([exited, interrupted]);
+    // A command that finished by itself may have started a daemon on purpose.
+    const hasFinished = !signal.aborted && !stopping.aborted && child.signalCode === null;
+    const count = await processes.end(hasFinished);
+    if (hasFinished && count > 0) io.err('quorate: ended the processes that the command left in the background\n');
+  } finally {
+    process.off('exit', kill);
+  }
+  const [code, name] = await exited;
   if (signal.aborted && !stopping.aborted)
     throw new CliFailure(EXIT.failed, 'the lock was lost, so the command was ended');
   // Follow the shell convention for a process killed by a signal: 128 + the signal number.

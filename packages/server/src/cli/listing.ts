@@ -2,10 +2,10 @@
 import { createReadStream, openSync } from 'node:fs';
 import { createInterface } from 'node:readline/promises';
 import { Readable } from 'node:stream';
-import { type KeyValue, StoreError } from '@quorate/client';
+import { type ClientStore, type KeyValue, StoreError } from '@quorate/client';
 import { printable } from '../common/printable.js';
 import { bytesOfArgument } from './argument-bytes.js';
-import { Batches } from './batches.js';
+import { Batches, type Entry } from './batches.js';
 import type { ClientOptions } from './client-command.js';
 import { CliFailure, type CliIo, EXIT } from './io.js';
 import { named } from './keys.js';
@@ -62,19 +62,44 @@ export async function watch(io: CliIo, name: string, options: WatchCommandOption
 export async function exportKeys(io: CliIo, prefix: string, options: ClientOptions): Promise<void> {
   await withStore(io, options, async (store) => {
     const found = store.kv.scan({ prefix: bytesOfArgument(prefix) });
-    const count = await printLines(io, found, ({ key, value }) => JSON.stringify(pair(key, value)));
+    const count = await printLines(io, withExpiry(store, found), ({ key, value, ttlMs, lease }) =>
+      JSON.stringify({ ...pair(key, value), ttlMs, lease: lease?.toString() }),
+    );
     io.err(`exported ${count} keys\n`);
   });
+}
+
+/** Number of keys whose leases are looked up concurrently. */
+const LOOKUPS_MAX = 64;
+
+/** Adds the remaining time to keys that have a lease. Leaves out keys whose lease has ended since they were read. */
+async function* withExpiry(store: ClientStore, found: AsyncIterable<KeyValue>): AsyncGenerator<Entry> {
+  const lookUp = async (keyValues: readonly KeyValue[]): Promise<readonly Entry[]> => {
+    const ids = [...new Set(keyValues.map(({ lease }) => lease))].filter((id) => id !== 0n);
+    const times = new Map(await Promise.all(ids.map(async (id) => [id, await store.leases.timeToLive(id)] as const)));
+    return keyValues.flatMap(({ key, value, lease }): Entry | [] => {
+      const time = times.get(lease);
+      if (time === undefined) return { key, value };
+      // Add a second, because the store rounds down and a key must not expire early.
+      const seconds = Math.min(time.remainingSeconds + 1, time.grantedSeconds);
+      return seconds > 0 ? { key, value, lease, ttlMs: 1000 * seconds } : [];
+    });
+  };
+  const group: KeyValue[] = [];
+  for await (const keyValue of found) {
+    if (group.push(keyValue) === LOOKUPS_MAX) yield* await lookUp(group.splice(0));
+  }
+  yield* await lookUp(group);
 }
 
 /** Number of characters that are written at once. */
 const WRITE_CHARS = 64 * 1024;
 
 /** Prints one line per key, with backpressure from standard output. Returns the number of keys. */
-async function printLines(
+async function printLines<Item>(
   io: CliIo,
-  found: AsyncIterable<KeyValue>,
-  lineOf: (keyValue: KeyValue) => string,
+  found: AsyncIterable<Item>,
+  lineOf: (keyValue: Item) => string,
 ): Promise<number> {
   let text = '';
   let count = 0;
@@ -107,7 +132,7 @@ export async function importKeys(io: CliIo, file: string | undefined, options: C
     let number = 0;
     for await (const line of createInterface({ input: Readable.from(input), crlfDelay: Infinity })) {
       number += 1;
-      if (line.trim() !== '') await batches.add(...pairOf(line, number));
+      if (line.trim() !== '') await batches.add(entryOf(line, number));
     }
     const count = await batches.end();
     io.out(options.json === true ? `${JSON.stringify({ imported: count })}\n` : `imported ${count} keys\n`);
@@ -123,7 +148,7 @@ function linesOf(file: string): AsyncIterable<Uint8Array> {
 }
 
 /** Reads one exported line. */
-function pairOf(line: string, number: number): readonly [key: Buffer, value: Buffer] {
+function entryOf(line: string, number: number): Entry {
   let fields: Readonly<Record<string, unknown>> = {};
   try {
     fields = Object(JSON.parse(line)) as Readonly<Record<string, unknown>>;
@@ -135,8 +160,18 @@ function pairOf(line: string, number: number): readonly [key: Buffer, value: Buf
     if (typeof text === 'string') return Buffer.from(text);
     return typeof base64 === 'string' ? Buffer.from(base64, 'base64') : undefined;
   });
-  if (key !== undefined && key.length > 0 && value !== undefined) return [key, value];
+  if (key !== undefined && key.length > 0 && value !== undefined) return { key, value, ...expiryOf(fields, number) };
   const message = `line ${number} is not {"key":"…","value":"…"} as \`quorate export\` writes it; keys before it may have been imported`;
+  throw new CliFailure(EXIT.failed, message);
+}
+
+function expiryOf({ ttlMs, lease }: Readonly<Record<string, unknown>>, number: number): Pick<Entry, 'ttlMs' | 'lease'> {
+  if (ttlMs === undefined && lease === undefined) return {};
+  if (typeof ttlMs === 'number' && Number.isSafeInteger(ttlMs) && ttlMs > 0) {
+    if (lease === undefined) return { ttlMs };
+    if (typeof lease === 'string' && /^-?[1-9]\d{0,19}$/.test(lease)) return { ttlMs, lease: BigInt(lease) };
+  }
+  const message = `line ${number} needs a positive whole number as "ttlMs", and a decimal string as "lease" if it has one; keys before it may have been imported`;
   throw new CliFailure(EXIT.failed, message);
 }
 

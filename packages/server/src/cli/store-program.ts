@@ -39,6 +39,10 @@ function addListing(program: Command, io: CliIo): void {
       await listing.exportKeys(io, prefix, options);
     });
   examples(exported, 'quorate export > everything.jsonl', 'quorate export users/ | gzip > users.jsonl.gz');
+  exported.addHelpText(
+    'after',
+    '\nA key that expires has "lease" and "ttlMs": its remaining time, rounded up to seconds and counted from the import.',
+  );
   const imported = clientCommand(program, 'import', 'Write the keys of exported lines.')
     .argument('[file]', 'default, and for -: standard input')
     .action(async (file: string | undefined, options: ClientOptions) => {
@@ -58,6 +62,10 @@ function ttlOption(): Option {
     .argParser((value: string) => parseDuration(value, 1))
     .default(10_000, '10s');
 }
+
+const PROCESSES_HELP = `
+When the command exits, the lock is lost or quorate is stopped, all processes of the command get SIGTERM, and SIGKILL
+after 5s. Only a daemon in its own session (setsid) outlives a command that exits by itself.`;
 
 function addHolding(program: Command, io: CliIo, exit: Exit): void {
   const lock = clientCommand(
@@ -93,6 +101,7 @@ function addHolding(program: Command, io: CliIo, exit: Exit): void {
       exit(await holding.elect(io, name, command, options));
     });
   examples(elect, 'quorate elect scheduler -- ./scheduler.sh', 'quorate elect --listen scheduler');
+  for (const command of [lock, elect]) command.addHelpText('after', PROCESSES_HELP);
 }
 
 /** An option that may be repeated. */

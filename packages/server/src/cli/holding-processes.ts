@@ -1,0 +1,130 @@
+/**
+ * Finds and ends the processes of a command that runs under a lock.
+ *
+ * A process group would be simpler, but Node.js creates one only together with a new session. The command would then lose its terminal:
+ * password prompts, Ctrl-C and Ctrl-Z. So processes are recognized by their parent, and orphans by an inherited environment variable.
+ */
+import { type ChildProcess, spawnSync } from 'node:child_process';
+import { readdirSync, readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+
+/** Time between SIGTERM and SIGKILL. */
+const GRACE_MS = 5_000;
+const POLL_MS = 25;
+
+interface Entry {
+  readonly pid: number;
+  readonly parent: number;
+  readonly session: number;
+  /** Start time, which tells a process from a later one with the same id. */
+  readonly started: number;
+  hasVariable(name: string): boolean;
+}
+
+export class CommandProcesses {
+  readonly #child: ChildProcess;
+  readonly #marker: string;
+  /** Start times of the processes found so far, by process id. */
+  readonly #known = new Map<number, number>();
+
+  /** `marker` is the name of an environment variable that only this command was given. */
+  constructor(child: ChildProcess, marker: string) {
+    this.#child = child;
+    this.#marker = marker;
+  }
+
+  /**
+   * Sends SIGTERM, later SIGKILL, and resolves when no process is left, with the number that were running. With `sparesDaemons`,
+   * processes in other sessions are left alone.
+   */
+  async end(sparesDaemons: boolean): Promise<number> {
+    const found = this.#find(sparesDaemons);
+    // Send SIGTERM only once, so that commands started by a cleanup handler can finish.
+    send(found, 'SIGTERM');
+    const killAtMs = performance.now() + GRACE_MS;
+    // A scan can miss a process that is in the middle of fork or exec, so two scans in a row must be empty.
+    for (let emptyScans = found.length === 0 ? 1 : 0; emptyScans < 2; ) {
+      await sleep(POLL_MS);
+      const left = this.#find(sparesDaemons);
+      if (performance.now() >= killAtMs) send(left, 'SIGKILL');
+      emptyScans = left.length === 0 ? emptyScans + 1 : 0;
+    }
+    return found.length;
+  }
+
+  kill(): void {
+    send(this.#find(false), 'SIGKILL');
+  }
+
+  /** Returns the ids of the running processes. The command itself is first, so that a script cannot go on to its next step. */
+  #find(sparesDaemons: boolean): readonly number[] {
+    const all = process.platform === 'linux' ? fromProc() : fromPs();
+    const self = all.find(({ pid }) => pid === process.pid);
+    const candidates = all
+      .filter(({ started, session }) => self && started >= self.started && (!sparesDaemons || session === self.session))
+      .sort((one, other) => one.started - other.started || one.pid - other.pid);
+    const { pid: root, exitCode, signalCode } = this.#child;
+    const found = new Set(root !== undefined && exitCode === null && signalCode === null ? [root] : []);
+    for (let before = -1; before !== found.size; ) {
+      before = found.size;
+      for (const { pid, parent, started, hasVariable } of candidates) {
+        if (!found.has(parent) && this.#known.get(pid) !== started && !hasVariable(this.#marker)) continue;
+        found.add(pid);
+        this.#known.set(pid, started);
+      }
+    }
+    return [...found];
+  }
+}
+
+function send(pids: readonly number[], signal: NodeJS.Signals): void {
+  for (const pid of pids) {
+    try {
+      process.kill(pid, signal);
+    } catch {
+      // The process has exited, or belongs to another user and can only be awaited.
+    }
+  }
+}
+
+/** Lists the processes on Linux, except zombies. Container images often have no `ps`. */
+function fromProc(): readonly Entry[] {
+  const names = attempt(() => readdirSync('/proc')) ?? [];
+  return names.flatMap((name) => {
+    const read = (file: string): string => attempt(() => readFileSync(`/proc/${name}/${file}`, 'latin1')) ?? '';
+    const stat = /^\d+$/.test(name) ? read('stat') : '';
+    // The program's name comes first, in parentheses, and may contain any character.
+    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+    if (stat === '' || fields[0] === 'Z') return [];
+    return {
+      pid: Number(name),
+      parent: Number(fields[1]),
+      session: Number(fields[3]),
+      started: Number(fields[19]),
+      hasVariable: (variable: string) => read('environ').includes(`${variable}=`),
+    };
+  });
+}
+
+/** Lists the processes on macOS and BSD, except zombies. The process group stands in for the session, which macOS does not report. */
+function fromPs(): readonly Entry[] {
+  const columns = ['pid', 'ppid', 'pgid', 'stat', 'lstart', 'command'].flatMap((name) => ['-o', `${name}=`]);
+  const options = { encoding: 'latin1', env: { LC_ALL: 'C', TZ: 'UTC' }, maxBuffer: Infinity } as const;
+  const { stdout } = spawnSync('/bin/ps', ['-Aww', process.platform === 'darwin' ? '-E' : '-e', ...columns], options);
+  const rows = (stdout ?? '').matchAll(/^ *(\d+) +(\d+) +(\d+) +[^Z\s]\S* +(.{24}).*$/gm);
+  return Array.from(rows, ([row, pid, parent, group, started]) => ({
+    pid: Number(pid),
+    parent: Number(parent),
+    session: Number(group),
+    started: Date.parse(`${started} UTC`),
+    hasVariable: (variable: string) => row.includes(`${variable}=`),
+  }));
+}
+
+function attempt<Result>(read: () => Result): Result | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}
