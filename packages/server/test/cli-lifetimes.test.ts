@@ -13,6 +13,10 @@ import { runEtcd } from './etcd/support.js';
 const BIN = fileURLToPath(new URL('../programs/quorate.js', import.meta.url));
 const skip = process.platform !== 'linux' && 'needs /proc';
 
+function load(address: string, lines: string) {
+  return quorate(['import', '-e', address], {}, { input: () => Readable.from([Buffer.from(lines)]) });
+}
+
 function isRunning(pid: number): boolean {
   try {
     return !readFileSync(`/proc/${pid}/stat`, 'utf8').includes(') Z ');
@@ -45,8 +49,6 @@ for (const [command, cause, code] of [
 test('export and import keep leases and their remaining time', async (t) => {
   const [from, to] = [await runEtcd(t), await runEtcd(t)];
   const [source, target] = [await connect(from.address), await connect(to.address)];
-  const load = (address: string, lines: string) =>
-    quorate(['import', '-e', address], {}, { input: () => Readable.from([Buffer.from(lines)]) });
   try {
     await source.kv.put('plain', '');
     await source.kv.put('session', '', { ttlMs: 900_000 });

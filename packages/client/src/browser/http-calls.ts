@@ -99,7 +99,8 @@ export class HttpCalls {
       const decoder = new TextDecoder();
       let rest = '';
       const reader = response.body?.getReader();
-      while (reader !== undefined) {
+      for (;;) {
+        if (reader === undefined) break;
         const { value, done } = await overNetwork(reader.read(), true, response.url);
         if (done) break;
         const lines = (rest + decoder.decode(value, { stream: true })).split('\n');

@@ -99,7 +99,9 @@ export class HttpWatches {
 
   /** Returns whether a watch of the stream would have to resume from a compacted revision. */
   async #isCompacted({ subscribers, ended: { signal } }: Stream): Promise<boolean> {
-    const [oldest] = Array.from(subscribers, (one) => one.request()).sort((a, b) => a.startRevision - b.startRevision);
+    const [oldest] = Array.from(subscribers, (one) => one.request()).toSorted(
+      (a, b) => a.startRevision - b.startRevision,
+    );
     if (oldest === undefined) return false;
     const isGone = (revision: number): Promise<boolean> =>
       this.#calls

@@ -6,7 +6,7 @@ const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 export class TextBytes extends Uint8Array {
   override toString(encoding = 'utf8', start = 0, end: number = this.length): string {
     const bytes = this.subarray(Math.max(0, start), Math.max(0, end));
-    switch (String(encoding).toLowerCase()) {
+    switch (encoding.toLowerCase()) {
       case 'utf8':
       case 'utf-8':
         return decoder.decode(bytes);

@@ -18,7 +18,7 @@ interface Entry {
   readonly session: number;
   /** Start time, which tells a process from a later one with the same id. */
   readonly started: number;
-  hasVariable(name: string): boolean;
+  readonly hasVariable: (name: string) => boolean;
 }
 
 export class CommandProcesses {
@@ -62,7 +62,7 @@ export class CommandProcesses {
     const self = all.find(({ pid }) => pid === process.pid);
     const candidates = all
       .filter(({ started, session }) => self && started >= self.started && (!sparesDaemons || session === self.session))
-      .sort((one, other) => one.started - other.started || one.pid - other.pid);
+      .toSorted((one, other) => one.started - other.started || one.pid - other.pid);
     const { pid: root, exitCode, signalCode } = this.#child;
     const found = new Set(root !== undefined && exitCode === null && signalCode === null ? [root] : []);
     for (let before = -1; before !== found.size; ) {

@@ -89,7 +89,9 @@ async function whileHeld(
   { json }: ClientOptions,
 ): Promise<number> {
   const { key, revision, signal } = held;
-  const interrupted = Promise.race([signal, stopping].map((end) => end.aborted || once(end, 'abort')));
+  const interrupted = Promise.race(
+    [signal, stopping].map((end) => (end.aborted ? Promise.resolve() : once(end, 'abort'))),
+  );
   if (program === undefined) {
     io.out(json === true ? `${JSON.stringify({ key, revision })}\n` : `${printable(key)}\n`);
     await interrupted;
