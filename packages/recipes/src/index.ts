@@ -18,7 +18,7 @@ export { linked, onAbort } from './common/signals.js';
 export type { BarrierOptions } from './recipes/barrier.js';
 export type { Cache, CacheOptions } from './recipes/cache.js';
 export type { Schema } from './recipes/codecs.js';
-export type { Leader, LeaderWork, LeadOptions } from './recipes/election.js';
+export type { Leader, LeaderOptions, LeaderWork, LeadOptions } from './recipes/election.js';
 export type { Lock, LockedWork, LockOptions } from './recipes/lock.js';
 export type { FailedJob, NewJobOptions, Queue, QueueOptions } from './recipes/queue.js';
 export type { Job, JobWork, WorkOptions } from './recipes/queue-worker.js';

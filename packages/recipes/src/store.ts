@@ -1,13 +1,22 @@
 /** A store with all recipes: what `open()` and `connect()` return. */
 import { type Bytes, callback } from './arguments/kinds.js';
+import { invalid } from './common/errors.js';
 import { type BarrierOptions, barrier } from './recipes/barrier.js';
 import { Cache, type CacheOptions } from './recipes/cache.js';
 import { asBytes, checkedBy, type Schema } from './recipes/codecs.js';
-import { type Leader, type LeaderWork, type LeadOptions, lead, leader } from './recipes/election.js';
+import {
+  type Leader,
+  type LeaderOptions,
+  type LeaderWork,
+  type LeadOptions,
+  lead,
+  leader,
+} from './recipes/election.js';
 import { during, type Lock, type LockedWork, type LockOptions, lock } from './recipes/lock.js';
 import { Queue, type QueueOptions } from './recipes/queue.js';
 import { type RateLimitOptions, type RateLimitResult, rateLimit } from './recipes/rate-limit.js';
 import { type Run, type ScheduleOptions, schedule } from './recipes/schedule.js';
+import { standardSchema } from './recipes/schemas.js';
 import { type SemaphoreOptions, semaphore } from './recipes/semaphore.js';
 import { BytesValue, type Initial, type Value, valueOf } from './recipes/value.js';
 import { BasicStore } from './store/basic-store.js';
@@ -24,6 +33,14 @@ function kept(store: BasicStore, held: Lock): Lock {
 
 function workOf<Result>(name: string, value: unknown): LockedWork<Result> {
   return callback<LockedWork<Result>>()(name, value);
+}
+
+/** Rejects arguments after the callback. lead() takes its options there, so the mistake is easy to make. */
+function checkOrder(owner: string, given: readonly unknown[]): void {
+  const workAt = given.findIndex((argument) => typeof argument === 'function');
+  if (workAt !== -1 && given.slice(workAt + 1).some((argument) => argument !== undefined)) {
+    throw invalid(`${owner} takes its options before the callback: ${owner}(name, options, work)`);
+  }
 }
 
 /** A shared key-value store with locks, elections, queues and other recipes. Every failed call rejects with a StoreError. */
@@ -62,6 +79,7 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   lock<Result>(name: string, options: LockOptions, work: LockedWork<Result>): Promise<Result>;
   lock(name: string, options?: LockOptions): Promise<Lock>;
   async lock<Result>(name: string, ...given: readonly unknown[]): Promise<Result | Lock> {
+    checkOrder('lock', given);
     const [options, work] = typeof given[0] === 'function' ? [undefined, given[0]] : given;
     // Reject an explicit undefined callback: treating it as omitted would return a lock that nobody releases.
     const todo = given.length < 2 && work === undefined ? undefined : workOf<Result>('work', work);
@@ -77,12 +95,16 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
     options: SemaphoreOptions,
     ...given: readonly unknown[]
   ): Promise<Result | Lock> {
+    checkOrder('semaphore', [options, ...given]);
     const todo = given.length === 0 ? undefined : workOf<Result>('work', given[0]);
     const held = await semaphore(this, name, options);
     return todo === undefined ? kept(this, held) : await this.task(during(held, todo));
   }
 
-  /** Resolves when `count` processes have called this. Release the result when this process leaves the barrier. */
+  /**
+   * Resolves when `count` processes have called this. Release the result when this process leaves the barrier. Calling it again with the
+   * same name starts a new round, which needs `count` new arrivals.
+   */
   async barrier(name: string, options: BarrierOptions): Promise<Lock> {
     return kept(this, await barrier(this, name, options));
   }
@@ -96,10 +118,7 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   }
 
   /** Yields the current leader, then every change of leader. Yields undefined when there is no leader. */
-  leader(
-    name: string,
-    options?: { readonly signal?: AbortSignal },
-  ): AsyncGenerator<Leader | undefined, void, undefined> {
+  leader(name: string, options?: LeaderOptions): AsyncGenerator<Leader | undefined, void, undefined> {
     return leader(this, name, options);
   }
 
@@ -128,6 +147,7 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
     options: CacheOptions,
     schema?: Schema<Input, Output>,
   ): Promise<Cache<Buffer> | Cache<Output>> {
+    if (schema !== undefined) standardSchema('schema', schema);
     return schema === undefined
       ? await Cache.open(this, options, asBytes)
       : await Cache.open(this, options, checkedBy(schema));

@@ -1,20 +1,26 @@
 /** Caches: an in-memory Map of the keys under a prefix, kept up to date by a watch. */
 import { CALL, type CallOptions } from '../arguments/call-options.js';
-import { type Bytes, bytes, optionsOf, signal as signalOf, type Table, textOf } from '../arguments/kinds.js';
+import { type Bytes, bytes, optionsOf, type Table, textOf } from '../arguments/kinds.js';
 import { StoreError } from '../common/errors.js';
 import { cancelled, linked, onAbort } from '../common/signals.js';
 import type { BasicStore } from '../store/basic-store.js';
 import type { Codec } from './codecs.js';
+import { deadlineOf } from './deadline.js';
 import { type Change, follow } from './follow.js';
 
 export interface CacheOptions {
   /** Key prefix to cache. The prefix is stripped from the cache's keys. */
   readonly prefix: Bytes;
+  /** Timeout in milliseconds for the initial read. `Infinity` waits until the store is reachable. Default: 10,000. */
+  readonly deadlineMs?: number;
   /** Ends the cache when aborted. */
   readonly signal?: AbortSignal;
 }
 
-const CACHE: Table<CacheOptions> = { prefix: bytes, signal: signalOf };
+const CACHE: Table<CacheOptions> = { prefix: bytes, ...CALL };
+
+/** Default timeout in milliseconds for the initial read and for current(). */
+const DEADLINE_MS = 10_000;
 
 /** A read-only, in-memory Map of the keys under a prefix. A watch applies changes shortly after they happen in the store. */
 export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable {
@@ -43,10 +49,10 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     options: CacheOptions,
     codec: Codec<never, Value>,
   ): Promise<Cache<Value>> {
-    const { prefix, signal } = optionsOf('cache', options, CACHE);
+    const { prefix, signal, deadlineMs = DEADLINE_MS } = optionsOf('cache', options, CACHE);
     const cache = new Cache(store, CACHE.prefix('prefix', prefix) as Uint8Array, codec);
     await new Promise<void>((resolve, reject) => {
-      void cache.#run(signal, resolve).then(() => {
+      void cache.#run(signal, deadlineMs, resolve).then(() => {
         reject(signal?.aborted === true ? cancelled(signal) : cache.#ended());
       });
     });
@@ -90,9 +96,23 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     for (const [name, value] of this.#values) callback(value, name, this);
   }
 
-  /** Resolves when the cache has every write that was acknowledged before this call. */
+  /** Resolves when the cache has every write that was acknowledged before this call. `deadlineMs` covers the whole wait. Default: 10,000. */
   async current(options?: CallOptions): Promise<void> {
     const call = optionsOf('current', options, CALL);
+    const ends = linked(call.signal);
+    const deadline = deadlineOf(this.#store, 'current', ends, call.deadlineMs ?? DEADLINE_MS);
+    try {
+      await this.#catchUp({ ...call, signal: ends.signal });
+    } catch (error) {
+      deadline.throwIfMissed();
+      throw error;
+    } finally {
+      deadline.clear();
+      ends.end();
+    }
+  }
+
+  async #catchUp(call: CallOptions): Promise<void> {
     const { keyValues, count, revision } = await this.#store.kv.range({
       prefix: this.#prefix,
       sort: { by: 'mod', descending: true },
@@ -127,17 +147,22 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     return this.close();
   }
 
-  async #run(signal: AbortSignal | undefined, filled: () => void): Promise<void> {
+  async #run(signal: AbortSignal | undefined, deadlineMs: number, filled: () => void): Promise<void> {
     const ends = linked(signal, this.#closed.signal);
+    const deadline = deadlineOf(this.#store, 'cache', ends, deadlineMs);
     try {
       for await (const change of follow(this.#store, { prefix: this.#prefix }, { signal: ends.signal })) {
+        deadline.clear();
+        deadline.throwIfMissed();
         await this.#apply(change);
         filled();
         this.#wake();
       }
+      deadline.throwIfMissed();
     } catch (error) {
       this.#problem = error;
     } finally {
+      deadline.clear();
       ends.end();
       this.#closed.abort();
       this.#wake();

@@ -4,20 +4,14 @@
  * Candidates queue up as they do for a lock, and each key's value is the candidate's name. The key layout matches etcd's
  * `concurrency.Election`.
  */
-import {
-  callback,
-  name as nameOf,
-  optionsOf,
-  signal as signalOf,
-  type Table,
-  text,
-  textOf,
-} from '../arguments/kinds.js';
+import { CALL } from '../arguments/call-options.js';
+import { callback, name as nameOf, optionsOf, type Table, text, textOf } from '../arguments/kinds.js';
 import { StoreError } from '../common/errors.js';
 import { endable } from '../common/generators.js';
 import { linked } from '../common/signals.js';
 import type { KeyValue } from '../store/backend.js';
 import type { BasicStore } from '../store/basic-store.js';
+import { deadlineOf } from './deadline.js';
 import { follow } from './follow.js';
 import { isPassingSomeDay, persist } from './retry.js';
 import { lineOf, TURN, type Turn, type TurnOptions, takeTurn } from './turns.js';
@@ -25,6 +19,15 @@ import { lineOf, TURN, type Turn, type TurnOptions, takeTurn } from './turns.js'
 export interface LeadOptions extends Omit<TurnOptions, 'waitMs'> {
   /** Name by which others see this process. Default: its host and process ID. */
   readonly as?: string;
+  /** Timeout in milliseconds for first joining the election, not for winning it. Default: no limit. */
+  readonly deadlineMs?: number;
+}
+
+export interface LeaderOptions {
+  /** Timeout in milliseconds for the first result. Default: no limit. */
+  readonly deadlineMs?: number;
+  /** Ends the iteration when aborted. */
+  readonly signal?: AbortSignal;
 }
 
 /** Callback that runs while this process is the leader. It must return soon after `leadership.signal` is aborted. */
@@ -39,35 +42,40 @@ export interface Leader {
   readonly revision: number;
 }
 
-const LEAD: Table<LeadOptions> = { ttlMs: TURN.ttlMs, signal: TURN.signal, as: text };
-const LEADER: Table<{ readonly signal?: AbortSignal }> = { signal: signalOf };
+const LEAD: Table<LeadOptions> = { ttlMs: TURN.ttlMs, ...CALL, as: text };
+const LEADER: Table<LeaderOptions> = CALL;
+
+/** Maximum depth to which the `cause` chain of an error is searched. */
+const CAUSES_MAX = 8;
 
 /**
  * Runs `work` whenever this process leads, and again after leadership was lost and won back. Resolves when `work` has ended by itself, the
  * signal was aborted or the store was closed. Rejects with the errors of `work`.
  */
 export async function lead(store: BasicStore, name: string, work: LeaderWork, options?: LeadOptions): Promise<void> {
-  const { signal, as = store.processName, ...turn } = optionsOf('lead', options, LEAD);
+  const { signal, deadlineMs, as = store.processName, ...turn } = optionsOf('lead', options, LEAD);
   const run = callback<LeaderWork>()('work', work);
   nameOf('name', name);
   const ends = linked(signal, store.closing);
+  const deadline = deadlineOf(store, name, ends, deadlineMs);
   try {
     for (;;) {
       const candidacy = { ...turn, signal: ends.signal };
-      const campaign = (): Promise<Turn> => takeTurn(store, name, candidacy, { value: as });
+      const campaign = (): Promise<Turn> => takeTurn(store, name, candidacy, { value: as, joined: deadline.clear });
       const leadership = await persist(store, ends.signal, campaign, isPassingSomeDay);
-      if (leadership === undefined) return;
-      if (await leadOnce(leadership, run, ends.signal)) return;
+      if (leadership === undefined || (await leadOnce(store, leadership, run, ends.signal))) break;
     }
   } catch (error) {
     if (!ends.signal.aborted || !(error instanceof StoreError)) throw error;
   } finally {
+    deadline.clear();
     ends.end();
   }
+  deadline.throwIfMissed();
 }
 
 /** Runs `work` for one period of leadership. Returns false if leadership was lost and the caller should campaign again. */
-async function leadOnce(leadership: Turn, work: LeaderWork, signal: AbortSignal): Promise<boolean> {
+async function leadOnce(store: BasicStore, leadership: Turn, work: LeaderWork, signal: AbortSignal): Promise<boolean> {
   const ends = linked(leadership.signal, signal);
   try {
     // Check before starting: an already aborted signal fires no event, so a callback waiting for `abort` would hang.
@@ -75,6 +83,8 @@ async function leadOnce(leadership: Turn, work: LeaderWork, signal: AbortSignal)
     await work({ ...leadership, signal: ends.signal });
     return signal.aborted || !leadership.signal.aborted;
   } catch (error) {
+    // The store can refuse a fenced write before the signal fires. Check the key, because the fence may have been another lock.
+    if (isLockLost(error) && !(await isHeld(store, leadership, ends.signal))) ends.abort(error);
     // Throwing is a normal reaction to an abort, not a failure.
     if (!ends.signal.aborted) throw error;
     return signal.aborted;
@@ -84,11 +94,23 @@ async function leadOnce(leadership: Turn, work: LeaderWork, signal: AbortSignal)
   }
 }
 
+/** Whether the error is `lock-lost`, or wraps such an error. */
+function isLockLost(error: unknown, depth = 0): boolean {
+  if (error instanceof StoreError && error.kind === 'lock-lost') return true;
+  return error instanceof Error && depth < CAUSES_MAX && isLockLost(error.cause, depth + 1);
+}
+
+/** Asks the store whether the leader's key still exists. Returns false once the signal is aborted. */
+async function isHeld(store: BasicStore, { key, revision }: Turn, signal: AbortSignal): Promise<boolean> {
+  const found = await persist(store, signal, () => store.kv.get(key, { signal }));
+  return found?.createRevision === revision;
+}
+
 /** Yields the current leader, then every change of leader. Yields undefined when there is no leader. */
 export function leader(
   store: BasicStore,
   name: string,
-  options?: { readonly signal?: AbortSignal },
+  options?: LeaderOptions,
 ): AsyncGenerator<Leader | undefined, void, undefined> {
   return endable((left) => leaders(store, name, options, left));
 }
@@ -96,17 +118,27 @@ export function leader(
 async function* leaders(
   store: BasicStore,
   name: string,
-  options: { readonly signal?: AbortSignal } | undefined,
+  options: LeaderOptions | undefined,
   left: AbortSignal,
 ): AsyncGenerator<Leader | undefined, void, undefined> {
-  const { signal } = optionsOf('leader', options, LEADER);
+  const { signal, deadlineMs } = optionsOf('leader', options, LEADER);
   let last: KeyValue | undefined;
   let isFirst = true;
-  for await (const { state } of follow(store, { prefix: `${nameOf('name', name)}/` }, { signal, left })) {
-    const [first] = lineOf(name, state.values());
-    if (!isFirst && first?.modRevision === last?.modRevision) continue;
-    isFirst = false;
-    last = first;
-    yield first && { name: textOf(first.value), key: textOf(first.key), revision: first.createRevision };
+  const prefix = `${nameOf('name', name)}/`;
+  const ends = linked(signal);
+  const deadline = deadlineOf(store, name, ends, deadlineMs);
+  try {
+    for await (const { state } of follow(store, { prefix }, { signal: ends.signal, left })) {
+      deadline.clear();
+      const [first] = lineOf(name, state.values());
+      if (!isFirst && first?.modRevision === last?.modRevision) continue;
+      isFirst = false;
+      last = first;
+      yield first && { name: textOf(first.value), key: textOf(first.key), revision: first.createRevision };
+    }
+    deadline.throwIfMissed();
+  } finally {
+    deadline.clear();
+    ends.end();
   }
 }

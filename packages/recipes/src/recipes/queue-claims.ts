@@ -32,6 +32,8 @@ export interface WorkedQueue<Type> {
 export interface Claim {
   readonly id: string;
   readonly job: StoredJob;
+  /** Key of the claim. */
+  readonly key: string;
   /** Revision at which the claim was created. */
   readonly revision: number;
 }
@@ -72,17 +74,18 @@ export class Claims {
     const [held, found] = [firstOf(results[1]), firstOf(results[2])];
     // Compare leases instead of using `succeeded`: a retry after a lost response finds this worker's own claim.
     if (found === undefined || held?.lease !== lease.id) return undefined;
-    return { id, job: JSON.parse(textOf(found.value)) as StoredJob, revision: held.createRevision };
+    return { id, job: JSON.parse(textOf(found.value)) as StoredJob, key: claim, revision: held.createRevision };
   }
 
   /**
    * Counts the attempt as failed up front, so that a job that crashes its process still runs out of attempts. Returns the job's revision,
    * or undefined if the job must not run.
    */
-  async begin({ id, job, revision }: Claim): Promise<number | undefined> {
+  async begin(claim: Claim): Promise<number | undefined> {
+    const { id, job, revision } = claim;
     const at = this.#key('jobs', id);
     if (job.failures >= this.#queue.attempts) {
-      await this.#endClaim({ id, job, revision }, op.delete(at), op.put(this.#key('failed', id), JSON.stringify(job)));
+      await this.#endClaim(claim, op.delete(at), op.put(this.#key('failed', id), JSON.stringify(job)));
       return undefined;
     }
     const counted: StoredJob = { ...job, failures: job.failures + 1, error: 'the process ended before the job did' };

@@ -1,28 +1,27 @@
 /** A worker of a queue: see queue.ts for the keys. */
 
-import {
-  callback,
-  optionsOf,
-  signal as signalOf,
-  storedTime,
-  type Table,
-  textOf,
-  wholeNumber,
-} from '../arguments/kinds.js';
+import { CALL } from '../arguments/call-options.js';
+import { callback, optionsOf, storedTime, type Table, textOf, wholeNumber } from '../arguments/kinds.js';
 import { octets } from '../common/octets.js';
 import { type Linked, linked } from '../common/signals.js';
 import type { KeyValue } from '../store/backend.js';
 import type { BasicStore } from '../store/basic-store.js';
 import type { Lease } from '../store/leases.js';
+import { deadlineOf } from './deadline.js';
 import { type Change, follow, idOf } from './follow.js';
 import { type Claim, Claims, type WorkedQueue } from './queue-claims.js';
 import { isPassingSomeDay, persist, warn } from './retry.js';
 
+/** One attempt at a job. Pass it to writes as `fence`, so that the store refuses them once this worker has lost the job. */
 export interface Job<Type> {
   readonly id: string;
   readonly value: Type;
   /** Attempt number, starting at 1. */
   readonly attempt: number;
+  /** Key of this worker's claim on the job. */
+  readonly key: string;
+  /** Revision at which the job was claimed. Each attempt has a higher one, so it is a fencing token. */
+  readonly revision: number;
 }
 
 export interface WorkOptions {
@@ -30,6 +29,8 @@ export interface WorkOptions {
   readonly parallel?: number;
   /** Time after which others take the jobs of this process if it dies, in milliseconds. Default: 10,000. */
   readonly ttlMs?: number;
+  /** Timeout in milliseconds for first reaching the store. Later outages are waited out. Default: no limit. */
+  readonly deadlineMs?: number;
   /** Ends the work when aborted. Jobs that then throw go back to the queue, and the attempt does not count. */
   readonly signal?: AbortSignal;
 }
@@ -37,7 +38,7 @@ export interface WorkOptions {
 /** Job handler. `signal` is aborted when the worker loses its claim on the job or is stopping. */
 export type JobWork<Type> = (job: Job<Type>, context: { readonly signal: AbortSignal }) => unknown;
 
-const WORK: Table<WorkOptions> = { parallel: wholeNumber(1), ttlMs: storedTime(1), signal: signalOf };
+const WORK: Table<WorkOptions> = { parallel: wholeNumber(1), ttlMs: storedTime(1), ...CALL };
 
 export async function work<Type>(
   store: BasicStore,
@@ -45,12 +46,15 @@ export async function work<Type>(
   handler: JobWork<Type>,
   options?: WorkOptions,
 ): Promise<void> {
-  const { parallel = 1, ttlMs = 10_000, signal } = optionsOf('work', options, WORK);
+  const { parallel = 1, ttlMs = 10_000, signal, deadlineMs } = optionsOf('work', options, WORK);
   const run = callback<JobWork<Type>>()('handler', handler);
   const ends = linked(signal, store.closing);
+  const deadline = deadlineOf(store, queue.name, ends, deadlineMs);
   try {
-    await new Worker(store, queue, run, { parallel, ttlMs }, ends).run();
+    await new Worker(store, queue, run, { parallel, ttlMs }, ends).run(deadline.clear);
+    deadline.throwIfMissed();
   } finally {
+    deadline.clear();
     ends.end();
   }
 }
@@ -90,10 +94,12 @@ class Worker<Type> {
     this.#claims = new Claims(store, queue as WorkedQueue<never>);
   }
 
-  async run(): Promise<void> {
+  /** Works until stopped. Calls `reached` whenever the store has reported the queue's state. */
+  async run(reached: () => void): Promise<void> {
     const { signal } = this.#ends;
     try {
       for await (const change of follow(this.#store, { prefix: `${this.#queue.name}/` }, { signal, keysOnly: true })) {
+        reached();
         this.#see(change);
         this.#begin();
       }
@@ -174,14 +180,14 @@ class Worker<Type> {
   }
 
   async #attempt(claim: Claim, signal: AbortSignal): Promise<void> {
-    const { id, job } = claim;
+    const { id, job, key, revision } = claim;
     const begun = await this.#claims.begin(claim);
     if (begun === undefined) return;
     try {
       // Check before starting: an already aborted signal fires no event, so a callback waiting for `abort` would hang.
       signal.throwIfAborted();
       const value = await this.#queue.codec.decode(octets(JSON.stringify(job.value)));
-      await this.#handler({ id, value, attempt: job.failures + 1 }, { signal });
+      await this.#handler({ id, value, attempt: job.failures + 1, key, revision }, { signal });
     } catch (error) {
       // Throwing is a normal reaction to an abort, not a failure.
       await (signal.aborted ? this.#claims.giveBack(claim) : this.#claims.fail(claim, error));

@@ -9,7 +9,7 @@
  *     <queue>/failed/<id>   all attempts have failed
  *     <queue>/done/<id>     the job is done; kept for `rememberMs` to detect duplicate ids
  *
- * If a worker is paused for too long, its job may run twice concurrently. As with locks, pass `signal` on or use fenced writes.
+ * If a worker is paused for too long, its job may run twice concurrently. As with locks, pass `signal` on and write with `fence: job`.
  */
 
 import { CALL, type CallOptions } from '../arguments/call-options.js';
@@ -24,6 +24,7 @@ import { asJson, type Codec, checkedBy, type Schema } from './codecs.js';
 import type { StoredJob } from './queue-claims.js';
 import { type JobWork, type WorkOptions, work } from './queue-worker.js';
 import { certain } from './retry.js';
+import { standardSchema } from './schemas.js';
 
 export interface QueueOptions<Type> {
   /** Checks each value when it is added and before it is worked on. Default: any JSON. */
@@ -52,7 +53,7 @@ export interface FailedJob<Type> {
 }
 
 const QUEUE: Table<QueueOptions<unknown>> = {
-  schema: (_, value) => value as Schema,
+  schema: standardSchema,
   retryAfterMs: storedTime(0),
   attempts: wholeNumber(1),
   rememberMs: storedTime(1_000),
@@ -121,16 +122,16 @@ export class Queue<Type> {
 
   /** Requeues a failed job and resets its attempt count. Returns false if no failed job has this id. */
   async retry(id: string, options?: CallOptions): Promise<boolean> {
-    const call = optionsOf('retry', options, CALL);
+    const left = budget(this.#store.clock, optionsOf('retry', options, CALL));
     const at = this.#key('failed', nameOf('id', id));
-    const found = await this.#store.kv.get(at, call);
+    const found = await this.#store.kv.get(at, left());
     if (found === undefined) return false;
     const job: StoredJob = { ...(JSON.parse(textOf(found.value)) as StoredJob), failures: 0 };
     const { succeeded } = await this.#store
       .txn()
       .when(when.modRevision(at, '=', found.modRevision))
       .do(op.delete(at), op.put(this.#key('jobs', id), JSON.stringify(job)))
-      .commit(call);
+      .commit(left());
     return succeeded;
   }
 

@@ -2,19 +2,20 @@
  * Rate limits: at most `count` calls in any `perMs` milliseconds, across all processes.
  *
  * Each allowed call occupies one of `count` slots: keys that the store deletes after `perMs`. So process clocks do not matter, and, unlike
- * with fixed windows, no burst is possible at a window boundary.
+ * with fixed windows, no burst is possible at a window boundary. A slot's value is its TTL in milliseconds.
  */
 import { CALL, type CallOptions } from '../arguments/call-options.js';
 import { name as nameOf, optionsOf, storedTime, type Table, textOf, wholeNumber } from '../arguments/kinds.js';
 import { budget } from '../common/bounds.js';
 import { StoreError } from '../common/errors.js';
+import type { KeyValue } from '../store/backend.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { op, when } from '../store/operations.js';
 
 export interface RateLimitOptions extends CallOptions {
   /** Number of calls that are allowed in any `perMs`. */
   readonly count: number;
-  /** Length of the window in milliseconds. The store counts in whole seconds and rounds up. */
+  /** Length of the window in milliseconds. Rounded up to seconds on etcd. */
   readonly perMs: number;
 }
 
@@ -22,53 +23,71 @@ export interface RateLimitResult {
   readonly allowed: boolean;
   /** Number of calls that are still allowed now. */
   readonly remaining: number;
-  /** Milliseconds to wait before retrying, or 0 if the call was allowed. */
+  /** Milliseconds to wait before retrying, accurate to about a second, or 0 if the call was allowed. */
   readonly retryAfterMs: number;
 }
 
 /** Key prefix, so that a rate limit does not collide with a lock of the same name. */
 const PREFIX = 'quorate/limits/';
+/** Number of occupied slots that a call reads at first. */
+const LISTED_MAX = 64;
+/** Occupied fraction of the slots up to which guessing a free slot is cheaper than reading them all. */
+const SPARSE = 0.75;
 
 const RATE_LIMIT: Table<RateLimitOptions> = { ...CALL, count: wholeNumber(1), perMs: storedTime(1) };
 
 export async function rateLimit(store: BasicStore, name: string, options: RateLimitOptions): Promise<RateLimitResult> {
   const { count: given, perMs, ...limits } = optionsOf('rateLimit', options, RATE_LIMIT);
   const count = RATE_LIMIT.count('count', given);
-  const ttlMs = RATE_LIMIT.perMs('perMs', perMs);
+  const ttlMs = Math.ceil(RATE_LIMIT.perMs('perMs', perMs));
   const left = budget(store.clock, limits);
   const prefix = `${PREFIX}${nameOf('name', name)}/`;
+  const slotOf = ({ key }: KeyValue): number => Number(textOf(key).slice(prefix.length));
+  // Excludes the keys of nested names, which parse as NaN, and slots left over from a higher `count`.
+  const isSlot = (found: KeyValue): boolean => slotOf(found) < count;
+  // The keys that continue with a digit: ':' follows '9'.
+  const slots = { from: `${prefix}0`, to: `${prefix}:` };
   for (;;) {
-    const { keyValues } = await store.kv.range({ prefix, ...left() });
-    const taken = new Set(keyValues.map(({ key }) => textOf(key).slice(prefix.length)));
-    const free = Array.from({ length: count }, (_, place) => String(place)).filter((place) => !taken.has(place));
-    if (free.length === 0) {
-      const oldest = keyValues.toSorted((one, other) => one.createRevision - other.createRevision)[0];
-      const { remainingSeconds } = await store.leases.timeToLive(oldest?.lease ?? 0n, left());
-      // Add a second, because the store rounds the remaining TTL down.
-      return { allowed: false, remaining: 0, retryAfterMs: (Math.max(0, remainingSeconds) + 1) * 1000 };
+    let read = await store.kv.range({ ...slots, limit: LISTED_MAX, ...left() });
+    const mustList = read.count > LISTED_MAX && (read.count > count * SPARSE || !read.keyValues.every(isSlot));
+    if (mustList) read = await store.kv.range({ ...slots, ...left() });
+    const taken = read.keyValues.filter(isSlot);
+    const free = count - taken.length - (read.count - read.keyValues.length);
+    if (free === 0) return { allowed: false, remaining: 0, retryAfterMs: await untilFree(store, taken, left()) };
+    // Pick at random among the slots not known to be occupied, so that concurrent callers rarely collide.
+    let slot = Math.floor(store.random() * (count - taken.length));
+    for (const occupied of taken.map(slotOf).toSorted((one, other) => one - other)) {
+      if (occupied <= slot) slot += 1;
     }
-    // Pick a free slot at random, so that concurrent callers rarely collide.
-    const place = free[Math.floor(store.random() * free.length)] ?? '0';
-    const isTaken = await take(store, `${prefix}${place}`, ttlMs, left);
-    if (isTaken) return { allowed: true, remaining: free.length - 1, retryAfterMs: 0 };
+    const isTaken = await take(store, `${prefix}${slot}`, ttlMs, left());
+    if (isTaken) return { allowed: true, remaining: free - 1, retryAfterMs: 0 };
   }
 }
 
-/** Occupies a slot for `ttlMs`. Returns false if another caller took the slot first, or if the lease expired in the meantime. */
-async function take(store: BasicStore, key: string, ttlMs: number, left: () => CallOptions): Promise<boolean> {
-  const { id: lease } = await store.leases.unused({ ttlMs, keepAlive: false, ...left() });
+/** Estimates the milliseconds until the oldest of the occupied slots expires. */
+async function untilFree(store: BasicStore, taken: readonly KeyValue[], call: CallOptions): Promise<number> {
+  const oldest = taken.reduce((one, other) => (one.createRevision <= other.createRevision ? one : other));
+  const { remainingSeconds, grantedSeconds } = await store.leases.timeToLive(oldest.lease, call);
+  // Add a second, because the store rounds the remaining TTL down.
+  const roundedMs = (Math.max(0, remainingSeconds) + 1) * 1000;
+  const ttlMs = Number(textOf(oldest.value));
+  // Slots written by earlier versions have no value, and etcd extends short leases to its minimum TTL.
+  const isTtlKnown = ttlMs > 0 && grantedSeconds <= Math.ceil(ttlMs / 1000);
+  return isTtlKnown ? Math.min(roundedMs, ttlMs) : roundedMs;
+}
+
+/** Occupies a slot for `ttlMs`. Returns false if another caller took the slot first. */
+async function take(store: BasicStore, key: string, ttlMs: number, call: CallOptions): Promise<boolean> {
   try {
     const { succeeded } = await store
       .txn()
       .when(when.absent(key))
-      .do(op.put(key, '', { lease }))
-      .commit(left());
-    // The lease started before the slot was taken. Renew it, so that the slot stays occupied for the full window.
-    if (succeeded) return (await store.leases.keepAliveOnce(lease, left())) > 0;
+      .do(op.put(key, String(ttlMs), { ttlMs }))
+      .commit(call);
+    return succeeded;
   } catch (error) {
+    // On etcd, the lease is granted separately and can expire before the put arrives.
     if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;
     return false;
   }
-  void store.leases.revoke(lease).catch(() => {});
-  return false;
 }

@@ -4,20 +4,13 @@
  * When a run is due, all processes compete for a lock. The winner does the work and records the run; the others see the record and skip the
  * run. If the winner dies before recording the run, the next process in line takes over.
  */
-import {
-  callback,
-  name as nameOf,
-  optionsOf,
-  signal as signalOf,
-  storedTime,
-  type Table,
-  text,
-  textOf,
-} from '../arguments/kinds.js';
+import { CALL } from '../arguments/call-options.js';
+import { callback, name as nameOf, optionsOf, storedTime, type Table, text, textOf } from '../arguments/kinds.js';
 import { pause } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
 import { linked } from '../common/signals.js';
 import type { BasicStore } from '../store/basic-store.js';
+import { deadlineOf } from './deadline.js';
 import { isPassingSomeDay, persist, warn } from './retry.js';
 import { type Turn, takeTurn } from './turns.js';
 
@@ -26,6 +19,8 @@ export interface ScheduleOptions {
   readonly timeZone?: string;
   /** Time after which another process takes over if this one dies, in milliseconds. Default: 10,000. */
   readonly ttlMs?: number;
+  /** Timeout in milliseconds for first reaching the store. Later outages are waited out. Default: no limit. */
+  readonly deadlineMs?: number;
   /** Ends the schedule in this process when aborted. */
   readonly signal?: AbortSignal;
   /** Called when a run throws. The schedule continues. Default: emits a process warning. */
@@ -41,7 +36,7 @@ export interface Run extends Turn {
 const SCHEDULE: Table<ScheduleOptions> = {
   timeZone: text,
   ttlMs: storedTime(1),
-  signal: signalOf,
+  ...CALL,
   onError: callback(),
 };
 
@@ -63,6 +58,7 @@ export async function schedule(
   const {
     timeZone = 'UTC',
     signal,
+    deadlineMs,
     ttlMs = 10_000,
     onError = (error: unknown) => warn(`the schedule ${name}`, error),
   } = optionsOf('schedule', options, SCHEDULE);
@@ -71,6 +67,7 @@ export async function schedule(
   const times = timesOf(text('pattern', pattern), timeZone);
   const run = callback<typeof work>()('work', work);
   nameOf('name', name);
+  if (deadlineMs !== undefined) await reach(store, name, deadlineMs, signal);
   const ends = linked(signal, store.closing);
   try {
     while (!ends.signal.aborted) {
@@ -87,6 +84,19 @@ export async function schedule(
   } catch (error) {
     if (!ends.signal.aborted || !(error instanceof StoreError)) throw error;
   } finally {
+    ends.end();
+  }
+}
+
+/** Rejects unless the store answers within `deadlineMs`. Without this, a schedule sends no request until its first run is due. */
+async function reach(store: BasicStore, name: string, deadlineMs: number, signal?: AbortSignal): Promise<void> {
+  const ends = linked(signal, store.closing);
+  const deadline = deadlineOf(store, name, ends, deadlineMs);
+  try {
+    await persist(store, ends.signal, () => store.kv.get(`${PREFIX}${name}/last`, { signal: ends.signal }));
+    deadline.throwIfMissed();
+  } finally {
+    deadline.clear();
     ends.end();
   }
 }
@@ -127,9 +137,10 @@ async function runOnce(
     await persist(store, store.closed, keep, isPassingSomeDay);
     return ended;
   } catch (error) {
+    if (!(error instanceof StoreError) || error.kind !== 'lock-lost') throw error;
     // The next process in the line does this run again.
-    if (error instanceof StoreError && error.kind === 'lock-lost') return {};
-    throw error;
+    ends.abort(error);
+    return {};
   } finally {
     ends.end();
     await turn.release();

@@ -5,7 +5,8 @@
  * the holders. The others wait for an earlier key to be deleted, which also happens when its process dies. The layout matches etcd's
  * `concurrency` package, so Go programs and `etcdctl lock` share the same queue.
  */
-import { milliseconds, signal as signalOf, storedTime, type Table, textOf } from '../arguments/kinds.js';
+import { CALL } from '../arguments/call-options.js';
+import { milliseconds, storedTime, type Table, textOf } from '../arguments/kinds.js';
 import { pause } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
 import { cancelled, linked } from '../common/signals.js';
@@ -14,6 +15,7 @@ import type { BasicStore } from '../store/basic-store.js';
 import type { Lease } from '../store/leases.js';
 import { op, when } from '../store/operations.js';
 import type { WatchOptions } from '../store/watches.js';
+import { deadlineOf } from './deadline.js';
 import { persist } from './retry.js';
 
 export interface TurnOptions {
@@ -21,11 +23,16 @@ export interface TurnOptions {
   readonly ttlMs?: number;
   /** Longest time to wait for others, in milliseconds. Then the call rejects with `conflict`. Default: no limit. */
   readonly waitMs?: number;
+  /**
+   * Timeout in milliseconds for acquiring, not for holding. The call rejects with `conflict` if it was waiting for others, and with
+   * `timeout` if the store did not answer. Default: no limit.
+   */
+  readonly deadlineMs?: number;
   /** Ends the wait when aborted. */
   readonly signal?: AbortSignal;
 }
 
-export const TURN: Table<TurnOptions> = { ttlMs: storedTime(1), waitMs: milliseconds(0), signal: signalOf };
+export const TURN: Table<TurnOptions> = { ttlMs: storedTime(1), waitMs: milliseconds(0), ...CALL };
 
 const TTL_MS = 10_000;
 
@@ -101,6 +108,8 @@ export interface Place {
   readonly places?: number;
   /** Value of this participant's key, visible to other processes. Default: empty. */
   readonly value?: string;
+  /** Called each time this participant has joined the wait queue. */
+  readonly joined?: () => void;
 }
 
 /** Joins the wait queue and resolves when this process is among the first `places` participants. */
@@ -108,13 +117,14 @@ export async function takeTurn(
   store: BasicStore,
   name: string,
   options: TurnOptions,
-  { places = 1, value = '' }: Place = {},
+  { places = 1, value = '', joined }: Place = {},
 ): Promise<Turn> {
   const { ttlMs = TTL_MS, waitMs } = options;
   const isPatient = waitMs !== 0;
   return await patiently(store, name, options, async (signal, waits) => {
     for (;;) {
       const turn = await enter(store, name, ttlMs, value, signal);
+      if (turn !== undefined) joined?.();
       // A participant whose lease has ended during the wait starts again at the end of the line.
       if (turn !== undefined && (await hasItsTurn(store, turn, { places, isPatient, waits }, signal))) return turn;
       if (signal.aborted) throw signal.reason;
@@ -123,35 +133,34 @@ export async function takeTurn(
 }
 
 /**
- * Runs `work` until it finishes, the caller aborts, or `waitMs` elapses. `work` calls `waits` to say what it is waiting for, which goes
- * into the timeout's error message.
+ * Runs `work` until it finishes, the caller aborts, or `waitMs` or `deadlineMs` elapses. `work` calls `waits` to say what it is waiting
+ * for, which goes into the timeout's error message.
  */
 export async function patiently<Result>(
   store: BasicStore,
   name: string,
-  { waitMs = Infinity, signal }: TurnOptions,
+  { waitMs = Infinity, deadlineMs = Infinity, signal }: TurnOptions,
   work: (signal: AbortSignal, waits: (forWhat: string) => void) => Promise<Result>,
 ): Promise<Result> {
   const ends = linked(signal, store.closing);
-  const late = Symbol('late');
-  const stopTimer = waitMs === Infinity || waitMs === 0 ? () => {} : store.clock.after(waitMs, () => ends.abort(late));
+  // `waitMs: 0` means a single attempt, which still has to wait for the store.
+  const limitMs = Math.min(waitMs === 0 ? Infinity : waitMs, deadlineMs);
+  const deadline = deadlineOf(store, name, ends, limitMs);
   let others = '';
   try {
     return await work(ends.signal, (whom) => {
       others = whom;
     });
   } catch (error) {
-    if (ends.signal.reason === late && others !== '') {
-      throw new StoreError('conflict', 'rejected', `${name}: ${others} after ${waitMs} ms`);
+    if (deadline.isMissed() && others !== '') {
+      throw new StoreError('conflict', 'rejected', `${name}: ${others} after ${limitMs} ms`);
     }
-    if (ends.signal.reason === late) {
-      throw new StoreError('timeout', 'rejected', `${name}: no answer from the store within ${waitMs} ms`);
-    }
+    deadline.throwIfMissed();
     if (signal?.aborted === true) throw cancelled(signal);
     if (store.closing.aborted) throw store.closing.reason;
     throw error;
   } finally {
-    stopTimer();
+    deadline.clear();
     ends.end();
   }
 }

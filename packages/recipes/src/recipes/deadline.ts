@@ -1,0 +1,31 @@
+/** Deadlines for recipes that would otherwise wait or retry indefinitely. */
+import { StoreError } from '../common/errors.js';
+import type { Linked } from '../common/signals.js';
+import type { BasicStore } from '../store/basic-store.js';
+
+export interface Deadline {
+  /** Stops the timer. Safe to call more than once. */
+  readonly clear: () => void;
+  /** Whether the deadline aborted the work. */
+  readonly isMissed: () => boolean;
+  /** Throws a `timeout` error if the deadline aborted the work. */
+  readonly throwIfMissed: () => void;
+}
+
+/** Aborts `ends` after `deadlineMs`, unless the deadline is cleared first. `what` names the call in the error message. */
+export function deadlineOf(store: BasicStore, what: string, ends: Linked, deadlineMs: number = Infinity): Deadline {
+  let timeout: StoreError | undefined;
+  const expire = (): void => {
+    if (ends.signal.aborted) return;
+    timeout = new StoreError('timeout', 'rejected', `${what}: no answer from the store within ${deadlineMs} ms`);
+    ends.abort(timeout);
+  };
+  if (deadlineMs === 0) expire();
+  return {
+    clear: deadlineMs === 0 || deadlineMs === Infinity ? () => {} : store.clock.after(deadlineMs, expire),
+    isMissed: () => timeout !== undefined,
+    throwIfMissed: () => {
+      if (timeout !== undefined) throw timeout;
+    },
+  };
+}

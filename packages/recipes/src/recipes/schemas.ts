@@ -1,0 +1,8 @@
+/** Validates schema arguments, so that a wrong one fails where it is passed and not on first use. */
+import { type Check, kind } from '../arguments/kinds.js';
+import type { Schema } from './codecs.js';
+
+export const standardSchema: Check<Schema> = kind(
+  'a Standard Schema, such as z.object({ … }) of Zod',
+  (value) => typeof (value as Partial<Schema> | null | undefined)?.['~standard']?.validate === 'function',
+);
