@@ -8,7 +8,7 @@ import type { KeyValue } from '../store/backend.js';
 import type { BasicStore } from '../store/basic-store.js';
 import type { Lease } from '../store/leases.js';
 import { deadlineOf } from './deadline.js';
-import { type Change, follow, idOf } from './follow.js';
+import { type Change, follow, idOf, type State } from './follow.js';
 import { type Claim, Claims, type WorkedQueue } from './queue-claims.js';
 import { isPassingSomeDay, persist, warn } from './retry.js';
 
@@ -71,7 +71,14 @@ class Worker<Type> {
   readonly #claims: Claims;
   /** Ids of the jobs without a claim or a delay, in order. */
   readonly #waiting = new Set<string>();
-  readonly #running = new Set<Promise<void>>();
+  /** Jobs that this worker is claiming or running, by id. */
+  readonly #running = new Map<string, Promise<void>>();
+  /** Revision of this worker's latest known claim on each job that still exists. */
+  readonly #claimed = new Map<string, number>();
+  /** The queue's keys as last reported by the watch. */
+  #state: State = new Map();
+  /** Lease of this worker's latest request for a claim. */
+  #leaseId: bigint | undefined;
   #lease: Promise<Lease | undefined> | undefined;
   /** Leases that the store no longer has, although their signals are not aborted yet. */
   readonly #lost = new WeakSet<Lease>();
@@ -105,7 +112,7 @@ class Worker<Type> {
       }
     } finally {
       this.#ends.abort();
-      await Promise.all(this.#running);
+      await Promise.all(this.#running.values());
       const lease = await this.#lease;
       await lease?.revoke().catch(() => {});
     }
@@ -115,16 +122,28 @@ class Worker<Type> {
   /** Updates the list of jobs without a claim or a delay. */
   #see({ state, events }: Change): void {
     const prefix = `${this.#queue.name}/`;
-    const isThere = (kind: string, id: string): boolean => state.has(idOf(octets(`${prefix}${kind}/${id}`)));
+    this.#state = state;
     const changed = events?.map(({ keyValue }) => keyValue) ?? inOrder(state.values());
-    if (events === undefined) this.#waiting.clear();
+    if (events === undefined) {
+      this.#waiting.clear();
+      this.#claimed.clear();
+    }
     for (const { key } of changed) {
       const [, id] = /^(?:jobs|claims|delays)\/([^]+)$/.exec(textOf(key).slice(prefix.length)) ?? [];
-      if (id === undefined) continue;
-      const isWaiting = isThere('jobs', id) && !isThere('claims', id) && !isThere('delays', id);
-      if (isWaiting) this.#waiting.add(id);
-      else this.#waiting.delete(id);
+      if (id !== undefined) this.#review(id);
     }
+  }
+
+  #review(id: string): void {
+    const find = (kind: string): KeyValue | undefined =>
+      this.#state.get(idOf(octets(`${this.#queue.name}/${kind}/${id}`)));
+    const [job, claim] = [find('jobs'), find('claims')];
+    if (job === undefined) this.#claimed.delete(id);
+    // A request that timed out can still create a claim later. No other worker can take that job, so this worker must.
+    const isFree =
+      claim === undefined || (claim.lease === this.#leaseId && claim.createRevision > (this.#claimed.get(id) ?? 0));
+    if (job !== undefined && isFree && find('delays') === undefined) this.#waiting.add(id);
+    else this.#waiting.delete(id);
   }
 
   #begin(): void {
@@ -138,10 +157,10 @@ class Worker<Type> {
           this.#ends.abort();
         })
         .finally(() => {
-          this.#running.delete(running);
+          this.#running.delete(id);
           this.#begin();
         });
-      this.#running.add(running);
+      this.#running.set(id, running);
     }
   }
 
@@ -149,6 +168,8 @@ class Worker<Type> {
     let left = Math.floor(this.#store.random() * (this.#skipped + 1));
     let last: string | undefined;
     for (const id of this.#waiting) {
+      // A lagging watch can report a running job as ready, and take() would accept this worker's existing claim again.
+      if (this.#running.has(id)) continue;
       last = id;
       if (left === 0) break;
       left -= 1;
@@ -159,6 +180,7 @@ class Worker<Type> {
   async #do(id: string): Promise<void> {
     const lease = await this.#leased();
     if (lease === undefined) return;
+    this.#leaseId = lease.id;
     const claim = await this.#claims.take(id, lease);
     if (claim === 'lost') {
       // The job was not claimed, so it still waits. The next claim asks for a new lease.
@@ -168,6 +190,8 @@ class Worker<Type> {
     }
     this.#skipped = claim === undefined ? Math.min(2 * this.#skipped + 1, SKIPPED_MAX) : 0;
     if (claim === undefined) return;
+    this.#claimed.set(id, claim.revision);
+    if (this.#waiting.has(id)) this.#review(id);
     const ends = linked(lease.signal, this.#ends.signal);
     try {
       await this.#attempt(claim, ends.signal);

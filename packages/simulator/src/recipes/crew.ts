@@ -21,6 +21,8 @@ export interface Setting {
   nowMs(): number;
   /** Sleeps on the clock of the process that owns `store`. Pausing the process extends the sleep. */
   sleep(store: Store, delayMs: number): Promise<void>;
+  /** Ends the run with this error. Queues and schedules catch what their callbacks throw, which would hide a violation. */
+  readonly fail: (error: unknown) => void;
   /** Whether the storm is over and the program should end. */
   readonly isOver: boolean;
   /** Whether all clocks run at nearly the same speed. If they do not, only fencing protects against former lock holders. */
@@ -71,6 +73,9 @@ export class Processes implements Guests {
       random: () => random.fraction(),
       nowMs: () => world.schedule.nowMs,
       sleep: (store, delayMs) => new Promise<void>((resolve) => void store.clock.after(delayMs, resolve)),
+      fail: (error) => {
+        this.#problem ??= { error };
+      },
       get isOver() {
         return !world.isStorm;
       },

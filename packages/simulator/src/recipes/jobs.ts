@@ -26,7 +26,7 @@ export function queue(setting: Setting): Crew {
           const each = holders.get(id) ?? new Holders('queue', 1);
           holders.set(id, each);
           const attempt = (): Promise<void> => setting.sleep(store, setting.random() * 3_000);
-          await (setting.areClocksRight ? each.during({ signal }, attempt) : attempt());
+          await (setting.areClocksRight ? each.during({ signal }, attempt).catch(setting.fail) : attempt());
           if (setting.random() < 0.1) throw new Error('by chance');
           done.add(id);
         },
@@ -63,7 +63,7 @@ export function schedule(setting: Setting): Crew {
         '*/5 * * * * *',
         async (run) => {
           const work = (): Promise<void> => setting.sleep(store, 1_000);
-          await (setting.areClocksRight ? holders.during(run, work) : work());
+          await (setting.areClocksRight ? holders.during(run, work).catch(setting.fail) : work());
           if (setting.isOver && !run.signal.aborted) later.runs += 1;
         },
         { ttlMs: TTL_MS, signal: stopping.signal },

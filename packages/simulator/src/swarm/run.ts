@@ -187,7 +187,7 @@ class Run {
   }
 
   *#storm(): Steps {
-    const { world } = { world: this.#world };
+    const world = this.#world;
     world.begin();
     for (let i = 1; i <= this.#scenario.clients; i += 1) {
       const client = new Client(world, i, this.#history, this.#past);
