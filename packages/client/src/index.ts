@@ -15,6 +15,7 @@ export type {
   Job,
   KeyValue,
   Leader,
+  LeaderOptions,
   LeadOptions,
   Lock,
   LockOptions,

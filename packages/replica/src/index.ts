@@ -11,6 +11,7 @@ export type {
   Initial,
   Job,
   Leader,
+  LeaderOptions,
   LeadOptions,
   Lease,
   Leases,

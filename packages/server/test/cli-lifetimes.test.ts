@@ -30,7 +30,7 @@ for (const [command, cause, code] of [
   ['lock', 'a lost lock', 1],
   ['lock', 'the exit of the shell', 0],
 ] as const) {
-  test(`${command} ends children and orphans after ${cause}`, { skip }, async (t) => {
+  test(`${command} ${code === 0 ? 'leaves' : 'ends'} children and orphans after ${cause}`, { skip }, async (t) => {
     const { address } = await runEtcd(t);
     const script = 'orphan=$(sleep 100 >/dev/null & echo $!); sleep 100 & echo $QUORATE_LOCK_KEY $orphan $!; read line';
     const holder = spawn(process.execPath, [BIN, command, '-e', address, 'job', '--', 'sh', '-c', script]);
@@ -42,7 +42,7 @@ for (const [command, cause, code] of [
     const [exitCode] = await exited;
     const left = pids.map(Number).filter(isRunning);
     for (const pid of left) process.kill(pid);
-    assert.deepEqual([exitCode, left], [code, []]);
+    assert.deepEqual([exitCode, left.length], [code, code === 0 ? 2 : 0]);
   });
 }
 

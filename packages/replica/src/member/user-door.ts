@@ -60,7 +60,14 @@ export class UserDoor implements ServedDoor {
   }
 
   refusalOf(demand: Demand): AuthErrorCode | undefined {
-    return this.#door.rights().refusalOf(this.#author, demand);
+    return this.#door.rights().refusalOf(this.#author, demand) ?? (this.#predatesPassword ? 'auth-old' : undefined);
+  }
+
+  /** Whether the caller's JSON Web Token is older than its password. The judge accepts old tokens for administration, as etcd does. */
+  get #predatesPassword(): boolean {
+    if (this.#caller?.revision === undefined) return false;
+    const { isEnabled, users } = this.#door.rights().auth;
+    return isEnabled && this.#caller.revision < (users.get(this.#caller.user)?.passwordRevision ?? 0);
   }
 
   /** Checks a watch's permission again, because users and roles may have changed since the caller authenticated. */

@@ -10,9 +10,8 @@
  *
  * The encoder rejects everything that the decoder would reject, so the log never contains an unreadable command.
  *
- * Version 3 is written only for commands that have an author or that earlier versions lack, such as puts with an update. To add a command,
- * assign the next kind and extend THIRD_KINDS, writeThird() and readThird(). refusalOf() in replica/upkeep/cluster-version.ts rejects the
- * command until the cluster is at version 3.
+ * Version 3 is written only for commands that have an author or that earlier versions lack, such as puts with an update.
+ * refusalOf() in replica/upkeep/cluster-version.ts rejects these commands until the cluster is at version 3.
  *
  * Commands not listed above need a new format version. A malformed entry of a known version produces the same error on every member. An
  * entry of an unknown version stops the member, because other members may be able to apply that entry.

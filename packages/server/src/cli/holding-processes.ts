@@ -15,7 +15,6 @@ const POLL_MS = 25;
 interface Entry {
   readonly pid: number;
   readonly parent: number;
-  readonly session: number;
   /** Start time, which tells a process from a later one with the same id. */
   readonly started: number;
   readonly hasVariable: (name: string) => boolean;
@@ -33,35 +32,31 @@ export class CommandProcesses {
     this.#marker = marker;
   }
 
-  /**
-   * Sends SIGTERM, later SIGKILL, and resolves when no process is left, with the number that were running. With `sparesDaemons`,
-   * processes in other sessions are left alone.
-   */
-  async end(sparesDaemons: boolean): Promise<number> {
-    const found = this.#find(sparesDaemons);
+  /** Sends SIGTERM, later SIGKILL, and resolves when no process is left. */
+  async end(): Promise<void> {
+    const found = this.#find();
     // Send SIGTERM only once, so that commands started by a cleanup handler can finish.
     send(found, 'SIGTERM');
     const killAtMs = performance.now() + GRACE_MS;
     // A scan can miss a process that is in the middle of fork or exec, so two scans in a row must be empty.
     for (let emptyScans = found.length === 0 ? 1 : 0; emptyScans < 2; ) {
       await sleep(POLL_MS);
-      const left = this.#find(sparesDaemons);
+      const left = this.#find();
       if (performance.now() >= killAtMs) send(left, 'SIGKILL');
       emptyScans = left.length === 0 ? emptyScans + 1 : 0;
     }
-    return found.length;
   }
 
   kill(): void {
-    send(this.#find(false), 'SIGKILL');
+    send(this.#find(), 'SIGKILL');
   }
 
   /** Returns the ids of the running processes. The command itself is first, so that a script cannot go on to its next step. */
-  #find(sparesDaemons: boolean): readonly number[] {
+  #find(): readonly number[] {
     const all = process.platform === 'linux' ? fromProc() : fromPs();
     const self = all.find(({ pid }) => pid === process.pid);
     const candidates = all
-      .filter(({ started, session }) => self && started >= self.started && (!sparesDaemons || session === self.session))
+      .filter(({ started }) => self && started >= self.started)
       .toSorted((one, other) => one.started - other.started || one.pid - other.pid);
     const { pid: root, exitCode, signalCode } = this.#child;
     const found = new Set(root !== undefined && exitCode === null && signalCode === null ? [root] : []);
@@ -99,23 +94,21 @@ function fromProc(): readonly Entry[] {
     return {
       pid: Number(name),
       parent: Number(fields[1]),
-      session: Number(fields[3]),
       started: Number(fields[19]),
       hasVariable: (variable: string) => read('environ').includes(`${variable}=`),
     };
   });
 }
 
-/** Lists the processes on macOS and BSD, except zombies. The process group stands in for the session, which macOS does not report. */
+/** Lists the processes on macOS and BSD, except zombies. */
 function fromPs(): readonly Entry[] {
-  const columns = ['pid', 'ppid', 'pgid', 'stat', 'lstart', 'command'].flatMap((name) => ['-o', `${name}=`]);
+  const columns = ['pid', 'ppid', 'stat', 'lstart', 'command'].flatMap((name) => ['-o', `${name}=`]);
   const options = { encoding: 'latin1', env: { LC_ALL: 'C', TZ: 'UTC' }, maxBuffer: Infinity } as const;
   const { stdout } = spawnSync('/bin/ps', ['-Aww', process.platform === 'darwin' ? '-E' : '-e', ...columns], options);
-  const rows = (stdout ?? '').matchAll(/^ *(\d+) +(\d+) +(\d+) +[^Z\s]\S* +(.{24}).*$/gm);
-  return Array.from(rows, ([row, pid, parent, group, started]) => ({
+  const rows = (stdout ?? '').matchAll(/^ *(\d+) +(\d+) +[^Z\s]\S* +(.{24}).*$/gm);
+  return Array.from(rows, ([row, pid, parent, started]) => ({
     pid: Number(pid),
     parent: Number(parent),
-    session: Number(group),
     started: Date.parse(`${started} UTC`),
     hasVariable: (variable: string) => row.includes(`${variable}=`),
   }));

@@ -114,8 +114,7 @@ async function whileHeld(
     await Promise.race([exited, interrupted]);
     // A command that finished by itself may have started a daemon on purpose.
     const hasFinished = !signal.aborted && !stopping.aborted && child.signalCode === null;
-    const count = await processes.end(hasFinished);
-    if (hasFinished && count > 0) io.err('quorate: ended the processes that the command left in the background\n');
+    if (!hasFinished) await processes.end();
   } finally {
     process.off('exit', kill);
   }

@@ -64,8 +64,8 @@ function ttlOption(): Option {
 }
 
 const PROCESSES_HELP = `
-When the command exits, the lock is lost or quorate is stopped, all processes of the command get SIGTERM, and SIGKILL
-after 5s. Only a daemon in its own session (setsid) outlives a command that exits by itself.`;
+When the lock is lost or quorate is stopped, all processes of the command get SIGTERM, and SIGKILL after 5s.
+Processes that a finished command leaves in the background go on without the lock.`;
 
 function addHolding(program: Command, io: CliIo, exit: Exit): void {
   const lock = clientCommand(

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it, test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
+import { directDoor, type ServedDoor, UserDoor } from '@quorate/replica';
 import { rightOf } from '../../src/etcd/rights.js';
 import { type DoorsByCaller, doorsOf, guard, PASSWORD, QUORATE_ETCD, startWithCertificates } from './guarded-server.js';
 import { LEASE, ROWS, refusalOf, type TokenCaller } from './rights-table.js';
@@ -155,4 +156,15 @@ describe('a token', () => {
       details: 'etcdserver: too many failed logins, try again in 1 s',
     });
   });
+});
+
+test("a new password ends the administrator's JSON Web Tokens", async (t) => {
+  const server = await runEtcd(t);
+  const tokens = await guard(server);
+  const door = directDoor(server.member.door) as ServedDoor;
+  const withNewToken = (): UserDoor => new UserDoor(door, { user: 'root', revision: door.rights().auth.revision });
+  const stolen = withNewToken();
+  await call(server, AUTH.UserChangePassword, { name: 'root', password: `new ${PASSWORD}` }, { token: tokens.root });
+  assert.equal(stolen.refusalOf({ kind: 'root' }), 'auth-old');
+  assert.equal(withNewToken().refusalOf({ kind: 'root' }), undefined);
 });
