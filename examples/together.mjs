@@ -54,13 +54,19 @@ async function report(leadership) {
   }
 }
 
-// A count that no process loses, however many count at the same time.
+// Counting with compare-and-set loses nothing, however many processes count at the same time.
 async function count() {
   while (!signal.aborted) {
-    // With an id, a repeated call counts once even if the first answer was lost.
+    const found = await persistently(() => store.kv.get('together/visits'));
+    const visits = Number(found?.value ?? 0) + 1;
+    // With an id, a repeated call reports its success even if the first answer was lost.
     const once = crypto.randomUUID();
-    const visits = await persistently(() => store.kv.increment('together/visits', { once }));
-    if (visits !== undefined) say(`counted ${visits}`);
+    const result = await persistently(() =>
+      store.kv.compareAndSet('together/visits', found?.modRevision ?? 0, String(visits), { once }),
+    );
+    // Another process counted first: read again.
+    if (!result?.succeeded) continue;
+    say(`counted ${visits}`);
     await new Promise((resolve) => setTimeout(resolve, pauseMs));
   }
 }
