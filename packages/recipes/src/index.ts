@@ -77,9 +77,10 @@ export {
   type PutSettings,
   putOf,
   type RangeSettings,
+  type UpdateSettings,
   when,
 } from './store/operations.js';
 export type { CommitOptions, Txn } from './store/txn.js';
-export { WATCH as WATCH_OPTIONS, type WatchOptions } from './store/watches.js';
+export { type StoreWatch, type StoreWatchOptions, WATCH as WATCH_OPTIONS, type WatchOptions } from './store/watches.js';
 export type { Fence, Guards, Writes } from './store/writes.js';
 export { Store } from './store.js';

@@ -37,7 +37,7 @@ interface Excluded {
 }
 
 /** The properties of a type, none for `any` and for types with an index signature. */
-type Known<Given> = string extends keyof Given ? never : keyof Given;
+export type Known<Given> = string extends keyof Given ? never : keyof Given;
 
 /** The required selection fields of a type. Optional ones are checked at run time. */
 type Present<Given> = {

@@ -17,3 +17,10 @@ export function octets(bytes: Uint8Array | string): Buffer {
   if (hasBuffer) return Buffer.from(buffer, byteOffset, byteLength);
   return new TextBytes(buffer as ArrayBuffer, byteOffset, byteLength) as unknown as Buffer;
 }
+
+/** Converts a key to a string with one character per byte, for use as a Map key. */
+export function idOf(key: Uint8Array): string {
+  let id = '';
+  for (const byte of key) id += String.fromCharCode(byte);
+  return id;
+}

@@ -1,6 +1,9 @@
 /** Values as bytes, text, JSON, or JSON that a schema checks. */
 import { type Bytes, textOf } from '../arguments/kinds.js';
-import { invalid } from '../common/errors.js';
+import { invalid, StoreError } from '../common/errors.js';
+import { jsonOf } from '../common/json.js';
+import { Origins } from './value-origins.js';
+import { rewritten } from './value-rewrite.js';
 
 /** Turns values into bytes and back. */
 export interface Codec<Input, Output> {
@@ -8,6 +11,10 @@ export interface Codec<Input, Output> {
   decode(bytes: Uint8Array): Output | Promise<Output>;
   /** Value to use when the key does not exist. */
   absent?(): Promise<Output | undefined>;
+  /** Rejects if `value` is known to be an impossible result of decode(). */
+  checkOutput?(value: unknown): Promise<void>;
+  /** Returns an encoder for a changed version of `old`, which keeps the untouched fields as they are in `stored`. */
+  rewriter?(stored: Uint8Array | undefined, old: unknown): (value: unknown) => Promise<Bytes>;
 }
 
 type SchemaResult<Output> =
@@ -43,7 +50,7 @@ export const asText: Codec<string, string> = {
 };
 
 export function asJson<Type>(): Codec<Type, Type> {
-  return { encode: jsonOf, decode: (bytes) => parsed(bytes) as Type };
+  return { encode: (value) => jsonOf('the value', value), decode: (bytes) => parsed(bytes) as Type };
 }
 
 /**
@@ -51,6 +58,9 @@ export function asJson<Type>(): Codec<Type, Type> {
  * are validated after a JSON round trip, which can change a value (a Date becomes a string).
  */
 export function checkedBy<Input, Output>(schema: Schema<Input, Output>): Codec<Input, Output> {
+  if (typeof (schema as Partial<Schema> | null)?.['~standard']?.validate !== 'function') {
+    throw new StoreError('invalid', 'invalid', 'schema is not one of Standard Schema, such as z.object({ … }) of Zod');
+  }
   const check = async (value: unknown): Promise<Output> => {
     const result = await schema['~standard'].validate(value);
     if (result.issues !== undefined) throw invalid(result.issues.map(described).join('; '));
@@ -58,11 +68,22 @@ export function checkedBy<Input, Output>(schema: Schema<Input, Output>): Codec<I
   };
   return {
     encode: async (value) => {
-      const json = jsonOf(value);
+      const json = jsonOf('the value', value);
       await check(JSON.parse(json));
       return json;
     },
     decode: async (bytes) => await check(parsed(bytes)),
+    checkOutput: async (value) => {
+      try {
+        await check(value);
+      } catch (error) {
+        if (acceptsItsOutput(schema)) throw error;
+      }
+    },
+    rewriter: (stored, old) => {
+      const origins = new Origins(stored && parsed(stored), old);
+      return (value) => rewritten(origins.draftOf(value), (json) => check(JSON.parse(json)));
+    },
     absent: async () => {
       const result = await schema['~standard'].validate(undefined);
       return result.issues === undefined ? result.value : undefined;
@@ -70,15 +91,28 @@ export function checkedBy<Input, Output>(schema: Schema<Input, Output>): Codec<I
   };
 }
 
-function jsonOf(value: unknown): string {
-  let json: string | undefined;
+type JsonSchemas = Record<'input' | 'output', (options: { readonly target: string }) => unknown>;
+
+/**
+ * Whether the schema declares, through Standard JSON Schema, the same types for its input and output. Otherwise it may rightly refuse its
+ * own output, as a schema that turns strings into numbers does.
+ */
+function acceptsItsOutput(schema: Schema<unknown, unknown>): boolean {
+  const { jsonSchema } = schema['~standard'] as { readonly jsonSchema?: JsonSchemas };
+  if (jsonSchema === undefined) return false;
   try {
-    json = JSON.stringify(value);
-  } catch (error) {
-    throw invalid(`the value cannot be JSON: ${error instanceof Error ? error.message : String(error)}`, error);
+    const options = { target: 'draft-2020-12' };
+    return JSON.stringify(jsonSchema.input(options), widened) === JSON.stringify(jsonSchema.output(options), widened);
+  } catch {
+    // JSON Schema cannot describe the result of a transform.
+    return false;
   }
-  if (json === undefined) throw invalid(`the value is ${typeof value}, which JSON does not have`);
-  return json;
+}
+
+/** Omits the JSON Schema keywords by which defaults and the stripping of unknown fields narrow a schema's output. */
+function widened(keyword: string, value: unknown): unknown {
+  if (keyword === 'required' && Array.isArray(value)) return undefined;
+  return keyword === 'additionalProperties' && value === false ? undefined : value;
 }
 
 function parsed(bytes: Uint8Array): unknown {

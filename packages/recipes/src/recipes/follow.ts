@@ -4,8 +4,9 @@
  */
 
 import type { Selecting, SelectionOptions } from '../arguments/selection.js';
+import { bounded } from '../common/bounds.js';
 import { StoreError } from '../common/errors.js';
-import { octets } from '../common/octets.js';
+import { idOf, octets } from '../common/octets.js';
 import { linked } from '../common/signals.js';
 import type { KeyValue, WatchEvent } from '../store/backend.js';
 import type { BasicStore } from '../store/basic-store.js';
@@ -25,15 +26,12 @@ export interface Change {
 
 const NO_VALUE = octets('');
 
-/** Converts a key to a string with one character per byte, for use as a Map key. */
-export function idOf(key: Uint8Array): string {
-  let id = '';
-  for (const byte of key) id += String.fromCharCode(byte);
-  return id;
-}
+export { idOf };
 
 export interface FollowOptions {
   readonly signal?: AbortSignal | undefined;
+  /** Timeout in milliseconds for the first state. Default: none. */
+  readonly deadlineMs?: number | undefined;
   /** Aborted when the consumer stops iterating. */
   readonly left?: AbortSignal;
   /** Revision of the first state. Default: the newest. */
@@ -46,18 +44,22 @@ export interface FollowOptions {
 export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
   store: BasicStore,
   keys: Given,
-  { signal, left, revision: startRevision = 0, keysOnly = false }: FollowOptions = {},
+  { signal, deadlineMs = Infinity, left, revision: startRevision = 0, keysOnly = false }: FollowOptions = {},
 ): AsyncGenerator<Change, void, undefined> {
   const selection = keys as SelectionOptions;
   const ends = linked(signal, left, store.closing);
   let readAt = startRevision;
+  let limit = { deadlineMs };
   try {
     while (!ends.signal.aborted) {
       try {
-        const read = await persist(store, ends.signal, () =>
-          store.kv.range({ ...selection, revision: readAt, keysOnly, signal: ends.signal }),
+        const read = await bounded(store.clock, limit, 'rejected', () =>
+          persist(store, ends.signal, () =>
+            store.kv.range({ ...selection, revision: readAt, keysOnly, signal: ends.signal }),
+          ),
         );
         if (read === undefined) return;
+        limit = { deadlineMs: Infinity };
         const revision = readAt === 0 ? read.revision : readAt;
         const state = new Map(read.keyValues.map((found) => [idOf(found.key), found]));
         yield { state, revision, events: undefined };
@@ -69,6 +71,8 @@ export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
       }
     }
   } finally {
+    // Stop retrying a read that missed the deadline.
+    ends.abort();
     ends.end();
   }
 }

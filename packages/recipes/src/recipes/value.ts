@@ -1,40 +1,48 @@
 /** Typed values: one key whose value is bytes, text, JSON, or JSON that a schema checks. */
 
-import {
-  type Bytes,
-  callback,
-  key as keyOf,
-  optionsOf,
-  signal as signalOf,
-  type Table,
-  textOf,
-} from '../arguments/kinds.js';
-import { budget } from '../common/bounds.js';
+import { CALL } from '../arguments/call-options.js';
+import { type Bytes, callback, key as keyOf, optionsOf, type Table, textOf } from '../arguments/kinds.js';
+import { type Bounds, budget } from '../common/bounds.js';
 import { pause } from '../common/clock.js';
+import { copyOf } from '../common/copy.js';
 import { StoreError } from '../common/errors.js';
 import { endable } from '../common/generators.js';
 import { octets } from '../common/octets.js';
 import type { KeyValue } from '../store/backend.js';
 import type { BasicStore } from '../store/basic-store.js';
-import type { DeleteOptions, DeleteResult, GetOptions, PutOptions, PutResult } from '../store/kv-options.js';
+import {
+  type DeleteOptions,
+  type DeleteResult,
+  type GetOptions,
+  PUT_OPTIONS,
+  type PutOptions,
+  type PutResult,
+} from '../store/kv-options.js';
+import { op } from '../store/operations.js';
+import { markerOf } from '../store/writes.js';
 import { asBytes, asJson, asText, type Codec, checkedBy, type Schema } from './codecs.js';
 import { follow } from './follow.js';
 import { warn } from './retry.js';
 
 export interface Initial<Output> {
-  /** Value to use when the key does not exist. */
+  /**
+   * Value to use when the key does not exist; each read gets a deep copy, except of class instances. The read rejects if the value fails
+   * the schema, provided that the schema has no transforms and supports Standard JSON Schema.
+   */
   readonly initial: Output;
 }
 
 export interface FollowSettings {
   /** Ends the loop when aborted. */
   readonly signal?: AbortSignal;
+  /** Timeout in milliseconds for reading the current value; it does not limit the wait for changes. Default: none. */
+  readonly deadlineMs?: number;
   /** Called for each value that fails decoding or validation; the value is skipped. Default: emits a process warning. */
   readonly onError?: (error: unknown) => void;
 }
 
-const FOLLOW: Table<FollowSettings> = { signal: signalOf, onError: callback() };
-const INITIAL: Table<Initial<unknown>> = { initial: (_, value) => value };
+const FOLLOW: Table<FollowSettings> = { ...CALL, onError: callback() };
+const INITIAL: Table<Initial<unknown>> = { initial: (_, value) => copyOf(value) };
 
 /** Longest pause in milliseconds before update() tries again. */
 const PAUSE_MS_MAX = 100;
@@ -73,20 +81,31 @@ export class Value<Input, Output = Input, Absent = undefined> {
   /**
    * Atomically replaces the value with `change(old)`, calling `change` again after a conflicting write. Returns the written value, or the
    * key's current value if `once` is set. Rejects if the key does not exist and has no initial value.
+   *
+   * With a schema, `old` is the schema's output, and the fields that you change are its input. Fields that you return unchanged, and stored
+   * fields that the schema does not know, keep their stored form.
+   *
+   * If an update with the same `once` has already succeeded, `change` is not called.
    */
   async update(change: (old: Output) => Input | PromiseLike<Input>, options: PutOptions = {}): Promise<Output> {
     const make = callback<typeof change>()('change', change);
-    const left = budget(this.#store.clock, options);
-    const hasLease = ['lease', 'keepLease', 'ttlMs'].some((name) => name in options);
+    const taken = optionsOf('update', options, PUT_OPTIONS);
+    const left = budget(this.#store.clock, taken);
+    const hasLease = (taken.lease ?? taken.keepLease ?? taken.ttlMs) !== undefined;
+    const markerKey = taken.once === undefined ? undefined : markerOf(taken.once, [op.put(this.#key, '')]);
     for (let attempts = 1; ; attempts += 1) {
       const found = await this.#store.kv.get(this.#key, left());
-      const old = await this.#read(found);
+      // Read the marker second, so that `change` never sees the result of its own earlier write.
+      const marker = markerKey === undefined ? undefined : await this.#store.kv.get(markerKey, left());
+      if (marker !== undefined) return await this.#repeated(marker.createRevision, left);
+      // A schema may return the same default object every time, and `change` may mutate it.
+      const old = copyOf(await this.#read(found));
       if (old === undefined) {
         const advice = 'put a first value, or pass { initial } where you make the value';
         throw new StoreError('invalid', 'invalid', `${textOf(this.#key)} does not exist: ${advice}`);
       }
-      const input = await make(old);
-      const next = await this.#codec.encode(input);
+      const encode = this.#codec.rewriter?.(found?.value, old) ?? ((value: Input) => this.#codec.encode(value));
+      const next = await encode(await make(old));
       const { succeeded } = await this.#store.kv.compareAndSet(this.#key, found?.modRevision ?? 0, next, {
         ...options,
         ...left(),
@@ -95,11 +114,11 @@ export class Value<Input, Output = Input, Absent = undefined> {
       } as PutOptions);
       if (succeeded) {
         const written = await this.#codec.decode(octets(next));
-        if (options.once === undefined) return written;
+        if (taken.once === undefined) return written;
         // Reread the key: if this write was deduplicated by `once`, the original write may have stored a different value.
         return (await this.#read(await this.#store.kv.get(this.#key, left()))) ?? written;
       }
-      await pause(this.#store.clock, this.#store.random() * Math.min(PAUSE_MS_MAX, 2 ** attempts), options.signal);
+      await pause(this.#store.clock, this.#store.random() * Math.min(PAUSE_MS_MAX, 2 ** attempts), taken.signal);
     }
   }
 
@@ -112,13 +131,13 @@ export class Value<Input, Output = Input, Absent = undefined> {
   }
 
   async *#follow(options: FollowSettings | undefined, left: AbortSignal): AsyncGenerator<Output, void, undefined> {
-    const { signal, onError = (error: unknown) => warn(`following ${textOf(this.#key)}`, error) } = optionsOf(
-      'follow',
-      options,
-      FOLLOW,
-    );
+    const {
+      signal,
+      deadlineMs,
+      onError = (error: unknown) => warn(`following ${textOf(this.#key)}`, error),
+    } = optionsOf('follow', options, FOLLOW);
     let last = -1;
-    for await (const { state } of follow(this.#store, { key: this.#key }, { signal, left })) {
+    for await (const { state } of follow(this.#store, { key: this.#key }, { signal, deadlineMs, left })) {
       const [found] = state.values();
       const revision = found?.modRevision ?? 0;
       // After a compaction the state is read again, and may be the same.
@@ -136,13 +155,30 @@ export class Value<Input, Output = Input, Absent = undefined> {
     }
   }
 
-  async #read(found: KeyValue | undefined): Promise<Output | undefined> {
-    if (found === undefined) return this.#initial === undefined ? await this.#codec.absent?.() : this.#initial.initial;
+  /** Returns the result of a repeated update: the current value, or the one written at `revision` if the key was deleted since. */
+  async #repeated(revision: number, left: () => Bounds): Promise<Output> {
+    const current = await this.#read(await this.#store.kv.get(this.#key, left()));
+    if (current !== undefined) return current;
     try {
-      return await this.#codec.decode(found.value);
+      return (await this.get({ revision, ...left() })) as Output;
+    } catch (error) {
+      if (!(error instanceof StoreError) || error.code !== 'compacted') throw error;
+      const message = `this update was already applied, but ${textOf(this.#key)} was deleted since: do not repeat it`;
+      throw new StoreError('compacted', 'invalid', message, { cause: error });
+    }
+  }
+
+  async #read(found: KeyValue | undefined): Promise<Output | undefined> {
+    try {
+      if (found !== undefined) return await this.#codec.decode(found.value);
+      if (this.#initial === undefined) return copyOf(await this.#codec.absent?.());
+      const { initial } = this.#initial;
+      if (initial !== undefined) await this.#codec.checkOutput?.(copyOf(initial));
+      return copyOf(initial);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
-      const message = `${textOf(this.#key)} has a value that does not fit: ${error.message}`;
+      const what = found === undefined ? 'an initial value' : 'a value';
+      const message = `${textOf(this.#key)} has ${what} that does not fit: ${error.message}`;
       throw new StoreError('invalid', 'invalid', message, { cause: error });
     }
   }
@@ -181,9 +217,5 @@ export function valueOf<Input, Output>(
   schema: Schema<Input, Output>,
   initial?: Initial<Output>,
 ): Value<Input, Output, never> {
-  const { validate } = ((schema as Schema | null)?.['~standard'] ?? {}) as Partial<Schema['~standard']>;
-  if (typeof validate !== 'function') {
-    throw new StoreError('invalid', 'invalid', 'schema is not one of Standard Schema, such as z.object({ … }) of Zod');
-  }
   return new Value(store, key, checkedBy(schema), initial);
 }

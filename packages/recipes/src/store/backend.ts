@@ -47,6 +47,8 @@ export interface TxnResult {
   readonly succeeded: boolean;
   /** Results of the operations that ran, in order. */
   readonly results: readonly OperationResult[];
+  /** True if a transaction with the same `once` had already run, and absent otherwise. Nothing ran this time, so `results` is empty. */
+  readonly repeated?: boolean;
 }
 
 export interface RangeResult {

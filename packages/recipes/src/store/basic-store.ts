@@ -2,11 +2,12 @@
 import type { Selecting } from '../arguments/selection.js';
 import { type Clock, pause } from '../common/clock.js';
 import { linked, onAbort } from '../common/signals.js';
-import type { Backend, Watch } from './backend.js';
+import type { Backend } from './backend.js';
+import { withClosedErrors } from './closed.js';
 import { Kv } from './kv.js';
 import { Leases } from './leases.js';
 import { Txn } from './txn.js';
-import { type WatchOptions, watchOn } from './watches.js';
+import { StoreWatch, type StoreWatchOptions } from './watches.js';
 import { Writes } from './writes.js';
 
 /** Longest time that close() waits for work in the background, in milliseconds. */
@@ -28,7 +29,8 @@ export class BasicStore {
   readonly #held = new Set<() => Promise<void>>();
 
   /** Subclasses can pass `kvOf` to supply an extended `kv`. */
-  constructor(backend: Backend, kvOf: (backend: Backend, writes: Writes) => Kv = (...parts) => new Kv(...parts)) {
+  constructor(given: Backend, kvOf: (backend: Backend, writes: Writes) => Kv = (...parts) => new Kv(...parts)) {
+    const backend = withClosedErrors(given);
     this.#backend = backend;
     this.leases = new Leases(backend.leases);
     this.#writes = new Writes(backend, this.leases);
@@ -83,8 +85,8 @@ export class BasicStore {
    * Reports changes: `for await (const event of store.watch({ prefix: 'jobs/' }))`. Without options it watches every key. The watch starts
    * when you iterate it.
    */
-  watch<Given extends Selecting<Given, WatchOptions>>(options?: Given): Watch {
-    return watchOn(this.#backend, options);
+  watch<Given extends Selecting<Given, StoreWatchOptions>>(options?: Given): StoreWatch {
+    return new StoreWatch(this.#backend, options);
   }
 
   /** Starts a transaction, which commit() sends. */

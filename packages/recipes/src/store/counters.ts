@@ -2,8 +2,9 @@
 
 import type { CallOptions } from '../arguments/call-options.js';
 import { StoreError } from '../common/errors.js';
-import { octets } from '../common/octets.js';
+import { idOf, octets } from '../common/octets.js';
 import type { Operation } from './backend.js';
+import type { UpdateOptions } from './kv-options.js';
 import { op } from './operations.js';
 import type { Guards, Writes } from './writes.js';
 
@@ -23,9 +24,9 @@ export class Counters {
   }
 
   /** Increments a counter and returns its new value. Calls with options are not batched. */
-  async add(key: Uint8Array, by: number, options: CallOptions & Guards): Promise<number> {
+  async add(key: Uint8Array, by: number, options: UpdateOptions): Promise<number> {
     if (Object.values(options).some((option) => option !== undefined)) return await this.#write(key, by, options);
-    const id = String.fromCharCode(...key);
+    const id = idOf(key);
     const waiting = this.#waiting.get(id);
     return await new Promise((resolve, reject) => {
       const addition = { by, resolve, reject };
@@ -64,8 +65,8 @@ export class Counters {
     }
   }
 
-  async #write(key: Uint8Array, by: number, options: CallOptions & Guards): Promise<number> {
-    return Number(await newValue(this.#writes, op.increment(key, by), options));
+  async #write(key: Uint8Array, by: number, options: UpdateOptions): Promise<number> {
+    return Number(await newValue(this.#writes, op.increment(key, by, { ttlMs: options.ttlMs }), options));
   }
 }
 

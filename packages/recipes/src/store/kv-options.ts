@@ -3,7 +3,7 @@ import { CALL, type CallOptions } from '../arguments/call-options.js';
 import { type Check, count, flag, oneOf, optionsOf, type Table, wholeNumber } from '../arguments/kinds.js';
 import { SELECTION, type SelectionOptions } from '../arguments/selection.js';
 import type { KeyValue } from './backend.js';
-import { PUT, type PutSettings } from './operations.js';
+import { PUT, type PutSettings, type UpdateSettings } from './operations.js';
 import { GUARDS, type Guards } from './writes.js';
 
 export interface ReadOptions extends CallOptions {
@@ -43,11 +43,12 @@ export interface ScanOptions extends Omit<RangeOptions, 'limit' | 'countOnly' | 
 
 export interface AllPutOptions extends CallOptions, PutSettings, Guards {}
 
-/** Options of a put. `ttlMs` cannot be combined with `lease` or `keepLease`. */
+/** Options of a put. `ttlMs`, `lease` and `keepLease` are mutually exclusive. */
 export type PutOptions = Omit<AllPutOptions, 'ttlMs' | 'lease' | 'keepLease'> &
   (
     | (Pick<AllPutOptions, 'ttlMs'> & { readonly lease?: undefined; readonly keepLease?: undefined })
-    | (Pick<AllPutOptions, 'lease' | 'keepLease'> & { readonly ttlMs?: undefined })
+    | (Pick<AllPutOptions, 'lease'> & { readonly ttlMs?: undefined; readonly keepLease?: false })
+    | (Pick<AllPutOptions, 'keepLease'> & { readonly ttlMs?: undefined; readonly lease?: 0n })
   );
 
 export interface PutResult {
@@ -78,7 +79,7 @@ export interface DeleteResult {
 }
 
 /** Options of `append` and `merge`. */
-export interface UpdateOptions extends CallOptions, Guards {}
+export interface UpdateOptions extends CallOptions, Guards, UpdateSettings {}
 
 export interface IncrementOptions extends UpdateOptions {
   /** Number to add, which may be negative. Default: 1. */
@@ -98,5 +99,5 @@ export const SCAN: Table<ScanOptions> = { ...GET, ...SELECTION, keysOnly: flag, 
 export const PUT_OPTIONS: Table<AllPutOptions> = { ...CALL, ...PUT, ...GUARDS };
 export const DELETE: Table<DeleteOptions> = { ...CALL, ...GUARDS, previous: flag };
 export const DELETE_RANGE: Table<SelectionOptions & DeleteOptions> = { ...DELETE, ...SELECTION };
-export const UPDATE: Table<UpdateOptions> = { ...CALL, ...GUARDS };
-export const INCREMENT: Table<IncrementOptions> = { ...CALL, ...GUARDS, by: wholeNumber(Number.MIN_SAFE_INTEGER) };
+export const UPDATE: Table<UpdateOptions> = { ...CALL, ...GUARDS, ttlMs: PUT.ttlMs };
+export const INCREMENT: Table<IncrementOptions> = { ...UPDATE, by: wholeNumber(Number.MIN_SAFE_INTEGER) };

@@ -129,7 +129,8 @@ export class Kv {
 
   /** Adds bytes at the end of a value. A key that does not exist counts as empty. Returns the new value. */
   async append(key: Bytes, value: Bytes, options?: UpdateOptions): Promise<Buffer> {
-    return await newValue(this.#writes, op.append(key, value), optionsOf('append', options, UPDATE));
+    const { ttlMs, ...call } = optionsOf('append', options, UPDATE);
+    return await newValue(this.#writes, op.append(key, value, { ttlMs }), call);
   }
 
   /**
@@ -137,7 +138,8 @@ export class Kv {
    * counts as {}. Returns the new value.
    */
   async merge(key: Bytes, patch: JsonPatch, options?: UpdateOptions): Promise<unknown> {
-    const value = await newValue(this.#writes, op.merge(key, patch), optionsOf('merge', options, UPDATE));
+    const { ttlMs, ...call } = optionsOf('merge', options, UPDATE);
+    const value = await newValue(this.#writes, op.merge(key, patch, { ttlMs }), call);
     return JSON.parse(textOf(value)) as unknown;
   }
 

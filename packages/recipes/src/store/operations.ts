@@ -15,6 +15,7 @@ import {
   wrong,
 } from '../arguments/kinds.js';
 import {
+  type Known,
   rangeOf,
   rangeOfKeys,
   SELECTION,
@@ -23,6 +24,7 @@ import {
   type SelectionOptions,
 } from '../arguments/selection.js';
 import { invalid } from '../common/errors.js';
+import { jsonOf } from '../common/json.js';
 import type { Condition, Operation } from './backend.js';
 
 export type Comparison = '=' | '!=' | '<' | '>';
@@ -77,6 +79,21 @@ export interface PutSettings {
 
 export const PUT: Table<PutSettings> = { lease: leaseId, keepLease: flag, previous: flag, ttlMs: storedTime(1) };
 
+/** Rejects unknown and mutually exclusive settings at compile time. Optional fields are checked at run time. */
+type Putting<Given> = [Given] extends [
+  | { readonly lease: bigint; readonly keepLease: true }
+  | ({ readonly ttlMs: number } & ({ readonly lease: bigint } | { readonly keepLease: true })),
+]
+  ? { readonly lease?: 0n; readonly ttlMs?: undefined }
+  : { readonly [Name in Exclude<Known<Given>, keyof PutSettings>]: never };
+
+export interface UpdateSettings {
+  /** Time to live in milliseconds if this write creates the key; an existing key keeps its expiry. Rounded up to seconds on etcd. */
+  readonly ttlMs?: number | undefined;
+}
+
+const UPDATE: Table<UpdateSettings> = { ttlMs: PUT.ttlMs };
+
 /** A JSON Merge Patch, as an object or as JSON text. Properties set to null are removed. */
 export type JsonPatch = object | string;
 
@@ -100,13 +117,13 @@ export interface Operations {
   readonly get: (key: Bytes) => Operation;
   /** Reads a range. Without `key`, `prefix`, `from` and `to`: every key. */
   readonly range: <Given extends Selecting<Given, RangeSettings>>(settings?: Given) => Operation;
-  readonly put: (key: Bytes, value: Bytes, settings?: PutSettings) => Operation;
+  readonly put: <Given extends PutSettings>(key: Bytes, value: Bytes, settings?: Given & Putting<Given>) => Operation;
   /** Adds `by`, default 1, to a number that is stored as text. A missing key counts as 0. */
-  readonly increment: (key: Bytes, by?: number) => Operation;
+  readonly increment: (key: Bytes, by?: number, settings?: UpdateSettings) => Operation;
   /** Adds bytes at the end of the value. A missing key counts as empty. */
-  readonly append: (key: Bytes, value: Bytes) => Operation;
+  readonly append: (key: Bytes, value: Bytes, settings?: UpdateSettings) => Operation;
   /** Applies a JSON Merge Patch (RFC 7396) to the value. A missing key counts as {}. */
-  readonly merge: (key: Bytes, patch: JsonPatch) => Operation;
+  readonly merge: (key: Bytes, patch: JsonPatch, settings?: UpdateSettings) => Operation;
   readonly delete: <Keys extends SelectingKeys<Keys>>(keys: Keys, settings?: DeleteSettings) => Operation;
   readonly txn: (
     conditions: readonly Condition[],
@@ -123,9 +140,9 @@ export const op: Operations = {
     return { requestRange: { ...rangeOf('range', keys, 'every key'), limit, revision, keysOnly, countOnly } };
   },
   put: (one, value, given) => putOf(key('key', one), bytes('value', value), optionsOf('put', given, PUT)),
-  increment: (one, by = 1) => updateOf('INCREMENT', one, String(anyNumber('by', by))),
-  append: (one, value) => updateOf('APPEND', one, bytes('value', value)),
-  merge: (one, patch) => updateOf('MERGE', one, jsonOf(patch)),
+  increment: (one, by = 1, given = {}) => updateOf('INCREMENT', one, String(anyNumber('by', by)), given),
+  append: (one, value, given) => updateOf('APPEND', one, bytes('value', value), given),
+  merge: (one, patch, given) => updateOf('MERGE', one, patchOf(patch), given),
   delete: (keys, given) => {
     const { previous } = optionsOf('delete', given, DELETE);
     return { requestDeleteRange: { ...rangeOfKeys('delete', keys), prevKv: previous } };
@@ -149,22 +166,16 @@ const REFUSED_ELSEWHERE = { lease: 1n, ignoreLease: true } as const;
 
 const anyNumber = wholeNumber(Number.MIN_SAFE_INTEGER);
 
-function updateOf(change: 'INCREMENT' | 'APPEND' | 'MERGE', one: Bytes, operand: Bytes): Operation {
+function updateOf(change: 'INCREMENT' | 'APPEND' | 'MERGE', one: Bytes, operand: Bytes, given: unknown): Operation {
+  const { ttlMs } = optionsOf(change.toLowerCase(), given, UPDATE);
+  const expiry = ttlMs === undefined ? {} : { ttlMs: Math.ceil(ttlMs) };
   const value = bytes('value', operand);
-  return { requestPut: { key: key('key', one), value, change, ...REFUSED_ELSEWHERE } };
+  return { requestPut: { key: key('key', one), value, change, ...expiry, ...REFUSED_ELSEWHERE } };
 }
 
-function textOfObject(patch: unknown): string {
-  try {
-    return JSON.stringify(patch);
-  } catch (error) {
-    throw invalid(`the patch cannot be JSON: ${error instanceof Error ? error.message : String(error)}`, error);
-  }
-}
-
-function jsonOf(patch: unknown): string {
+function patchOf(patch: unknown): string {
   const isObject = typeof patch === 'object' && !ArrayBuffer.isView(patch);
-  const json = isObject ? textOfObject(patch) : patch;
+  const json = isObject ? jsonOf('the patch', patch) : patch;
   if (typeof json === 'string' && json.trimStart().startsWith('{')) return json;
   throw wrong('the patch', patch, 'an object with the members to change, or its JSON');
 }

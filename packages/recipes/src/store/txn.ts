@@ -46,12 +46,15 @@ export class Txn {
     return this;
   }
 
-  /** Sends the transaction. If `once` deduplicates it, `results` is empty and `succeeded` and `revision` come from the original. */
+  /**
+   * Sends the transaction. If `once` deduplicates it, `repeated` is true, `results` is empty, and `succeeded` and `revision` come from the
+   * original.
+   */
   async commit(options?: CommitOptions): Promise<TxnResult> {
     const taken = optionsOf('commit', options, COMMIT);
     const transaction = { compare: this.#compare, success: this.#success, failure: this.#failure };
-    const { revision, succeeded, results } = await this.#writes.run(transaction, taken);
-    return { revision, succeeded, results };
+    const { revision, succeeded, results, first } = await this.#writes.run(transaction, taken);
+    return { revision, succeeded, results, ...(first !== undefined && { repeated: true }) };
   }
 }
 

@@ -186,6 +186,8 @@ export class Updates {
     const own = { requestTxn: replaced(request, plain) };
     const { revision, results } = await this.#backend.txn({ compare, success: [own], failure: [] }, left());
     const [inner] = completed([{ requestTxn: request }], results, plain, ran);
+    // An existing key keeps its lease, so the lease granted for it is unused and must be revoked.
+    for (const [operation, { put }] of plain) if (put.ignoreLease === true) ran.delete(operation);
     return inner?.kind === 'txn' ? { revision, succeeded: inner.succeeded, results: inner.results } : undefined;
   }
 }

@@ -2,7 +2,10 @@
 import { CALL } from '../arguments/call-options.js';
 import { count, flag, optionsOf, type Table } from '../arguments/kinds.js';
 import { rangeOf, SELECTION, type SelectionOptions } from '../arguments/selection.js';
-import type { Backend, Watch } from './backend.js';
+import { bounded } from '../common/bounds.js';
+import type { Clock } from '../common/clock.js';
+import { leaving } from '../common/generators.js';
+import type { Backend, Watch, WatchBatch, WatchEvent } from './backend.js';
 
 /** Without `key`, `prefix`, `from` and `to`, the watch reports every key. */
 export interface WatchOptions extends SelectionOptions {
@@ -27,8 +30,79 @@ export const WATCH: Table<WatchOptions> = {
   signal: CALL.signal,
 };
 
-export function watchOn(backend: Backend, options: unknown): Watch {
-  const taken = optionsOf<WatchOptions>('watch', options, WATCH);
-  const { startRevision = 0, previous = false, noPut = false, noDelete = false, signal, ...keys } = taken;
-  return backend.watch(rangeOf('watch', keys, 'every key'), { startRevision, previous, noPut, noDelete, signal });
+/** Options of `store.watch()`. */
+export interface StoreWatchOptions extends WatchOptions {
+  /** Timeout in milliseconds for establishing the watch once iteration starts; it does not limit the wait for events. Default: none. */
+  readonly deadlineMs?: number;
+}
+
+const STORE_WATCH: Table<StoreWatchOptions> = { ...WATCH, ...CALL };
+
+type Batches = AsyncGenerator<WatchBatch, void, undefined>;
+
+/** The events of `store.watch()`, to be iterated once. To end the watch, leave the loop, call close(), or declare it with `await using`. */
+export class StoreWatch implements Watch, AsyncDisposable {
+  readonly #watch: Watch;
+  readonly #clock: Clock;
+  readonly #deadlineMs: number;
+  #source: Batches | undefined;
+  #isClosed = false;
+
+  /** Created by Store.watch(). */
+  constructor(backend: Backend, options: unknown) {
+    const { deadlineMs = Infinity, ...taken } = optionsOf('watch', options, STORE_WATCH);
+    const { startRevision = 0, previous = false, noPut = false, noDelete = false, signal, ...keys } = taken;
+    const range = rangeOf('watch', keys, 'every key');
+    this.#watch = backend.watch(range, { startRevision, previous, noPut, noDelete, signal });
+    this.#clock = backend.clock;
+    this.#deadlineMs = deadlineMs;
+  }
+
+  get nextRevision(): number {
+    return this.#watch.nextRevision;
+  }
+
+  batches(): Batches {
+    return this.#iterate((batch) => [batch]);
+  }
+
+  [Symbol.asyncIterator](): AsyncGenerator<WatchEvent, void, undefined> {
+    return this.#iterate(({ events }) => events);
+  }
+
+  /** Ends the watch, and any loop that is waiting for its events. Safe to call twice. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#source?.return();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  #iterate<Item>(itemsOf: (batch: WatchBatch) => readonly Item[]): AsyncGenerator<Item, void, undefined> {
+    this.#source = this.#watch.batches();
+    return leaving(this.#read(this.#source, itemsOf), () => void this.close());
+  }
+
+  async *#read<Item>(
+    source: Batches,
+    itemsOf: (batch: WatchBatch) => readonly Item[],
+  ): AsyncGenerator<Item, void, undefined> {
+    if (this.#isClosed) return;
+    let next: IteratorResult<WatchBatch, void> | undefined;
+    try {
+      next = await bounded(this.#clock, { deadlineMs: this.#deadlineMs }, 'rejected', () => source.next());
+      for (; next.done !== true; next = await source.next()) {
+        for (const item of itemsOf(next.value)) {
+          if (this.#isClosed) return;
+          yield item;
+        }
+      }
+    } finally {
+      const closed = this.close();
+      // Waiting for a backend that is still connecting would delay the timeout.
+      if (next !== undefined) await closed;
+    }
+  }
 }

@@ -22,7 +22,10 @@ export interface Fence {
 }
 
 export interface Guards {
-  /** Lock or leadership on which the write depends. The store refuses the write with `lock-lost` if it has ended. */
+  /**
+   * Lock or leadership on which the write depends; the store refuses the write with `lock-lost` if it has ended. Passing `undefined` is the
+   * same as omitting the option: the write is not fenced.
+   */
   readonly fence?: Fence;
   /**
    * Idempotency key, such as a request id. For at least ten minutes, repeating the write with the same id has no effect. The id is scoped
@@ -101,7 +104,7 @@ export class Writes {
   /** Runs a transaction at most once. The marker key includes a hash of the written keys, so writes to different keys can share an id. */
   async #once(transaction: Transaction, once: string, options: CallOptions & Guards): Promise<GuardedResult> {
     const { compare, success, failure, note } = transaction;
-    const mark = `${ONCE_PREFIX}${once}/${digestOf([...success, ...failure])}`;
+    const mark = markerOf(once, [...success, ...failure]);
     const left = budget(this.#backend.clock, options);
     return await this.#memory.use(left, async (lease) => {
       const put = (text: string): Operation => op.put(mark, text, { lease });
@@ -144,6 +147,11 @@ export class Writes {
       };
     });
   }
+}
+
+/** Returns the key that records that these operations ran with the id `once`. */
+export function markerOf(once: string, operations: readonly Operation[]): string {
+  return `${ONCE_PREFIX}${once}/${digestOf(operations)}`;
 }
 
 function fenceOf({ key, revision }: Fence): readonly Condition[] {

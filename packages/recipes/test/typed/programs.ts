@@ -61,6 +61,10 @@ export async function programs(signal: AbortSignal): Promise<void> {
   await using held = await store.lock('by hand');
   show(lease.id, held.revision);
 
+  await using watch = store.watch({ prefix: 'a/', deadlineMs: 500 });
+  show(watch.nextRevision, settings.follow({ deadlineMs: 500 }), await store.kv.increment('hits', { ttlMs: 500 }));
+  await store.kv.put('a', 'b', { lease: lease.id, keepLease: false });
+
   const either: AnyStore = testStore();
   await either.close();
 
@@ -71,6 +75,12 @@ export async function programs(signal: AbortSignal): Promise<void> {
   await store.kv.range({ prefix: 'a', from: 'b' });
   // @ts-expect-error: a put has either a time to live, or a lease.
   await store.kv.put('a', 'b', { ttlMs: 5, lease: 1n });
+  // @ts-expect-error: a put either sets a lease or keeps the current one.
+  await store.kv.put('a', 'b', { lease: lease.id, keepLease: true });
+  // @ts-expect-error: the same holds in a transaction.
+  op.put('a', 'b', { lease: lease.id, keepLease: true });
+  // @ts-expect-error: an unknown setting.
+  op.put('a', 'b', { previous: true, ttl: 5 });
   // @ts-expect-error: an unknown option.
   await store.kv.put('a', 'b', { ttl: 5 });
 }

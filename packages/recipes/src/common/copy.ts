@@ -1,0 +1,39 @@
+/** Deep copies of application data. */
+import { tagOf } from './json.js';
+
+/** Whether the value is an object literal, from any realm, or has no prototype. */
+export function isPlain(value: unknown): value is Record<string, unknown> {
+  if (tagOf(value) !== 'Object') return false;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
+}
+
+/** Copies plain objects, arrays, maps, sets, dates and bytes. Instances of other classes are shared, as they may have private state. */
+export function copyOf<Type>(value: Type, copies: Map<unknown, unknown> = new Map()): Type {
+  if (typeof value !== 'object' || value === null) return value;
+  if (copies.has(value)) return copies.get(value) as Type;
+  const copy = shallowCopyOf(value);
+  if (copy === undefined) return value;
+  copies.set(value, copy);
+  if (copy instanceof Map) {
+    for (const [key, item] of copy) copy.set(key, copyOf(item, copies));
+  } else if (copy instanceof Set) {
+    const items = [...copy];
+    copy.clear();
+    for (const item of items) copy.add(copyOf(item, copies));
+  } else if (!(copy instanceof Uint8Array)) {
+    for (const [field, item] of Object.entries(copy)) Reflect.set(copy, field, copyOf(item, copies));
+  }
+  // Track only ancestors, for cycles: two fields that share a default must get separate copies.
+  copies.delete(value);
+  return copy as Type;
+}
+
+function shallowCopyOf(value: object): object | undefined {
+  if (Array.isArray(value)) return value.slice();
+  if (value instanceof Uint8Array) return Uint8Array.prototype.slice.call(value);
+  if (value.constructor === Date) return new Date(value);
+  if (value.constructor === Map) return new Map(value as Map<unknown, unknown>);
+  if (value.constructor === Set) return new Set(value as Set<unknown>);
+  return isPlain(value) ? Object.setPrototypeOf({ ...value }, Object.getPrototypeOf(value)) : undefined;
+}
