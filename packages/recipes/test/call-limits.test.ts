@@ -32,8 +32,6 @@ for (const kind of STORES) {
       assert.equal((await waiting).done, true);
 
       await store.close();
-      // A test store still answers after close().
-      if ('another' in store) return;
       await assert.rejects(store.kv.get('n'), { kind: 'unavailable' });
       await assert.rejects(store.kv.put('n', ''), { kind: 'unavailable' });
       await assert.rejects(store.leases.grant(5), { kind: 'unavailable' });

@@ -27,7 +27,10 @@ export type {
   Schema,
   SemaphoreOptions,
   Store as AnyStore,
+  StoreWatch,
+  StoreWatchOptions,
   Txn,
+  UpdateSettings,
   Value,
   WorkOptions,
 } from '@quorate/recipes';

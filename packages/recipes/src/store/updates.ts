@@ -131,7 +131,8 @@ export class Updates {
         const isUnknown =
           error instanceof StoreError && error.outcome !== 'unknown' && UNKNOWN_TO_SERVER.test(error.message);
         if (!isUnknown) throw error;
-        this.#askAgainMs = this.#backend.clock.nowMs() + ASK_AGAIN_MS;
+        // A new cluster raises its version within moments, and the refusal writes nothing, so the next call asks again.
+        if (!error.message.includes('cluster version')) this.#askAgainMs = this.#backend.clock.nowMs() + ASK_AGAIN_MS;
       }
     }
     return await this.#computeHere(request, left, note);

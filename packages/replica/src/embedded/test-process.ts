@@ -139,6 +139,7 @@ export class TestProcess implements Backend {
 
   /** Simulates a call's round trip to the store, with delay and loss. */
   #call<Result>(isWrite: boolean, call: CallOptions, work: () => Promise<Result>): Promise<Result> {
+    if (this.closed.aborted) return Promise.reject(new StoreError('unavailable', 'rejected', 'the store is closed'));
     const { losses } = this.#network;
     const isLost = this.random() < losses;
     const isCarriedOut = !isLost || this.random() < 0.5;
