@@ -11,7 +11,7 @@ export type Access = 'read' | 'write' | 'readwrite';
 
 export interface Permission {
   readonly access: Access;
-  /** First key, or the only one. */
+  /** First key of the range, or the key itself for a single-key permission. */
   readonly key: Buffer;
   /** The first key after the range. Empty for a single key; one zero byte for all keys from `key` on. */
   readonly rangeEnd: Buffer;

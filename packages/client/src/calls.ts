@@ -226,7 +226,7 @@ export class Calls {
     }
   }
 
-  /** Ends expired leases, which may cancel this call. Throws if the call is canceled. */
+  /** Throws if the call is canceled. Checks for expired leases first, because a lease's expiry may cancel the call. */
   #checkBeforeSending({ cancellation }: Bounds, connection: Connection): void {
     this.#leaseClock.endExpired();
     if (!cancellation.isCanceled) return;
@@ -319,7 +319,7 @@ function start<T>(connection: Connection, make: () => T): T {
   }
 }
 
-/** Returns whether no member started the request: it was not sent, or a learner refused it. */
+/** Returns true if the request was certainly not executed: it was never sent, or a learner rejected it. */
 function isUnbegun({ stage }: CallFailure, { etcdName }: ClientError): boolean {
   return stage === 'unsent' || etcdName === 'NotSupportedForLearner';
 }

@@ -95,7 +95,7 @@ export class Kv {
   async put(key: Bytes, value: Bytes, options?: PutOptions): Promise<PutResult> {
     const taken = optionsOf('put', options, PUT_OPTIONS);
     const name = keyOf('key', key);
-    // Counting the key shows whether it existed, without sending its old value.
+    // Use a count-only read to find out whether the key existed, without transferring its old value.
     const count = { requestRange: { key: name, countOnly: true } };
     const request = { success: [count, putOf(name, bytes('value', value), taken)] };
     const { revision, results } = await runTxn(this.#calls, request, taken);

@@ -1,8 +1,8 @@
 /**
- * The time at which each lease of this client expires. The lease's signal is aborted then, or earlier.
+ * Tracks when each of this client's leases expires, and aborts the lease's signal no later than that.
  *
- * A timer alone would be late: after the process was busy or paused, Node.js may run other callbacks first. So the client also checks the
- * time before it sends a request, and whenever somebody reads the signal's `aborted`.
+ * A timer alone is not enough: after the process was busy or paused, Node.js may run other callbacks before the timer.
+ * So the client also checks for expiry before sending a request, and whenever the signal's `aborted` property is read.
  */
 import { GRPC_CODES } from '@quorate/proto';
 import { DURATION_MAX_MS } from './arguments/client-options.js';
@@ -45,7 +45,7 @@ export class LeaseDeadlines implements LeaseClock {
     return this.#punctual(deadline);
   }
 
-  /** Moves the expiry of a lease. Ignores leases of other clients. */
+  /** Extends a lease's expiry time. Ignores leases that this client does not track. */
   extend(id: bigint, endsMs: number): void {
     const deadline = this.#deadlines.get(id);
     if (deadline === undefined) return;
@@ -96,7 +96,7 @@ export class LeaseDeadlines implements LeaseClock {
     return this.#endedCount;
   }
 
-  /** Stops keeping the process alive. Signals are still aborted when their leases expire. */
+  /** Unrefs the timer so that the process can exit. Signals are still aborted when their leases expire. */
   close(): void {
     this.#isClosed = true;
     this.#timer?.unref();

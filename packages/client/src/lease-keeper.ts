@@ -32,7 +32,7 @@ export class LeaseKeeper {
   #isRunning = false;
   #run: Promise<void> = Promise.resolve();
   #stream: Stream | undefined;
-  /** Number of ticks without a response while renewals were waiting. */
+  /** Number of ticks for which in-flight renewals have gone unanswered. */
   #silentTicks = 0;
 
   constructor(calls: Calls, deadlines: LeaseDeadlines) {
@@ -52,7 +52,7 @@ export class LeaseKeeper {
     if (this.#kept.size === 0) this.#stream?.cancel();
   }
 
-  /** Call it after Calls.close(). Resolves when the last stream has ended. */
+  /** Resolves when the last renewal stream has ended. Must be called after Calls.close(). */
   async close(): Promise<void> {
     this.#deadlines.close();
     await this.#run;
@@ -67,7 +67,7 @@ export class LeaseKeeper {
     while (this.#kept.size > 0 && !cancellation.isCanceled) {
       let isOpen = false;
       try {
-        // A member without a leader cannot renew leases: with this header it ends the stream.
+        // Ask the member to close the stream if it has no leader, because it cannot renew leases then.
         const options = { metadata: { hasleader: 'true' } };
         this.#stream = await this.#calls.stream(SERVICES['etcdserverpb.Lease'].LeaseKeepAlive, options);
         isOpen = true;
@@ -86,7 +86,7 @@ export class LeaseKeeper {
       if (this.#kept.size > 0) await pause(backoff.nextMs(!isOpen), cancellation);
     }
     clearInterval(timer);
-    // There is no await since the loop condition, so no lease can have been added unnoticed. The next keep() restarts the loop.
+    // This cannot race with keep(): nothing has been awaited since the loop condition was checked. The next keep() restarts the loop.
     this.#isRunning = false;
   }
 

@@ -26,7 +26,7 @@ export interface TimeToLiveOptions extends CallOptions {
 /** A lease that the server granted to this client. */
 export interface Lease {
   readonly id: bigint;
-  /** Seconds to live that the server granted, which may be more than you asked for. */
+  /** TTL granted by the server, in seconds. May be longer than requested. */
   readonly ttlSeconds: number;
   /**
    * Aborted with a ClientError when the lease has expired or the server no longer has it. Pass it to work that must stop without the lease.
@@ -98,7 +98,7 @@ export class Leases {
     const response = await this.#calls.call(METHODS.LeaseTimeToLive, request, taken, () => {
       askedMs = performance.now();
     });
-    // Another client may have renewed the lease.
+    // Update the local expiry time, because another client may have renewed the lease.
     if (response.TTL > 0) this.#deadlines.extend(id, askedMs + response.TTL * 1000);
     return { remainingSeconds: response.TTL, grantedSeconds: response.grantedTTL, keys: response.keys.map(bufferOf) };
   }

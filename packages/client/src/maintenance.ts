@@ -50,7 +50,7 @@ const METHODS = SERVICES['etcdserverpb.Maintenance'];
 
 const HASH: Table<HashOptions> = { ...CALL, revision: count };
 
-/** Accepts numbers too, for alarms of a newer server. */
+/** Validates an alarm type. Also accepts numbers, for alarm types added by newer servers. */
 const alarmType: Check<AlarmType> = (name, value) =>
   Number.isInteger(value) ? (value as number) : oneOf('NONE', 'NOSPACE', 'CORRUPT')(name, value);
 

@@ -87,7 +87,7 @@ export async function* readPages(
   }
 }
 
-/** Returns how many keys of the same average size as `like` fit in `bytes`. */
+/** Estimates how many key-value pairs fit in `bytes`, from the average size of the pairs in `like`. */
 function keysWithin(bytes: number, like: readonly KeyValue[]): number {
   const seen = like.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
   return Math.floor((bytes * like.length) / Math.max(1, seen));

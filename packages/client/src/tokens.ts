@@ -2,7 +2,7 @@
 import type { EtcdErrorName } from '@quorate/proto';
 import type { Connection } from './transport/connection.js';
 
-/** Errors that a new token resolves. The server returns them before it applies a request. */
+/** Errors that can be fixed by fetching a new auth token. The request was not applied, so a retry is safe. */
 const TOKEN_ERRORS: ReadonlySet<EtcdErrorName | undefined> = new Set<EtcdErrorName>([
   'InvalidAuthToken',
   'AuthOldRevision',
@@ -40,7 +40,7 @@ export class Tokens {
   /** Discards the cached auth token if the error says that it is invalid. Returns true if the call can be retried with a new token. */
   renew(error: EtcdErrorName | undefined): boolean {
     if (this.#fetch === undefined || !TOKEN_ERRORS.has(error)) return false;
-    // Many calls may fail because of the same old token: fetch only one new one.
+    // Many calls may fail with the same stale token. Refresh the token only once.
     if (!this.#isFetching) this.#token = undefined;
     return true;
   }

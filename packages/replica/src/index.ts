@@ -72,7 +72,7 @@ export {
   type Selecting,
   type StateSnapshot,
   type StoreReader,
-  // An earlier name of the same type.
+  // Former name of StoreReader, kept for compatibility.
   type StoreReader as Store,
   type StoreRights,
   type WorkMetrics,

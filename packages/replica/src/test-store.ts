@@ -1,8 +1,7 @@
 /**
- * Stores for tests: `import { testStore } from 'quorate/testing'`.
+ * In-memory stores for tests: `import { testStore } from 'quorate/testing'`.
  *
- * The data is in memory, and the store applies commands like any other. Time stands still until the test moves it, so leases, delays and
- * schedules need no waiting.
+ * Commands behave as in a real store, but the test controls the clock, so it never has to wait for leases, delays or schedules.
  */
 import { STORE_CLOSED, Store } from '@quorate/recipes';
 import type { Member } from './api/api.js';
@@ -49,7 +48,7 @@ export class TestStore extends Store {
     return new TestStore(this.#shared, network);
   }
 
-  /** Stops this process until resume(), like a long garbage collection: time goes on, but neither timers nor answers reach it. */
+  /** Pauses this process until resume(), like a long garbage collection. Time keeps passing, but timers and responses are held back. */
   pause(): void {
     this.#process.pause();
   }

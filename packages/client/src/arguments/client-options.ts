@@ -34,7 +34,7 @@ export interface ClientOptions {
   readonly backoffMaxMs?: number;
   /** Maximum number of concurrent calls and streams. Further calls are rejected. Default: 8,192. */
   readonly callsMax?: number;
-  /** Largest response in bytes. Default: 256 MiB, as a range comes in one response. */
+  /** Maximum response size in bytes. Default: 256 MiB, because a range read returns all its keys in one response. */
   readonly messageBytesMax?: number;
 }
 
@@ -58,7 +58,7 @@ const setting: Check<number> = wholeNumber(1, DURATION_MAX_MS);
 
 const credentials: Check<Credentials> = (_, value) => {
   const { user, password } = (value ?? {}) as Partial<Credentials>;
-  // The message does not repeat the value, which may contain a password.
+  // Error messages omit the value, which may contain a password.
   if (typeof user !== 'string' || typeof password !== 'string')
     throw invalidRequest('auth is not { user, password }, two strings');
   return { user, password };
@@ -78,7 +78,7 @@ const CLIENT: Table<ClientOptions> = {
   messageBytesMax: setting,
 };
 
-/** The checked options of a client, with every default. */
+/** Validated client options, with defaults filled in. */
 export interface ClientConfig {
   readonly origins: readonly string[];
   /** Options of connections over TLS. */

@@ -1,4 +1,4 @@
-/** Checks objects of options. Every public function has a table with a check for each of its options, and refuses other names. */
+/** Validates options objects. Each public function has a table with one check per option, and rejects unknown options. */
 import * as checks from '@quorate/recipes/arguments';
 import { invalidRequest } from '../common/errors.js';
 import { originOf } from './endpoints.js';
@@ -29,7 +29,7 @@ const metadata: Check<Readonly<Record<string, string>>> = (name, value) => {
   const entries = Object.entries(value);
   for (const [header, content] of entries) {
     if (!METADATA_NAME.test(header)) throw wrong(`a name in ${name}`, header, 'letters, digits, and . _ -');
-    // The message does not repeat the value, which may be a password.
+    // Error messages omit the value, which may be a password.
     if (!METADATA_VALUE.test(text(`${name}.${header}`, content))) {
       throw invalidRequest(`${name}.${header} has characters beyond printable ASCII`);
     }
@@ -37,13 +37,13 @@ const metadata: Check<Readonly<Record<string, string>>> = (name, value) => {
   return Object.fromEntries(entries) as Record<string, string>;
 };
 
-/** Accepts negative times: then the call ends with DEADLINE_EXCEEDED. */
+/** Validates a timeout. Negative values are allowed and make the call fail with DEADLINE_EXCEEDED. */
 const milliseconds: Check<number> = (name, value) => {
   if (typeof value !== 'number' || Number.isNaN(value)) throw wrong(name, value, 'a number of milliseconds');
   return value;
 };
 
-/** Checks of the options that every call has. */
+/** Validators for the options common to all calls. */
 export const CALL: checks.Table<CallOptions> = {
   deadlineMs: milliseconds,
   signal: asClient(checks.signal),

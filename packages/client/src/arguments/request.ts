@@ -1,6 +1,6 @@
 /**
- * Checks messages of etcd's API that callers make themselves, for Client.call, ClientStream.send and transactions. The codecs do not check
- * types: they would send a number as an empty key.
+ * Validates the etcd messages that callers build by hand for Client.call, ClientStream.send and transactions.
+ * The codecs do not check types: a number passed as a key would be sent as an empty key.
  */
 import { type AnyMethod, type Codec, ENUMS, MAX_DEPTH, MESSAGES, type MethodKind } from '@quorate/proto';
 import { unknownName } from '@quorate/recipes/arguments';
@@ -13,7 +13,7 @@ interface Field {
   readonly bigint?: true;
 }
 
-/** The fields of each message by their property names, made on first use. */
+/** Lazily built cache of each message's fields, indexed by property name. */
 const fieldsByMessage = new Map<string, Readonly<Record<string, Field>>>();
 
 function fieldsOf(message: string): Readonly<Record<string, Field>> | undefined {

@@ -32,7 +32,7 @@ export interface TlsOptions extends Pick<SecureContextOptions, Trust>, Pick<Conn
   readonly servername?: string;
 }
 
-/** Accepts any value: securityOf() lets Node.js check it. */
+/** Skips validation. Node.js validates these values when securityOf() passes them on. */
 const asGiven = (_: string, value: unknown): never => value as never;
 
 export const TLS: Table<TlsOptions> = {
@@ -60,7 +60,7 @@ export const TLS: Table<TlsOptions> = {
 
 type Verify = NonNullable<TlsOptions['checkServerIdentity']>;
 
-/** Wraps the caller's check of a certificate: an exception refuses the server instead of ending the process. */
+/** Wraps the caller's certificate check, so that an exception fails the connection instead of crashing the process. */
 function guarded(verify: Verify): Verify {
   return (host, certificate) => {
     try {
@@ -135,7 +135,7 @@ class FreshContext {
         this.#contents = contents;
       }
     } catch {
-      // The next connection tries again.
+      // Keep the last good context, and retry the reload on the next connection.
     }
     return this.#context;
   }

@@ -37,12 +37,12 @@ interface Exchange {
   readonly body: string;
   readonly isQuestion: boolean;
   readonly signal: AbortSignal;
-  /** Position of the endpoint that was asked last. */
+  /** Index of the endpoint used by the latest attempt. */
   position?: number;
 }
 
 const CALL_TIMEOUT_MS = 10_000;
-/** Errors that a new token resolves. The server returns them before it applies a request. */
+/** Errors that can be fixed by fetching a new auth token. The request was not applied, so a retry is safe. */
 const TOKEN_ERRORS: ReadonlySet<unknown> = new Set(['InvalidAuthToken', 'AuthOldRevision', 'UserEmpty']);
 
 export class HttpCalls {
@@ -50,7 +50,7 @@ export class HttpCalls {
   readonly #closing = new AbortController();
   #token: Promise<string> | undefined;
   #isLoggingIn = false;
-  /** Position of the endpoint that the next call tries first. */
+  /** Index of the endpoint that the next call tries first. */
   #present = 0;
 
   constructor(options: HttpOptions) {
@@ -118,12 +118,12 @@ export class HttpCalls {
   renewsToken(error: unknown): boolean {
     if (this.#options.auth === undefined || !(error instanceof ClientError) || !TOKEN_ERRORS.has(error.etcdName))
       return false;
-    // Many calls may fail because of the same old token: fetch only one new one.
+    // Many calls may fail with the same stale token. Refresh the token only once.
     if (!this.#isLoggingIn) this.#token = undefined;
     return true;
   }
 
-  /** Directs later calls to the next endpoint if this one has failed. Concurrent failures of one endpoint advance only once. */
+  /** Fails over to the next endpoint for later calls. If several calls fail on the same endpoint, only the first triggers a failover. */
   #failOver({ position, signal }: Exchange, error: unknown): void {
     if (signal.aborted || position !== this.#present || !(error instanceof StoreError)) return;
     if (error.code === 'timeout' || error.code === 'busy' || (error instanceof ClientError && isPassing(error))) {
@@ -197,7 +197,7 @@ function read<Response>(codec: Codec<Response>, line: string, endpoint: string):
   return codec.fromJson(answer.result ?? answer);
 }
 
-/** Returns the gateway's error, if the answer is one. Streams wrap it in an `error` field. */
+/** Extracts the error from a gateway response, if any. Streaming responses wrap the error in an `error` field. */
 function failureOf(answer: Answer): { readonly grpcCode: number; readonly message: string } | undefined {
   const failure: Answer = typeof answer.error === 'object' && answer.error !== null ? answer.error : answer;
   const { code: grpcCode = failure.grpc_code, message } = failure;
@@ -209,7 +209,7 @@ async function overNetwork<Result>(work: Promise<Result>, isQuestion: boolean, e
   try {
     return await work;
   } catch (cause) {
-    // A browser does not say whether the request was sent.
+    // Assume that the request was sent, because browsers do not report whether it was.
     const message = cause instanceof Error ? cause.message : String(cause);
     throw clientError({ grpcCode: GRPC_CODES.UNAVAILABLE, message, stage: 'sent', cause }, isQuestion, endpoint);
   }

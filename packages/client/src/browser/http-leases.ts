@@ -1,4 +1,4 @@
-/** Leases over the JSON gateway. This process keeps them alive by itself. */
+/** Leases over the JSON gateway, with automatic renewal. */
 import { SERVICES } from '@quorate/proto';
 import {
   type CallOptions,

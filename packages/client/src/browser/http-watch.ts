@@ -15,7 +15,7 @@ import {
 import { invalidRequest } from '../common/errors.js';
 import type { HttpWatches, Subscriber } from './http-watches.js';
 
-/** Unread bytes at which a watch leaves the shared request. It rejoins when its reader has caught up. */
+/** Buffer limit in bytes. A watch that reaches the limit unsubscribes from the shared stream until its reader catches up. */
 const UNREAD_BYTES_MAX = 1024 * 1024;
 /** Estimated bytes of an event, apart from its key and values. */
 const EVENT_BYTES = 200;
@@ -136,7 +136,7 @@ class Inbox implements Subscriber {
     const batch = { revision: this.#nextRevision - 1, events: events.flatMap(eventOf) };
     this.#unread.push(batch);
     this.#unreadBytes += bytesOf(batch);
-    // A single large batch is no sign of a slow reader.
+    // Apply backpressure only if several batches are unread: a single large batch does not mean that the reader is slow.
     if (this.#unread.length > 1 && this.#unreadBytes >= UNREAD_BYTES_MAX) this.leave();
     this.#wake();
   }

@@ -1,8 +1,8 @@
 /**
- * Carries all watches of a store on one request, because a browser opens only six HTTP/1.1 connections to a server.
+ * Multiplexes all watches of a store over one streaming request, because browsers allow only six HTTP/1.1 connections per server.
  *
- * fetch() cannot add to a body that it has sent. So when a watch joins, the request is replaced by one that resumes each watch from its
- * own next revision. An idle watch cannot resume if that revision has been compacted, so its request stays open beside the new one.
+ * fetch() cannot append to a request body, so adding a watch means opening a new request in which every watch resumes where it left off.
+ * If an idle watch cannot resume because its revision has been compacted, the old request stays open as well.
  */
 import {
   ETCD_ERRORS,
@@ -20,7 +20,10 @@ import type { HttpCalls } from './http-calls.js';
 /** Pause in milliseconds before reconnecting. It doubles up to PAUSE_MS_MAX. */
 const PAUSE_MS = 50;
 const PAUSE_MS_MAX = 2_000;
-/** Maximum requests kept open because of compaction. Beyond it, watches fail as compacted, so that calls still get a connection. */
+/**
+ * Maximum number of old streams kept open for watches that cannot resume after a compaction.
+ * Watches on further streams fail with `compacted`, which leaves connections free for other calls.
+ */
 const KEPT_MAX = 2;
 
 export interface Subscriber {
@@ -34,14 +37,14 @@ export interface Subscriber {
 interface Stream {
   readonly subscribers: Set<Subscriber>;
   readonly ended: AbortController;
-  /** Whether the server has sent events for a watch that has left. */
+  /** Whether the server is still sending events for a watch that has unsubscribed. */
   isStale: boolean;
 }
 
 export class HttpWatches {
   readonly #calls: HttpCalls;
   readonly #streams = new Set<Stream>();
-  /** Watches that are on no stream. */
+  /** Watches waiting to be assigned to a stream. */
   readonly #waiting = new Set<Subscriber>();
   /** Watches that a server has accepted at least once. */
   readonly #established = new WeakSet<Subscriber>();
@@ -67,7 +70,7 @@ export class HttpWatches {
     }
   }
 
-  /** Moves the watches onto one stream. Changes during an update are handled together in its next round. */
+  /** Merges the watches onto one stream. Watches added during a merge are batched into the next merge. */
   async #update(): Promise<void> {
     this.#hasChanged = true;
     if (this.#isUpdating) return;
@@ -149,7 +152,7 @@ export class HttpWatches {
       stream.ended.signal,
     )) {
       const { created, canceled, watchId, events } = response;
-      // A refusal has no watch id, so answers to create requests are matched by their order.
+      // Match responses to create requests by order, because a rejection carries no watch id.
       const subscriber = created ? unanswered.shift() : byId.get(watchId);
       if (created && !canceled) byId.set(watchId, subscriber);
       if (subscriber !== undefined && stream.subscribers.has(subscriber)) this.#deliver(subscriber, response);

@@ -73,7 +73,7 @@ const CODES: Readonly<Record<GrpcCodeName, AnyErrorCode>> = {
   UNAUTHENTICATED: 'denied',
 };
 
-/** A server's answer to a request that is too large for it. */
+/** Matches a server's "request too large" error. */
 const TOO_LARGE = /^grpc: received message .*larger than max/;
 
 function codeOf(grpcCode: number, etcdName: EtcdErrorName | undefined, message: string): AnyErrorCode {
@@ -104,7 +104,7 @@ const REFUSALS: ReadonlySet<number> = new Set<GrpcCode>([
   GRPC_CODES.DATA_LOSS,
 ]);
 
-/** Codes of errors in the request itself. */
+/** Status codes that indicate an invalid request. */
 const MISTAKES: ReadonlySet<number> = new Set<GrpcCode>([
   GRPC_CODES.INVALID_ARGUMENT,
   GRPC_CODES.OUT_OF_RANGE,

@@ -31,7 +31,7 @@ export class FrameReader {
     return this.#bytes === 0 && this.#length === undefined;
   }
 
-  /** Calls `take` for each complete message. Throws FrameError for a compressed or a too large message. */
+  /** Calls `take` for each complete message. Throws FrameError if a message is compressed or too large. */
   push(chunk: Uint8Array, take: (message: Uint8Array) => void): void {
     this.#chunks.push(chunk);
     this.#bytes += chunk.length;

@@ -1,8 +1,8 @@
 /**
- * A stream between the HTTP/2 session and the socket, which asks before each write whether the data may still be sent.
+ * A pass-through stream between the HTTP/2 session and the socket that lets a callback veto each write.
  *
- * Node.js collects frames and writes them later. If the process is busy or paused in between, a request could be sent after the lease that it
- * depends on has expired.
+ * Node.js buffers frames and writes them later. Without this check, a process that stalls in between could send a request
+ * after the lease that the request depends on has expired.
  */
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
@@ -31,10 +31,7 @@ export class Gate extends Duplex {
     socket.once('close', () => this.destroy());
   }
 
-  /**
-   * Whether buffered data is waiting to be sent. False while `maySend` runs, because at that point a canceled request still closes the gate
-   * and its data is dropped.
-   */
+  /** Whether buffered data is waiting to be sent. Always false inside the `maySend` callback, which can still discard that data. */
   get isBusy(): boolean {
     return !this.destroyed && !this.#isAsking && this.writableLength > 0;
   }

@@ -29,7 +29,7 @@ export interface GrpcCallOwner {
   end(failure: CallFailure | undefined): void;
 }
 
-/** Names of metadata that only gRPC and HTTP may set. */
+/** Metadata names reserved for gRPC and HTTP. */
 const RESERVED = /^(?::|grpc-|te$|content-type$|connection$)/;
 
 export class GrpcCall {
@@ -82,7 +82,7 @@ export class GrpcCall {
   /** Cancels the call here and at the server. Drops messages that the owner has not received yet. */
   cancel(grpcCode: number, message: string, cause?: unknown): void {
     if (this.#isOver) return;
-    // close() first sends the stream's buffered data. Only afterwards does #stage() know whether anything was sent.
+    // Call close() before #stage(): closing flushes buffered data, which affects whether the request counts as sent.
     this.#stream.close(constants.NGHTTP2_CANCEL);
     this.#problem = { grpcCode, message, stage: this.#stage(), cause };
     this.#finish();

@@ -11,7 +11,10 @@ export interface HeartbeatOwner {
   giveUp(): void;
 }
 
-/** Checks per keep-alive interval or timeout, whichever is shorter. An event-loop stall counts as one check: see patience.ts. */
+/**
+ * Number of liveness checks within the keep-alive interval or the ping timeout, whichever is shorter.
+ * Time is counted in checks so that an event-loop stall cannot cause a timeout: see patience.ts.
+ */
 const CHECKS = 5;
 
 export class Heartbeat {
@@ -33,7 +36,7 @@ export class Heartbeat {
     this.#answerChecksMax = Math.ceil(keepAliveTimeoutMs / this.#checkMs);
   }
 
-  /** Starts when the connection has calls. Pings at once after a long idle time, as a router may have dropped the connection. */
+  /** Starts monitoring when the connection becomes active. Pings immediately after a long idle period, in case a router dropped it. */
   start(): void {
     this.#bytesRead = this.#owner.bytesRead();
     this.#silentChecks = 0;

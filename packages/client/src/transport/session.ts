@@ -12,12 +12,12 @@ import { Gate } from './gate.js';
 import { Heartbeat } from './heartbeat.js';
 import { afterListening } from './patience.js';
 
-/** Number of unread bytes that a server may send on a stream, and on the whole connection. */
+/** HTTP/2 flow control windows in bytes, per stream and per connection. */
 const STREAM_WINDOW_BYTES = 1024 * 1024;
 const SESSION_WINDOW_BYTES = 16 * 1024 * 1024;
-/** Node.js's limit for the memory of a session with its streams. The default of 10 is too low for a few thousand streams. */
+/** Memory limit of an HTTP/2 session. The Node.js default of 10 MB is too low for a few thousand streams. */
 const SESSION_MEMORY_MEGABYTES = 256;
-/** Time between TCP's probes, which keep routers from dropping an idle connection. */
+/** Idle time before TCP keep-alive probes, which stop routers from dropping the connection. */
 const TCP_KEEP_ALIVE_MS = 15_000;
 
 export interface SessionOwner {
@@ -48,7 +48,7 @@ export class Request {
     this.#gate = gate;
   }
 
-  /** Whether the request must count as sent. Data that is already buffered in an open Gate cannot be recalled. */
+  /** Whether the request must be treated as sent. Also true if its data is buffered in the Gate and can no longer be withdrawn. */
   get hasLeft(): boolean {
     return this.hasPassed || this.#gate?.isBusy === true;
   }
@@ -165,7 +165,7 @@ export class Session {
   }
 
   #begin(onReady: () => void): void {
-    // Without a gate Node.js reads and writes the socket by itself, which is faster.
+    // Use a Gate only when needed, because Node.js is faster with direct access to the socket.
     if (this.#isGated) this.#gate = new Gate(this.#socket, () => this.#maySend());
     const http2 = connect('http://localhost', {
       createConnection: () => this.#gate ?? this.#socket,
@@ -189,7 +189,7 @@ export class Session {
     const leasesEnded = this.#owner.leaseClock.endExpired();
     if (leasesEnded !== this.#leasesEnded) {
       this.#leasesEnded = leasesEnded;
-      // A waiting request may have ended already while its data is still in the gate's buffer.
+      // Include #waiting: a request that has already ended may still have data in the gate's buffer.
       const leaving = [...this.#waiting, ...this.#requests].filter(isLeaving);
       if (leaving.some((request) => request.isCanceled())) return false;
     }
@@ -207,7 +207,7 @@ const HTTPS_ADVICE = 'if the server uses TLS, the endpoint begins with https://'
 const CERTIFICATE_ADVICE = 'it may need a certificate, or another one (tls.certFile and tls.keyFile)';
 const UNKNOWN_CA = 'the certificate of this server is of an unknown CA (tls.caFile)';
 
-/** Advice for errors before the first answer of a server. */
+/** Troubleshooting hints for errors that occur before the server's first response. */
 const ADVICE: ReadonlyMap<string, string> = new Map([
   ['ERR_HTTP2_ERROR', `this is no HTTP/2; ${HTTPS_ADVICE}`],
   ['ERR_SSL_WRONG_VERSION_NUMBER', 'this server does not use TLS: the endpoint begins with http://'],

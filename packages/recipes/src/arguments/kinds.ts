@@ -1,6 +1,6 @@
 /**
- * Checks of arguments. Each returns the value, or throws a StoreError `invalid` with the name, the value and what is allowed. Clients throw
- * the same texts as errors of their own class.
+ * Argument validators. Each returns the value, or throws an `invalid` StoreError with the argument's name, value and allowed values.
+ * Clients reuse the messages with their own error class.
  */
 import type { inspect } from 'node:util';
 import { invalid, type StoreError } from '../common/errors.js';
@@ -17,7 +17,7 @@ export type Table<Options> = { readonly [Name in keyof Options]-?: Check<Exclude
 /** Strings quoted in error messages are truncated to this many characters. */
 const SHOWN_CHARS_MAX = 60;
 
-/** Undefined in a browser. */
+/** The node:util module, or undefined in a browser. */
 const util: { readonly inspect: typeof inspect } | undefined = globalThis.process?.getBuiltinModule?.('node:util');
 
 /** Describes a value for an error's message. Objects are shown by their type alone, as they may contain secrets. */
@@ -134,7 +134,7 @@ export const bytes: Check<Uint8Array> = (name, value) => {
 
 export const sharedKey: Check<Uint8Array> = (name, value) => {
   if (!isBytes(value)) throw wrong(name, value, BYTES);
-  // etcd has no empty key, and in a range an empty start means the first key.
+  // Reject empty keys: etcd does not allow them, and an empty range start would mean "from the first key".
   if (value.length === 0) throw invalid(`${name} is empty; allowed: at least one byte`);
   return sharedBytes(name, value);
 };

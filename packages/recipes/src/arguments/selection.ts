@@ -36,7 +36,7 @@ interface Excluded {
   readonly to: 'key' | 'prefix';
 }
 
-/** The properties of a type, none for `any` and for types with an index signature. */
+/** The property names of a type, or `never` for `any` and for types with an index signature. */
 export type Known<Given> = string extends keyof Given ? never : keyof Given;
 
 /** The required selection fields of a type. Optional ones are checked at run time. */

@@ -24,7 +24,7 @@ export function copyOf<Type>(value: Type, copies: Map<unknown, unknown> = new Ma
   } else if (!(copy instanceof Uint8Array)) {
     for (const [field, item] of Object.entries(copy)) Reflect.set(copy, field, copyOf(item, copies));
   }
-  // Track only ancestors, for cycles: two fields that share a default must get separate copies.
+  // Forget the finished copy: the map is only for detecting cycles. Two fields that share an object must get separate copies.
   copies.delete(value);
   return copy as Type;
 }

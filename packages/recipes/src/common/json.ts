@@ -8,7 +8,7 @@ export function tagOf(value: unknown): string {
 
 const SERIALIZABLE = new Set(['Object', 'Array', 'Number', 'String', 'Boolean']);
 
-/** Describes a value that JSON would lose. `value` is `original` after its toJSON(), if it has one. */
+/** Describes the value if JSON cannot represent it, and otherwise returns undefined. `original` is the value before toJSON(). */
 function lossOf(original: unknown, value: unknown): string | undefined {
   if (typeof value === 'number') return Number.isFinite(value) ? undefined : String(value);
   if (value === null) return tagOf(original) === 'Date' ? 'an invalid Date' : undefined;

@@ -44,7 +44,7 @@ export async function barrier(store: BasicStore, name: string, options: BarrierO
     isPatient: turn.waitMs !== 0,
   };
   return await patiently(store, nameOf('name', name), turn, async (signal, waits) => {
-    // An expired `waitMs` is a conflict even before the store has answered.
+    // Report a `waitMs` timeout as `conflict`, even if the store has not responded yet.
     if (turn.deadlineMs === undefined) waits(MISSING);
     for (;;) {
       const arrival = { ...turn, waitMs: Infinity, deadlineMs: Infinity, signal };
@@ -57,12 +57,15 @@ export async function barrier(store: BasicStore, name: string, options: BarrierO
 
 interface Round {
   readonly count: number;
-  /** Revision at which the previous round opened, or 0. */
+  /** Revision at which this process last passed the barrier, or 0. */
   readonly after: number;
   readonly isPatient: boolean;
 }
 
-/** Waits for the round to open, and gives up the place on failure. Returns false if the place was lost and the process must arrive again. */
+/**
+ * Waits until enough processes have arrived, and removes this process's key on failure.
+ * Returns false if the key was lost, in which case the process must rejoin the barrier.
+ */
 async function pass(store: BasicStore, place: Turn, round: Round, signal: AbortSignal): Promise<boolean> {
   const { name } = place;
   // Revisions can go back when a cluster is restored from a backup.

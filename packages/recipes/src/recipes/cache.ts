@@ -121,7 +121,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
       ...call,
     });
     const lastPut = keyValues[0]?.modRevision ?? 0;
-    // Once the cache has the latest put, only deletes can be outstanding. A matching key count shows that none are.
+    // After the latest put is applied, the cache can only be missing deletes. It is then up to date if its key count matches the store's.
     const isCurrent = (): boolean =>
       this.#revision >= revision || (this.#revision >= lastPut && this.#keys === count && this.#revision > 0);
     while (!isCurrent()) {
@@ -137,7 +137,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     }
   }
 
-  /** Ends the watch. The values stay as they are. */
+  /** Stops updating the cache. Cached values remain readable. */
   close(): Promise<void> {
     this.#closed.abort();
     return Promise.resolve();

@@ -11,9 +11,9 @@ export interface Codec<Input, Output> {
   decode(bytes: Uint8Array): Output | Promise<Output>;
   /** Value to use when the key does not exist. */
   absent?(): Promise<Output | undefined>;
-  /** Rejects if `value` is known to be an impossible result of decode(). */
+  /** Validates an already decoded value, where possible. Rejects if decode() could never return `value`. */
   checkOutput?(value: unknown): Promise<void>;
-  /** Returns an encoder for a changed version of `old`, which keeps the untouched fields as they are in `stored`. */
+  /** Returns an encoder for updates to `old`. Fields that an update leaves unchanged keep their original encoding from `stored`. */
   rewriter?(stored: Uint8Array | undefined, old: unknown): (value: unknown) => Promise<Bytes>;
 }
 
@@ -94,8 +94,8 @@ export function checkedBy<Input, Output>(schema: Schema<Input, Output>): Codec<I
 type JsonSchemas = Record<'input' | 'output', (options: { readonly target: string }) => unknown>;
 
 /**
- * Whether the schema declares, through Standard JSON Schema, the same types for its input and output. Otherwise it may rightly refuse its
- * own output, as a schema that turns strings into numbers does.
+ * Whether the schema's input and output types are the same, according to Standard JSON Schema.
+ * If the types differ (a schema that converts strings to numbers, say), the schema cannot be used to validate its own output.
  */
 function acceptsItsOutput(schema: Schema<unknown, unknown>): boolean {
   const { jsonSchema } = schema['~standard'] as { readonly jsonSchema?: JsonSchemas };
@@ -109,7 +109,10 @@ function acceptsItsOutput(schema: Schema<unknown, unknown>): boolean {
   }
 }
 
-/** Omits the JSON Schema keywords by which defaults and the stripping of unknown fields narrow a schema's output. */
+/**
+ * JSON.stringify() replacer that drops `required` and `additionalProperties: false`.
+ * Defaults and stripped unknown fields make these keywords differ between a schema's input and output, even without a transform.
+ */
 function widened(keyword: string, value: unknown): unknown {
   if (keyword === 'required' && Array.isArray(value)) return undefined;
   return keyword === 'additionalProperties' && value === false ? undefined : value;

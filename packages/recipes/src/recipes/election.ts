@@ -38,7 +38,7 @@ export interface Leader {
   /** Name that the leader has given itself. */
   readonly name: string;
   readonly key: string;
-  /** Revision at which its key was created: higher for each new leader. */
+  /** Create revision of the leader's key. Increases with each new leader. */
   readonly revision: number;
 }
 
@@ -83,9 +83,9 @@ async function leadOnce(store: BasicStore, leadership: Turn, work: LeaderWork, s
     await work({ ...leadership, signal: ends.signal });
     return signal.aborted || !leadership.signal.aborted;
   } catch (error) {
-    // The store can refuse a fenced write before the signal fires. Check the key, because the fence may have been another lock.
+    // A fenced write can fail with `lock-lost` before the signal fires. Check the leader key, since the error may concern another lock.
     if (isLockLost(error) && !(await isHeld(store, leadership, ends.signal))) ends.abort(error);
-    // Throwing is a normal reaction to an abort, not a failure.
+    // Ignore errors after an abort: callbacks often throw when their signal fires.
     if (!ends.signal.aborted) throw error;
     return signal.aborted;
   } finally {

@@ -21,7 +21,7 @@ export async function lock(store: BasicStore, name: string, options?: LockOption
   return await takeTurn(store, nameOf('name', name), optionsOf('lock', options, TURN));
 }
 
-/** Runs `work`, then releases the lock `turn`. Rejects with `lock-lost` if the lock was lost before the work finished. */
+/** Runs `work`, then releases the lock. Rejects with `lock-lost` if the lock was lost before the work finished. */
 export async function during<Result>(turn: Turn, work: LockedWork<Result>): Promise<Result> {
   let isLost: boolean;
   let result: Result;

@@ -98,8 +98,8 @@ export class Claims {
   }
 
   /**
-   * Removes a job that is done, and remembers its id for a while. That also works after the claim has ended, unless another worker has
-   * begun the job. `begun` is the revision from begin().
+   * Deletes a completed job and records its id for deduplication. Works even if the claim has expired, unless another worker has
+   * started the job since. `begun` is the revision returned by begin().
    */
   async done({ id, revision }: Claim, begun: number): Promise<void> {
     const [claimed, at] = [this.#key('claims', id), this.#key('jobs', id)];
@@ -132,7 +132,7 @@ export class Claims {
     await this.#endClaim(claim, op.put(at, JSON.stringify(failed)), ...delay);
   }
 
-  /** Releases a claim, best effort, after recording the job's result failed. */
+  /** Tries to release a claim when the job's result could not be recorded. */
   async drop({ id, revision }: Claim): Promise<void> {
     await this.#mine(id, revision)
       .do(op.delete(this.#key('claims', id)))

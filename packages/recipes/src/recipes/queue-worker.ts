@@ -69,7 +69,7 @@ class Worker<Type> {
   readonly #options: { readonly parallel: number; readonly ttlMs: number };
   readonly #ends: Linked;
   readonly #claims: Claims;
-  /** Ids of the jobs without a claim or a delay, in order. */
+  /** Ids of the jobs that are ready to run (neither claimed nor delayed), in queue order. */
   readonly #waiting = new Set<string>();
   /** Jobs that this worker is claiming or running, by id. */
   readonly #running = new Map<string, Promise<void>>();
@@ -77,12 +77,12 @@ class Worker<Type> {
   readonly #claimed = new Map<string, number>();
   /** The queue's keys as last reported by the watch. */
   #state: State = new Map();
-  /** Lease of this worker's latest request for a claim. */
+  /** Id of the lease used in this worker's latest claim attempt. */
   #leaseId: bigint | undefined;
   #lease: Promise<Lease | undefined> | undefined;
   /** Leases that the store no longer has, although their signals are not aborted yet. */
   readonly #lost = new WeakSet<Lease>();
-  /** Jobs to skip, so that many workers do not all try to take the same one. */
+  /** Number of ready jobs to skip, so that workers do not all compete for the same job. */
   #skipped = 0;
   #problem: { readonly error: unknown } | undefined;
 
@@ -139,7 +139,7 @@ class Worker<Type> {
       this.#state.get(idOf(octets(`${this.#queue.name}/${kind}/${id}`)));
     const [job, claim] = [find('jobs'), find('claims')];
     if (job === undefined) this.#claimed.delete(id);
-    // A request that timed out can still create a claim later. No other worker can take that job, so this worker must.
+    // A claim request that timed out may still be applied. Treat that job as ready, because the claim blocks all other workers.
     const isFree =
       claim === undefined || (claim.lease === this.#leaseId && claim.createRevision > (this.#claimed.get(id) ?? 0));
     if (job !== undefined && isFree && find('delays') === undefined) this.#waiting.add(id);
@@ -168,7 +168,7 @@ class Worker<Type> {
     let left = Math.floor(this.#store.random() * (this.#skipped + 1));
     let last: string | undefined;
     for (const id of this.#waiting) {
-      // A lagging watch can report a running job as ready, and take() would accept this worker's existing claim again.
+      // Skip running jobs. A lagging watch can report them as ready, and take() would succeed again and start them twice.
       if (this.#running.has(id)) continue;
       last = id;
       if (left === 0) break;
@@ -183,7 +183,7 @@ class Worker<Type> {
     this.#leaseId = lease.id;
     const claim = await this.#claims.take(id, lease);
     if (claim === 'lost') {
-      // The job was not claimed, so it still waits. The next claim asks for a new lease.
+      // The lease is gone, so put the job back in the ready list. The next claim attempt requests a new lease.
       this.#lost.add(lease);
       this.#waiting.add(id);
       return;
@@ -213,7 +213,7 @@ class Worker<Type> {
       const value = await this.#queue.codec.decode(octets(JSON.stringify(job.value)));
       await this.#handler({ id, value, attempt: job.failures + 1, key, revision }, { signal });
     } catch (error) {
-      // Throwing is a normal reaction to an abort, not a failure.
+      // An error after an abort is not a job failure: handlers often throw when their signal fires.
       await (signal.aborted ? this.#claims.giveBack(claim) : this.#claims.fail(claim, error));
       return;
     }

@@ -29,9 +29,9 @@ export interface RateLimitResult {
 
 /** Key prefix, so that a rate limit does not collide with a lock of the same name. */
 const PREFIX = 'quorate/limits/';
-/** Number of occupied slots that a call reads at first. */
+/** Maximum number of occupied slots fetched by a call's first read. */
 const LISTED_MAX = 64;
-/** Occupied fraction of the slots up to which guessing a free slot is cheaper than reading them all. */
+/** While at most this fraction of the slots is occupied, trying a random slot is cheaper than listing all slots. */
 const SPARSE = 0.75;
 
 const RATE_LIMIT: Table<RateLimitOptions> = { ...CALL, count: wholeNumber(1), perMs: storedTime(1) };
@@ -43,9 +43,9 @@ export async function rateLimit(store: BasicStore, name: string, options: RateLi
   const left = budget(store.clock, limits);
   const prefix = `${PREFIX}${nameOf('name', name)}/`;
   const slotOf = ({ key }: KeyValue): number => Number(textOf(key).slice(prefix.length));
-  // Excludes the keys of nested names, which parse as NaN, and slots left over from a higher `count`.
+  // Ignore keys of nested rate limits (their slot number is NaN) and slots left over from a higher `count`.
   const isSlot = (found: KeyValue): boolean => slotOf(found) < count;
-  // The keys that continue with a digit: ':' follows '9'.
+  // Select the keys in which a digit follows the prefix. In ASCII, ':' comes right after '9'.
   const slots = { from: `${prefix}0`, to: `${prefix}:` };
   for (;;) {
     let read = await store.kv.range({ ...slots, limit: LISTED_MAX, ...left() });
@@ -71,7 +71,7 @@ async function untilFree(store: BasicStore, taken: readonly KeyValue[], call: Ca
   // Add a second, because the store rounds the remaining TTL down.
   const roundedMs = (Math.max(0, remainingSeconds) + 1) * 1000;
   const ttlMs = Number(textOf(oldest.value));
-  // Slots written by earlier versions have no value, and etcd extends short leases to its minimum TTL.
+  // Do not trust the slot's stored TTL if it is missing (written by an older release) or if etcd raised it to its minimum TTL.
   const isTtlKnown = ttlMs > 0 && grantedSeconds <= Math.ceil(ttlMs / 1000);
   return isTtlKnown ? Math.min(roundedMs, ttlMs) : roundedMs;
 }

@@ -138,7 +138,7 @@ async function runOnce(
     return ended;
   } catch (error) {
     if (!(error instanceof StoreError) || error.kind !== 'lock-lost') throw error;
-    // The next process in the line does this run again.
+    // Abort the run, so that the next waiting process repeats it.
     ends.abort(error);
     return {};
   } finally {

@@ -86,7 +86,7 @@ function turnOf(
   return { name, key, revision, signal, release, [Symbol.asyncDispose]: release };
 }
 
-/** Releases a turn that is no longer wanted, waiting at most ABANDON_MS for the release to complete. */
+/** Releases a lock or wait queue entry that is no longer needed. Waits at most ABANDON_MS for the release to complete. */
 export async function abandon(store: BasicStore, turn: Turn): Promise<void> {
   const done = new AbortController();
   const released = turn.release().finally(() => done.abort());
@@ -125,7 +125,7 @@ export async function takeTurn(
     for (;;) {
       const turn = await enter(store, name, ttlMs, value, signal);
       if (turn !== undefined) joined?.();
-      // A participant whose lease has ended during the wait starts again at the end of the line.
+      // If the lease expires during the wait, rejoin at the back of the queue.
       if (turn !== undefined && (await hasItsTurn(store, turn, { places, isPatient, waits }, signal))) return turn;
       if (signal.aborted) throw signal.reason;
     }
@@ -143,7 +143,7 @@ export async function patiently<Result>(
   work: (signal: AbortSignal, waits: (forWhat: string) => void) => Promise<Result>,
 ): Promise<Result> {
   const ends = linked(signal, store.closing);
-  // `waitMs: 0` means a single attempt, which still has to wait for the store.
+  // `waitMs: 0` means "try once". Do not use it as a timeout, because the attempt needs a round trip to the store.
   const limitMs = Math.min(waitMs === 0 ? Infinity : waitMs, deadlineMs);
   const deadline = deadlineOf(store, name, ends, limitMs);
   let others = '';
@@ -208,7 +208,8 @@ interface Waiting {
 }
 
 /**
- * Waits until fewer than `places` participants are before this one. Leaves the line if that fails. Returns false if the lease has ended.
+ * Waits until this participant is among the first `places` in the queue, and leaves the queue on failure.
+ * Returns false if the participant's lease has ended.
  */
 async function hasItsTurn(
   store: BasicStore,

@@ -4,12 +4,12 @@ import { tagOf } from '../common/json.js';
 
 type Fields = Record<string, unknown>;
 
-/** A snapshot of one part of the callback's argument. */
+/** A snapshot of the value passed to the update() callback, or of a field or element nested in that value. */
 interface Origin {
-  /** The JSON that the part was read from. Undefined for a default or an initial value. */
+  /** The stored JSON for this value. Undefined if the value came from a schema default or from the initial value. */
   readonly stored: unknown;
   readonly fingerprint: string;
-  /** The snapshots of its fields or elements. Undefined if the part is compared as a whole. */
+  /** Snapshots of the value's fields or elements. Undefined if the value is compared as a whole. */
   readonly parts: ReadonlyMap<string, Origin> | undefined;
 }
 
@@ -24,7 +24,7 @@ export interface Untouched extends Pick<Origin, 'stored' | 'fingerprint'> {
 export interface Draft {
   value: unknown;
   readonly untouched: Untouched[];
-  /** Stored fields that the schema hid from the callback. */
+  /** Stored fields that the schema stripped, so that the callback never saw them. */
   readonly hidden: Pick<Untouched, 'path' | 'stored'>[];
 }
 
@@ -53,11 +53,11 @@ export function fingerprintOf(value: unknown, ancestors: readonly unknown[] = []
 }
 
 export class Origins {
-  /** Snapshots by object identity, which recognizes objects that the callback moved or mutated. */
+  /** Maps each original object to its snapshot, so that objects are recognized even after the callback moves or mutates them. */
   readonly #byObject = new Map<unknown, Origin>();
   readonly #root: Origin;
 
-  /** Takes the snapshot, so it must run before the callback can mutate `old`. */
+  /** Takes a snapshot of `old`. Must run before the update() callback, which may mutate `old`. */
   constructor(stored: unknown, old: unknown) {
     this.#root = this.#snapshot(stored, old, []);
   }
@@ -103,7 +103,7 @@ export class Origins {
     return Object.fromEntries(Object.keys(value).map((name) => [name, trace(name, origin?.parts?.get(name))]));
   }
 
-  /** Pairs array elements with their origins: by identity, then by equal content, then by the most fields in common. */
+  /** Matches updated array elements to the original elements: by identity, then by equal content, then by the most fields in common. */
   #match(elements: readonly unknown[], before: readonly Origin[]): readonly (Origin | undefined)[] {
     const free = new Set(before);
     const claim = (origin: Origin | undefined): Origin | undefined => {
@@ -118,7 +118,7 @@ export class Origins {
       if (equal[index] !== undefined || !hasParts(element)) return equal[index];
       const fields = new Set(Object.entries(element).map(([name, part]) => `${name}=${fingerprintOf(part)}`));
       const shared = (origin: Origin): number => fieldsOf(origin).filter((field) => fields.has(field)).length;
-      // Only the element at the same index and those with a unique field in common compete, which keeps the search linear.
+      // To keep the search linear, consider only the original element at the same index and elements that share a unique field value.
       const inPlace = elements.length === before.length ? before.slice(index, index + 1) : [];
       const unique = [...fields].map((field) => byField.get(field) ?? []).filter(({ length }) => length === 1);
       const candidates = [...inPlace, ...unique.flat()].filter((origin) => free.has(origin) && shared(origin) > 0);
@@ -132,7 +132,7 @@ interface Walk {
   readonly ancestors: readonly unknown[];
 }
 
-/** Whether an unchanged part must be restored as a whole, because its fields may not correspond to stored fields. */
+/** Whether an unchanged value must be restored as a whole, because its fields may not map one-to-one to the stored fields. */
 function isAtomic({ stored, parts }: Origin, isRoot: boolean): boolean {
   if (parts === undefined) return true;
   if (!hasParts(stored)) return !isRoot;

@@ -25,7 +25,7 @@ export async function rewritten(draft: Draft, parse: Parse): Promise<string> {
     return { json, value: await parse(json) };
   };
   const intended = await undoTransforms(draft, read);
-  // Restore the rest too, provided that this process reads the same value either way.
+  // Also restore all other untouched and stripped fields, unless doing so changes the schema's output.
   for (const { path, stored } of [...draft.untouched, ...draft.hidden]) {
     if (stored !== undefined) set(draft, path, stored);
   }
@@ -34,7 +34,7 @@ export async function rewritten(draft: Draft, parse: Parse): Promise<string> {
   return isSame ? full.json : intended.json;
 }
 
-/** Restores the stored form of the untouched fields that would otherwise read back changed. */
+/** Restores the stored JSON of each untouched field whose value would change if it went through the schema again. */
 async function undoTransforms(draft: Draft, read: () => Promise<Reading>): Promise<Reading> {
   const direct = await read().catch(() => undefined);
   const drifted = draft.untouched.filter((field) => direct === undefined || at(direct, field) !== field.fingerprint);
@@ -43,12 +43,12 @@ async function undoTransforms(draft: Draft, read: () => Promise<Reading>): Promi
   const restored = await read().catch(() => undefined);
   for (const field of drifted) {
     if (restored !== undefined && at(restored, field) === field.fingerprint) continue;
-    // A field that the schema derives from other fields reads the same with and without a stored value.
+    // Fail if a field with no stored form would be transformed twice. Derived fields are exempt: the schema recomputes them anyway.
     if (field.stored === undefined && direct !== undefined && at(restored, field) !== at(direct, field)) {
       const name = field.path.slice(1).join('.') || 'the value';
       throw invalid(`${name} is not stored yet, and the schema would transform it a second time: put a first value`);
     }
-    // If both forms are refused, keep the stored one, so that the error names only the fields that the callback got wrong.
+    // If validation fails either way, keep the field's stored form, so that the error names only fields that the callback changed.
     const isRefused = direct === undefined && restored === undefined;
     if (!isRefused || field.stored === undefined) set(draft, field.path, field.returned);
   }
@@ -66,7 +66,10 @@ function set(draft: Draft, path: readonly string[], value: unknown): void {
   Object.defineProperty(parent, path.at(-1) ?? '', { value, enumerable: true, writable: true, configurable: true });
 }
 
-/** Whether `value` equals `first`. Ignores parts that differ in `second`, another reading of the same JSON, such as random defaults. */
+/**
+ * Whether `value` equals `first`, ignoring nondeterministic fields such as random defaults.
+ * `first` and `second` are two parses of the same JSON, so any field in which they differ is nondeterministic.
+ */
 function agrees(value: unknown, first: unknown, second: unknown): boolean {
   if (!hasParts(value) || !hasParts(first)) {
     return fingerprintOf(value) === fingerprintOf(first) || fingerprintOf(first) !== fingerprintOf(second);

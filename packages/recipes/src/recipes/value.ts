@@ -95,7 +95,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
     const markerKey = taken.once === undefined ? undefined : markerOf(taken.once, [op.put(this.#key, '')]);
     for (let attempts = 1; ; attempts += 1) {
       const found = await this.#store.kv.get(this.#key, left());
-      // Read the marker second, so that `change` never sees the result of its own earlier write.
+      // Read the `once` marker after the value. Otherwise `change` could be called on a value that already includes this update.
       const marker = markerKey === undefined ? undefined : await this.#store.kv.get(markerKey, left());
       if (marker !== undefined) return await this.#repeated(marker.createRevision, left);
       // A schema may return the same default object every time, and `change` may mutate it.
@@ -140,14 +140,14 @@ export class Value<Input, Output = Input, Absent = undefined> {
     for await (const { state } of follow(this.#store, { key: this.#key }, { signal, deadlineMs, left })) {
       const [found] = state.values();
       const revision = found?.modRevision ?? 0;
-      // After a compaction the state is read again, and may be the same.
+      // Skip duplicates: the key is reread after a compaction, even if it has not changed.
       if (revision === last) continue;
       last = revision;
       let value: Output | undefined;
       try {
         value = await this.#read(found);
       } catch (error) {
-        // One bad value must not hide the good ones that follow.
+        // Report the invalid value and keep watching, since later values may be valid.
         onError(error);
         continue;
       }
@@ -155,7 +155,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
     }
   }
 
-  /** Returns the result of a repeated update: the current value, or the one written at `revision` if the key was deleted since. */
+  /** Returns the result for an update deduplicated by `once`: the current value, or the value at `revision` if the key is now deleted. */
   async #repeated(revision: number, left: () => Bounds): Promise<Output> {
     const current = await this.#read(await this.#store.kv.get(this.#key, left()));
     if (current !== undefined) return current;
@@ -184,7 +184,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
   }
 }
 
-/** One key whose value is bytes. text() and json() return the same key with another type. */
+/** A handle for a key with a binary value. Use text() or json() to access the same key as a string or as JSON. */
 export class BytesValue extends Value<Bytes, Buffer> {
   readonly #store: BasicStore;
   readonly #key: Bytes;

@@ -179,7 +179,7 @@ export class Kv {
     compare: readonly Condition[],
   ): Promise<GuardedResult> {
     const put = putOf(name, bytes('value', value), { ttlMs, lease, keepLease, previous } as PutSettings);
-    // Counting the key shows whether it existed, without sending its old value.
+    // Use a count-only read to find out whether the key existed, without transferring its old value.
     const counted = { requestRange: { key: name, countOnly: true } };
     const success = compare.length === 0 ? [counted, put] : [put];
     const note = { text: CREATED, when: when.absent(name) };

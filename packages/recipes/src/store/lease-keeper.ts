@@ -42,7 +42,7 @@ export class LeaseKeeper {
     return lease;
   }
 
-  /** Renews a lease once. `renew` resolves with the seconds that are left, 0 for a lease that has ended. */
+  /** Renews a lease once. `renew` resolves with the remaining TTL in seconds, or 0 if the lease has ended. */
   async renewOnce(id: bigint, renew: () => Promise<number>): Promise<number> {
     const askedMs = this.#clock.nowMs();
     const seconds = await renew();

@@ -21,7 +21,7 @@ export interface TimeToLiveOptions extends CallOptions {
 /** A lease of this process. Its keys are deleted when it ends. */
 export interface Lease extends AsyncDisposable {
   readonly id: bigint;
-  /** Seconds to live that the store granted, which may be more than you asked for. */
+  /** TTL granted by the store, in seconds. May be longer than requested. */
   readonly ttlSeconds: number;
   /** Aborted when the lease is lost; on expiry, before the store deletes its keys. Pass the signal to work that depends on the lease. */
   readonly signal: AbortSignal;

@@ -28,7 +28,7 @@ export class Memory {
    */
   async use<Result>(left: () => Bounds, write: (lease: bigint) => Promise<Result>): Promise<Result> {
     const period = this.#present();
-    // All callers share the request for the lease, so none can cancel it.
+    // The lease request is shared by all callers, so no single caller may cancel it.
     const lease = await bounded(this.#clock, left(), 'rejected', () => period.lease);
     try {
       return await write(lease);

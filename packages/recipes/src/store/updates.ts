@@ -31,7 +31,7 @@ const ASK_AGAIN_MS = 60_000;
 /** Maximum backoff in milliseconds after a write conflict. */
 const PAUSE_MS_MAX = 50;
 
-/** Requests that the value computed by operation `of` be appended to the value of put `in`, within the same transaction. */
+/** Saves a computed value under a second key in the same transaction. `of` computes the value, and `in` is the put to append it to. */
 export interface Note {
   readonly in: Operation;
   readonly of: Operation;
@@ -131,7 +131,7 @@ export class Updates {
         const isUnknown =
           error instanceof StoreError && error.outcome !== 'unknown' && UNKNOWN_TO_SERVER.test(error.message);
         if (!isUnknown) throw error;
-        // A new cluster raises its version within moments, and the refusal writes nothing, so the next call asks again.
+        // Cache the lack of support, unless the cluster version is the cause. A new cluster upgrades quickly, and retrying is harmless.
         if (!error.message.includes('cluster version')) this.#askAgainMs = this.#backend.clock.nowMs() + ASK_AGAIN_MS;
       }
     }
@@ -165,7 +165,7 @@ export class Updates {
     }
   }
 
-  /** Resolves with undefined if somebody else has changed a key meanwhile. */
+  /** Makes one compare-and-swap attempt. Resolves with undefined if another client changed one of the keys first. */
   async #attempt(
     request: MessageInit<TxnRequest>,
     operations: readonly Operation[],

@@ -101,7 +101,7 @@ export class StoreWatch implements Watch, AsyncDisposable {
       }
     } finally {
       const closed = this.close();
-      // Waiting for a backend that is still connecting would delay the timeout.
+      // Await the close only if the watch was established. A backend that is still connecting would delay the timeout error.
       if (next !== undefined) await closed;
     }
   }

@@ -53,8 +53,8 @@ export interface Transaction {
   readonly success: readonly Operation[];
   readonly failure: readonly Operation[];
   /**
-   * Text saved with the `once` marker if `when` is true, so that a retry can return the original result. If `text` is an operation, its
-   * computed value is saved.
+   * Result to save in the `once` marker, so that a retry can return it. Saved only if the condition `when` holds.
+   * `text` is either a literal string or an operation whose computed value is saved.
    */
   readonly note?: { readonly text: string | Operation; readonly when?: Condition };
 }
@@ -64,7 +64,7 @@ export interface FirstWrite {
   readonly revision: number;
   /** The text saved from `Transaction.note`, or empty if the note's condition was false. */
   readonly note: string;
-  /** The same note as bytes, used for computed values. */
+  /** The saved result as bytes, used for increment, append and merge. */
   readonly value: Buffer;
 }
 
@@ -73,7 +73,7 @@ export interface GuardedResult extends TxnResult {
 }
 
 const ONCE_PREFIX = 'quorate/once/';
-/** Shortest time in milliseconds for which the store remembers an id. */
+/** Minimum time in milliseconds for which the store remembers a `once` id. */
 const REMEMBERED_MS = 600_000;
 /** First character of a `once` marker's value: whether the transaction's conditions were true. */
 const [TRUE, FALSE] = ['1', '0'];
@@ -110,7 +110,7 @@ export class Writes {
       const put = (text: string): Operation => op.put(mark, text, { lease });
       const noted = put(`${TRUE}${typeof note?.text === 'string' ? note.text : ''}`);
       const kept = note?.when === undefined ? noted : op.txn([note.when], [noted], [put(TRUE)]);
-      // A read-only failure branch needs no marker.
+      // Write the `once` marker in the failure branch only if that branch modifies keys.
       const otherwise = failure.some(isWrite) ? [put(FALSE), ...failure] : failure;
       const guarded = this.#updates.txn(
         {
@@ -123,7 +123,7 @@ export class Writes {
       );
       const { revision: now, results } = await guarded.catch(async (error: unknown) => {
         if (!(error instanceof StoreError) || error.kind !== 'invalid') throw error;
-        // On a retry, recomputing from the current value may fail although the original write succeeded. Check for its marker.
+        // A retry may fail to compute the new value even though the original write succeeded, so check for the `once` marker.
         const look = await this.#backend.txn({ success: [op.get(mark)] }, left());
         if (look.results.some((result) => result.kind === 'range' && result.count > 0)) return look;
         throw error;
@@ -149,7 +149,7 @@ export class Writes {
   }
 }
 
-/** Returns the key that records that these operations ran with the id `once`. */
+/** Returns the deduplication marker key for these operations and the `once` id. */
 export function markerOf(once: string, operations: readonly Operation[]): string {
   return `${ONCE_PREFIX}${once}/${digestOf(operations)}`;
 }

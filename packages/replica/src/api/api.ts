@@ -18,7 +18,7 @@ export type Bytes = string | Uint8Array;
 export type Consistency = 'linearizable' | 'serializable';
 
 export interface CallOptions {
-  /** Ends the wait for an answer: the call rejects as `cancelled`. A write that has begun goes on, so its outcome is `unknown`. */
+  /** Aborting makes the call reject with `cancelled`. A write already in flight is not stopped, so its outcome is `unknown`. */
   readonly signal?: AbortSignal;
 }
 
@@ -62,7 +62,7 @@ export interface RangeOptions extends GetOptions {
 
 type Field = 'prefix' | 'from' | 'to';
 
-/** Names of the properties of a type; none for `any` and for types with an index signature. */
+/** The property names of a type, or `never` for `any` and for types with an index signature. */
 type Known<Given> = string extends keyof Given ? never : keyof Given;
 
 /** The range bounds that are required properties of `Given`. Optional ones are checked at run time. */
@@ -82,7 +82,7 @@ export interface RangeResult {
   readonly count: number;
 }
 
-/** Limits for one write. They are enforced when the write is applied, so that all members decide alike. */
+/** Limits for one write. Enforced when the write is applied, so that all members reach the same result. */
 export interface Limits {
   readonly keyBytesMax: number;
   readonly valueBytesMax: number;
@@ -104,7 +104,7 @@ export interface Kv {
   get(key: Bytes, options?: GetOptions): Promise<KeyValue | undefined>;
   range<Given extends Selecting<Given>>(options?: Given): Promise<RangeResult>;
   put(key: Bytes, value: Bytes, options?: WriteOptions): Promise<PutResult>;
-  /** Puts only if the key does not exist; `created` says whether it did so. */
+  /** Writes the value only if the key does not exist. `created` reports whether the value was written. */
   create(key: Bytes, value: Bytes, options?: WriteOptions): Promise<PutResult>;
   /** Puts only if the key's modRevision is `expectedModRevision`; 0 means that the key must not exist. */
   compareAndSet(
@@ -141,7 +141,7 @@ export interface MemberInfo {
 /** Adds a member by its URLs alone, as `etcdctl member add` does. Its name is empty until it has started. */
 export interface AddByUrls {
   readonly peerUrls: readonly string[];
-  /** Default false: the member votes at once, and counts for the quorum before it has started. */
+  /** Whether to add the member as a learner. Default: false, so the member counts toward the quorum even before it has started. */
   readonly isLearner?: boolean;
   /** Default false. See RemoveOptions. */
   readonly isStrict?: boolean;
@@ -160,8 +160,8 @@ export interface JoinRequest {
   readonly peerAddress: string;
   readonly clientAddress?: string;
   /**
-   * Random id of the joining member's data folder. A known name with a new instance id means that the member lost its folder: one
-   * configuration change then replaces its member id. If omitted, members are matched by name and address.
+   * Random id of the joining member's data folder. If a known member joins with a new instance id, it has lost its data,
+   * and gets a new member id in a single configuration change. If omitted, members are matched by name and address.
    */
   readonly instance?: string;
 }
@@ -200,9 +200,9 @@ export interface MemberStatus {
   readonly keys: number;
   /** Estimated memory of keys, values and history, in bytes. */
   readonly storeBytes: number;
-  /** Part of `storeBytes` that only history needs. */
+  /** The portion of `storeBytes` used by history. */
   readonly historyBytes: number;
-  /** Quota in force, in bytes; negative: no quota. */
+  /** Current quota in bytes, or a negative number if there is no quota. */
   readonly quotaBytes: number;
   /** Alarms that are active in the cluster. */
   readonly alarms: readonly Alarm[];
@@ -219,11 +219,11 @@ export interface MemberStatus {
 }
 
 export interface Cluster {
-  /** This member's own view, without asking others. */
+  /** Returns this member's local view of the cluster, without contacting other members. */
   status(): MemberStatus;
   /** Members as of the last applied change; linearizable by default. */
   members(options?: ReadOptions): Promise<readonly MemberInfo[]>;
-  /** Adds a learner that becomes a voter when it has caught up. Any member takes the request, and repeating it changes nothing. */
+  /** Adds a learner that becomes a voter once it has caught up. Idempotent, and can be called on any member. */
   join(request: JoinRequest): Promise<JoinResult>;
   /** Adds a learner. It becomes a voter by itself only with `promoteWhenCaughtUp`. */
   add(request: JoinRequest & { readonly promoteWhenCaughtUp?: boolean }): Promise<JoinResult>;
@@ -234,7 +234,7 @@ export interface Cluster {
   add(request: AddByUrls): Promise<JoinResult>;
   /** Replaces a member's peer URLs. Refused as `member-not-found`, `member-exists` or `invalid-argument`. */
   update(id: number, peerUrls: readonly string[]): Promise<readonly MemberInfo[]>;
-  /** Makes a learner a voter. Does nothing for a voter; with `learnerOnly` a voter is refused as `not-a-learner`. */
+  /** Promotes a learner to voter. If the member is already a voter, does nothing, or fails with `not-a-learner` if `learnerOnly` is set. */
   promote(id: number, options?: { readonly learnerOnly?: boolean }): Promise<void>;
   remove(id: number, options?: RemoveOptions): Promise<void>;
   /**
@@ -279,7 +279,7 @@ export type StoreReader = Pick<
   | 'stateHash'
 >;
 
-/** The part of the store that knows users and roles. */
+/** The store's interface for users and roles. */
 export type StoreRights = Pick<Store, 'auth' | 'refusalOf'>;
 
 /**
@@ -295,7 +295,7 @@ export interface StateSnapshot {
   readonly bytesEstimate: number;
   /** The next piece of the stream, made on demand; undefined at the end. A piece may be empty: each call does a bounded amount of work. */
   next(): Uint8Array | undefined;
-  /** Frees the memory of the snapshot. Call it at the end and when giving up; more calls do nothing. */
+  /** Frees the snapshot's memory. Call this after reading the snapshot, or when abandoning it. Idempotent. */
   release(): void;
 }
 
@@ -314,7 +314,7 @@ export interface PutWaiter {
  */
 export interface MemberDoor {
   readonly header: DoorHeader;
-  /** Executes any command, also for leases and alarms. Followers forward it to the leader, which sets the time in commands that have one. */
+  /** Executes any command, including lease and alarm commands. Followers forward it to the leader, which fills in any timestamp. */
   execute(command: Command, done: (result: Result<StoreResponse>) => void): void;
   /** Like execute(), for a put that encodeCommand() has encoded already. */
   put(command: Uint8Array, waiter: PutWaiter): void;
@@ -325,13 +325,13 @@ export interface MemberDoor {
   /** Users, roles and permissions. The other methods here check no permissions, except for commands that specify an `author`. */
   rights(): StoreRights;
   /**
-   * Watches a range of keys. The sink is first called after this call has returned, and no more once the member stops: see onStop(). Throws
-   * `busy` when `canWatch` is false.
+   * Watches a range of keys. The sink is never called synchronously, or after the member has stopped (see onStop()).
+   * Throws `busy` if `canWatch` is false.
    */
   watch(options: WatchOptions, sink: WatchSink): Watcher;
-  /** False when the member has as many watchers as it allows. */
+  /** False if the member has reached its watcher limit. */
   readonly canWatch: boolean;
-  /** Hashes all keys and their history as of `revision`; 0 or less means now. Other requests go on meanwhile. */
+  /** Hashes all keys and their history up to `revision`, or up to the latest revision if it is 0 or less. Does not block other requests. */
   hash(revision: number, done: (result: Result<StoreHash | ErrorResponse>) => void): void;
   /** Estimate of the cluster's time in milliseconds. The remaining seconds of a lease are floor((deadlineMs - timeMs()) / 1000). */
   timeMs(): number;
@@ -399,7 +399,7 @@ export interface MemberMetrics {
   readonly watchersPending: number;
   readonly watchEventsDelivered: number;
   readonly walBytesWritten: number;
-  /** Log writes that the main thread did itself because the disk was quick and no other request waited. */
+  /** Number of log writes done synchronously on the main thread, which happens when the disk is fast and no other request is waiting. */
   readonly walWritesAwaited: number;
   readonly snapshotsTaken: number;
   /** Seconds per sync of the log. */
@@ -428,7 +428,7 @@ export interface WorkMetrics {
   readonly watchSeconds: HistogramSnapshot;
   readonly watchEventSeconds: HistogramSnapshot;
   readonly walWriteSeconds: HistogramSnapshot;
-  /** Read indexes that had to be requested again. */
+  /** Number of read index requests that had to be retried. */
   readonly slowReadIndexes: number;
   /** Bytes of all put commands. */
   readonly putBytes: number;
@@ -436,12 +436,12 @@ export interface WorkMetrics {
   readonly learnersPromoted: number;
   /** Old versions of keys whose memory was freed. */
   readonly versionsFreed: number;
-  /** Time of the last compaction in milliseconds since 1970; undefined: none since the start. */
+  /** Time of the last compaction in milliseconds since 1970, or undefined if none has run since the member started. */
   readonly lastCompactionMs: number | undefined;
   /** Seconds spent freeing memory after a compaction: per slice, and per complete sweep. */
   readonly sweepSliceSeconds: HistogramSnapshot;
   readonly sweepSeconds: HistogramSnapshot;
-  /** Frozen states that are being read: snapshots, backups, hashes. */
+  /** Number of point-in-time views of the store that are open for snapshots, backups or hashing. */
   readonly openViews: number;
   /** Revisions that slow watchers have yet to see, summed over the watchers. */
   readonly watchRevisionsPending: number;
@@ -491,18 +491,18 @@ export type ErrorCode =
   | 'key-too-long'
   | 'value-too-long'
   | 'too-many-keys'
-  /** Authentication is enabled, and the user does not have the right. */
+  /** Authentication is enabled, and the user lacks the required permission. */
   | 'permission-denied'
   /** The store has reached its quota and takes only commands that free space. */
   | 'no-space'
-  /** Members were found to disagree. The cluster takes no changes until an operator has cleared the alarm. */
+  /** Members were found to have inconsistent data. The cluster rejects writes until an operator clears the alarm. */
   | 'corrupt'
   | 'compacted'
   | 'future-revision'
   /** The caller's signal ended the call; `cause` is the signal's reason. */
   | 'cancelled'
   | 'disk'
-  /** The member could not be opened for an outside reason, such as a port in use or a `join` that rejected. `cause` is that error. */
+  /** Opening the member failed for an external reason, such as a port in use or a failed `join` callback. See `cause`. */
   | 'not-opened';
 
 /** The error of every failed call of a member. */

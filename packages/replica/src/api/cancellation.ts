@@ -11,7 +11,7 @@ export function until<T>(signal: AbortSignal | undefined, outcomeOnAbort: Outcom
   if (signal.aborted) return Promise.reject(cancelled(signal, 'rejected'));
   return new Promise((resolve, reject) => {
     const onAbort = (): void => reject(cancelled(signal, outcomeOnAbort));
-    // Many calls may share a signal. Node.js would warn of a leak at the eleventh one.
+    // Many calls may share a signal, so disable Node.js's leak warning for more than 10 listeners.
     setMaxListeners(0, signal);
     signal.addEventListener('abort', onAbort, { once: true });
     void work()

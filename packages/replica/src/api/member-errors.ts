@@ -18,7 +18,7 @@ export function settler<T>(resolve: (value: T) => void, reject: (error: Error) =
   return (result) => (result.ok ? resolve(result.value) : reject(toError(result)));
 }
 
-/** The error with which a member stops by itself. */
+/** Builds the error reported when a member stops on its own. */
 export function haltError(reason: HaltReason): QuorateError {
   if (reason instanceof DiskError) {
     const message = `the disk failed, this member stops: ${reason.message}`;

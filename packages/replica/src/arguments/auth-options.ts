@@ -16,7 +16,7 @@ export interface AuthRole {
 
 export interface AuthUser {
   readonly name: string;
-  /** Default: a new user needs a client certificate, and an existing user keeps its password. */
+  /** If omitted, an existing user keeps the current password, and a new user can authenticate only with a client certificate. */
   readonly password?: string;
   /** Names of declared roles, or `root`. */
   readonly roles?: readonly string[];

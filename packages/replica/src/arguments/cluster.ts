@@ -1,4 +1,4 @@
-/** Checks the arguments of a member's `cluster`. The leader checks addresses, URLs, and whether a change suits the cluster. */
+/** Validates the arguments of `member.cluster`. Addresses, URLs and the safety of a change are checked later by the leader. */
 import type {
   AddByUrls,
   Cluster,
@@ -28,7 +28,7 @@ import {
 
 type AddRequest = JoinRequest & { readonly promoteWhenCaughtUp?: boolean };
 
-/** Id of a member; 0 is allowed, though no member has it. */
+/** Validates a member id. Accepts 0, although no member has that id. */
 const memberId = integer(0);
 
 const JOIN: Shape<JoinRequest> = {

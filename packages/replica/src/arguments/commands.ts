@@ -1,7 +1,6 @@
 /**
- * Checks commands for callers without types. The error names the wrong field, and misspelt fields are refused instead of ignored.
- *
- * A field whose type allows `false` or undefined may be absent.
+ * Validates commands at run time, for callers that do not use TypeScript. Errors name the invalid field, and unknown fields are rejected.
+ * A field may be omitted if its type allows `false` or undefined.
  */
 
 import { nodePlatform } from '../adapters/platform.js';
@@ -38,7 +37,7 @@ import {
   type Shape,
 } from './kinds.js';
 
-/** Users and roles are changed through `member.auth`. */
+/** Excludes auth operations, because users and roles are changed through `member.auth`. */
 type AnyOperation = Exclude<Operation | Command['operation'], { readonly kind: 'auth' }>;
 type Checks<Each extends { readonly kind: string }> = {
   readonly [Kind in Each['kind']]: Shape<Extract<Each, { readonly kind: Kind }>>;

@@ -1,6 +1,6 @@
 /**
- * Copies the store's answers. The originals point into the store's memory: writing to one would change this member's state, and an old one may
- * later show other bytes.
+ * Copies the store's responses before they reach the application. The originals point into the store's memory,
+ * so modifying them would corrupt this member's state, and their bytes may be overwritten later.
  */
 import type { KeyValue, Response, StoreEvent } from '../store/index.js';
 

@@ -213,7 +213,7 @@ function own(result: Result<Response>): Result<Response> {
   return result.ok ? { ok: true, value: copyOfResponse(result.value) } : result;
 }
 
-/** Runs a check and returns its error as the failure that callbacks get. */
+/** Runs a validator and converts its exception to a failure that can be passed to a callback. */
 function attempt<T>(check: () => T): Result<T> {
   try {
     return { ok: true, value: check() };

@@ -25,7 +25,7 @@ export function invalidArgument(message: string, cause?: unknown): QuorateError 
 
 const SHOWN = { depth: 0, maxStringLength: 100, maxArrayLength: 5, breakLength: Number.POSITIVE_INFINITY } as const;
 
-/** The value on one line of limited length. A hostile object cannot make this fail. */
+/** Formats a value as one short line for an error message. Never throws, even if inspecting the value does. */
 function shown(value: unknown): string {
   try {
     return inspect(value, SHOWN);
@@ -50,7 +50,7 @@ export const flag: Check<boolean> = kind('true or false', (value) => typeof valu
 
 export const text: Check<string> = kind('a text', (value) => typeof value === 'string');
 
-/** A name is stored as JSON, with up to six bytes per character, in a file of at most 64 KiB. */
+/** Maximum length of a member name. The name must fit in a 64 KiB file as JSON, which takes up to six bytes per character. */
 const NAME_CHARS_MAX = 10_000;
 
 export const memberName: Check<string> = kind(
@@ -90,9 +90,7 @@ export function listOf<T>(item: Check<T>, allowed: string): Check<readonly T[]> 
 
 export const urls: Check<readonly string[]> = listOf(text, 'a list of URLs');
 
-/**
- * Accepts an object with these fields and no others. An error names a field by its path, which starts with the object's name unless that is ''.
- */
+/** Validates an object and rejects unknown fields. Errors give the field's path, prefixed with the object's name if not empty. */
 export function record<T extends object>(shape: Shape<T>): Check<T> {
   const fields = foreignRecord(shape);
   return (name, value) => {
@@ -105,7 +103,7 @@ export function record<T extends object>(shape: Shape<T>): Check<T> {
   };
 }
 
-/** Accepts an object with these fields and drops all others: it may come from a program of another version. */
+/** Validates an object and drops unknown fields, which a different release may have added. */
 export function foreignRecord<T extends object>(shape: Shape<T>): Check<T> {
   const names = Object.keys(shape) as (keyof T & string)[];
   return (name, value) => {

@@ -1,17 +1,16 @@
 /**
- * Default quota of the store, from the memory of the machine or container and the limit of the JavaScript heap.
+ * Derives the store's default quota from the memory of the machine or container and from the JavaScript heap limit.
  *
- * RESERVE_BYTES are for the program, the log in memory and connections. The store may use SHARE of the rest, because a member that receives a
- * snapshot keeps its old state meanwhile, and overwritten values leave gaps.
- *
- * Keys and leases are in the heap. They may use HEAP_SHARE of it, for the same reasons, after HEAP_RESERVE_BYTES for short-lived objects.
+ * RESERVE_BYTES is set aside for the program, the in-memory log and connections. The store gets only the fraction SHARE of the rest,
+ * because a member keeps its old state while receiving a snapshot, and because overwritten values fragment memory.
+ * Keys and leases live on the heap. They likewise get HEAP_SHARE of it, after HEAP_RESERVE_BYTES is set aside for short-lived objects.
  */
 import { totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
 import type { QuotaOptions } from '../replica/common/options.js';
 
 const MiB = 1024 * 1024;
-/** Largest default; etcd has the same quota. */
+/** Upper bound of the default quota. Matches etcd's default. */
 const QUOTA_BYTES_MAX: number = 2048 * MiB;
 const QUOTA_BYTES_MIN: number = 32 * MiB;
 const HISTORY_BYTES_MAX: number = 64 * MiB;
@@ -21,8 +20,8 @@ const HEAP_RESERVE_BYTES: number = 64 * MiB;
 const HEAP_BYTES_MIN: number = 8 * MiB;
 const HEAP_SHARE = 0.45;
 /**
- * Fraction of memory up to which the quota may grow for a store that already exceeds it. Can be higher than SHARE, because a snapshot
- * transfer rarely coincides with heavy fragmentation.
+ * Memory fraction to which the quota may be raised if the store is already over quota.
+ * Exceeding SHARE is acceptable, because a snapshot transfer rarely coincides with heavy fragmentation.
  */
 const GROWN_SHARE = 0.75;
 
@@ -43,7 +42,7 @@ export function memoryThere(): Memory {
   };
 }
 
-/** Quotas for the option `quotaBytes`, where 0 asks for the default. */
+/** Computes the memory and heap quotas from the `quotaBytes` option. A value of 0 selects the default. */
 export function quotaOptions(quotaBytes: number, { totalBytes, heapBytes }: Memory): QuotaOptions {
   const ofHeap = (share: number): number => Math.max(HEAP_BYTES_MIN, (heapBytes - HEAP_RESERVE_BYTES) * share);
   const heap = { heapQuotaBytes: ofHeap(HEAP_SHARE), heapQuotaGrownBytes: ofHeap(GROWN_SHARE) };

@@ -37,17 +37,17 @@ export interface PeerOptions {
   readonly alsoListen?: readonly string[];
 }
 
-/** Answer of `join` when there is no cluster yet. */
+/** Return value of the `join` callback when no cluster exists yet. */
 export interface NewCluster {
-  /** `alone` founds a cluster of one. A static cluster is founded together with its other members, as with the option `cluster`. */
+  /** The cluster to create: `alone` for a single-member cluster, or a static member list as in the `cluster` option. */
   readonly found: 'alone' | StaticCluster;
 }
 
 /** Options of open() that have a default. */
 export interface Tuning {
-  /** Name of the member, unique in its cluster and kept by its folder. Default 'default'. */
+  /** Member name, unique within the cluster and stored in the data folder. Default 'default'. */
   readonly name: string;
-  /** Largest number of learners that may be added by their URLs; the leader's setting counts. Default 1. */
+  /** Maximum number of learners that may be added by URL. Only the leader's setting applies. Default 1. */
   readonly learnersMax: number;
   /** Milliseconds between the leader's heartbeats. Default 100. */
   readonly heartbeatMs: number;
@@ -59,28 +59,27 @@ export interface Tuning {
   /** Milliseconds after which a request without an answer fails. Default 20,000. */
   readonly requestTimeoutMs: number;
   /**
-   * `safe` (default) confirms each batch of reads with a quorum. `lease` trusts the leader's lease, which is right only while the clocks of all
-   * members advance at nearly the same rate. The clock of a machine that sleeps stands still: after the sleep, a leader may answer with old data.
+   * `safe` (default) confirms each batch of reads with a quorum. `lease` relies on the leader's lease instead, which requires
+   * all members' clocks to run at nearly the same rate. Suspending a machine stops its clock, so with `lease`
+   * a leader may serve stale data after it resumes.
    */
   readonly reads: 'safe' | 'lease';
   /** Election priority up to 255; with 0 the member never starts an election by itself. Default 100. */
   readonly priority: number;
   /**
-   * Bytes of memory that keys, values and history may need. Beyond it, writes that add data are refused as `no-space` until a tenth is free;
-   * deletes, compactions, and renewals and revocations of leases always pass.
-   *
-   * Default (also for 0): half of the memory of the machine or container after 256 MiB are set aside, and at most 2 GiB. Negative: no quota.
-   * With a quota, keys and leases may also need at most about half of the JavaScript heap.
+   * Memory quota in bytes for keys, values and history. Once it is exceeded, writes that add data fail with `no-space` until 10% is free.
+   * Deletes, compactions, lease renewals and lease revocations are always allowed. A negative value disables the quota.
+   * Default (or 0): half of the machine's or container's memory after reserving 256 MiB, up to 2 GiB.
+   * A quota also limits keys and leases to about half of the JavaScript heap.
    */
   readonly quotaBytes: number;
   /**
-   * Automatic compaction mode: `periodic` (default) keeps `historyRetentionMs`, `revision` keeps the last
-   * `historyRetentionRevisions`, `off` keeps everything.
-   *
-   * `historyBytesMax` limits all three. History that a slow watch still needs may take four times that.
+   * Automatic compaction mode: `periodic` (default) keeps `historyRetentionMs` of history, `revision` keeps the last
+   * `historyRetentionRevisions` revisions, and `off` keeps everything. In every mode, history is capped at `historyBytesMax`,
+   * or at four times `historyBytesMax` while a slow watch still needs it.
    */
   readonly historyMode: 'periodic' | 'revision' | 'off';
-  /** Age in milliseconds of the history that `periodic` keeps. Default one hour; a Kubernetes API server itself compacts every 5 minutes. */
+  /** How long `periodic` mode keeps history, in milliseconds. Default one hour. Kubernetes runs its own compaction every 5 minutes. */
   readonly historyRetentionMs: number;
   /** Number of revisions that `revision` keeps. Default 1,000. */
   readonly historyRetentionRevisions: number;
@@ -93,10 +92,8 @@ export interface Tuning {
   /** Bytes of one log file. Default 64 MiB. */
   readonly segmentBytes: number;
   /**
-   * `brief` (default) lets the main thread write short pieces of the log itself while the disk is quick and at most one request is in progress.
-   * That saves a switch of threads, but a disk that then hangs also stops the main thread.
-   *
-   * `never` leaves all writes to other threads.
+   * `brief` (default) does small log writes synchronously on the main thread while the disk is fast and at most one request is in flight.
+   * This saves a thread switch, but a hung disk then blocks the main thread. `never` does all writes on other threads.
    */
   readonly awaitDisk: 'brief' | 'never';
   /**
@@ -107,9 +104,9 @@ export interface Tuning {
 }
 
 export interface OpenOptions extends Partial<Tuning> {
-  /** Data folder of this member alone; made if it does not exist, and locked while the member is open. */
+  /** The member's data folder, which cannot be shared. Created if missing, and locked while the member is open. */
   readonly dir: string;
-  /** Addresses for other members. Without them the member is a cluster of its own and opens no port. */
+  /** Addresses for traffic between members. If omitted, the member runs as a single-member cluster and opens no port. */
   readonly peer?: PeerOptions;
   /**
    * Encrypts the connections between members. With `caFile`, only members with a certificate of that CA are accepted. Use a dedicated CA,
@@ -126,8 +123,9 @@ export interface OpenOptions extends Partial<Tuning> {
   /** URLs published to clients, such as `http://10.0.0.1:2379`; default: the URL of `clientAddress`. */
   readonly clientUrls?: readonly string[];
   /**
-   * Static cluster that this member belongs to; needs `peer` and excludes `join`. With a fresh folder, open() founds it with the other members,
-   * or joins it, before it resolves. Other members use the peer URLs of this list instead of the addresses in `peer`.
+   * The static cluster that this member belongs to. Requires `peer` and cannot be combined with `join`.
+   * With an empty data folder, open() resolves only after the member has created the cluster with the others, or has joined it.
+   * Other members connect to the peer URLs in this list, not to the addresses in `peer`.
    */
   readonly cluster?: StaticCluster;
   /**
@@ -135,19 +133,19 @@ export interface OpenOptions extends Partial<Tuning> {
    * entry in this folder's log counts as committed. No effect with a fresh folder.
    */
   readonly forceNewCluster?: boolean;
-  /** Ends an open() that waits for other members. */
+  /** Cancels open() while it is waiting for other members. */
   readonly signal?: AbortSignal;
   /**
-   * Finds a cluster for a member with a fresh folder: call `cluster.join(request)` on one of its members and return the result. It is called
-   * again if the founding members of a new cluster have not met within ten seconds.
+   * Callback that finds a cluster when the data folder is empty. It should call `cluster.join(request)` on an existing member and return
+   * the result, or return `{ found }` to create a cluster. Without this callback, a member with an empty folder creates a cluster.
    *
-   * Return `{ found }` to found a cluster, as a fresh folder does without `join`. Returning undefined does the same after a short wait, but
-   * open() fails if a cluster that has already added this member connects meanwhile.
+   * Returning undefined also creates a cluster, after a short wait. open() fails if, during that wait, it is contacted by a cluster
+   * that has already added this member. The callback runs again if a new cluster's members do not reach each other within ten seconds.
    */
   readonly join?: (request: JoinRequest) => Promise<JoinResult | NewCluster | undefined>;
   /**
-   * Returns the current addresses of the cluster's members; called now and then while this member finds no leader. Members announce a new
-   * address to each other, but two that move at the same time cannot.
+   * Returns the current addresses of the cluster's members. Called periodically while this member has no leader.
+   * Needed when two members change address at the same time, because neither can then notify the other.
    */
   readonly locate?: (clusterId: number) => Promise<readonly MemberPlace[]>;
   /** Receives the events that an operator may want to know of. */
@@ -184,7 +182,7 @@ const DEFAULTS: Omit<Tuning, 'historyBytesMax'> = {
 /** Smallest number of ticks per heartbeat. Election timeouts are whole ticks, so more ticks spread elections better. */
 const TICKS_PER_HEARTBEAT_MIN = 5;
 
-/** All options, checked and with their defaults, and the times in ticks of the Raft core. */
+/** Validated options with defaults filled in, plus the timeouts converted to Raft ticks. */
 export interface MemberSettings extends Omit<OpenOptions, keyof Tuning>, Tuning, QuotaOptions {
   readonly tickMs: number;
   readonly heartbeatTicks: number;
@@ -197,7 +195,7 @@ export function memberSettings(given: OpenOptions): MemberSettings {
   const options = { ...DEFAULTS, ...openOptions(given) };
   const { heartbeatMs, electionMs, requestTimeoutMs } = options;
   integer(5 * heartbeatMs, 600_000)('electionMs', electionMs);
-  // Timers drop fractions of a millisecond, so a tick of whole milliseconds keeps the times right.
+  // Round the tick down to whole milliseconds. Timers truncate fractions, which would skew timeouts counted in ticks.
   const tickMs = Math.floor(heartbeatMs / TICKS_PER_HEARTBEAT_MIN);
   integer(tickMs, 3_600_000)('requestTimeoutMs', requestTimeoutMs);
   const quota = quotaOptions(options.quotaBytes, memoryThere());

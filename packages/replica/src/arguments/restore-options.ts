@@ -1,4 +1,4 @@
-/** The options of restore(), and the plan made from them before anything is written. */
+/** Validates the options of restore() and builds a restore plan, before anything is written. */
 import { parseAddress } from '../adapters/tcp-sockets.js';
 import { randomId } from '../api/data-folder.js';
 import type { RecordedMember } from '../replica/members/directory.js';
@@ -42,9 +42,7 @@ export interface RestoreOptions {
   readonly name?: string;
   /** All members of the new cluster. Restore the same state with the same members and ids for each of them. Default: `name` alone. */
   readonly members?: readonly RestoredMember[];
-  /**
-   * Id of the new cluster, the same for all members and not that of the old cluster. Default: random, which works only for a cluster of one.
-   */
+  /** Id of the new cluster. Must be the same on all members and differ from the old id. Default: random (single-member clusters only). */
   readonly clusterId?: number;
   /**
    * Number added to the revision, the same for all members. Earlier revisions count as compacted, which protects clients that remember
@@ -52,7 +50,7 @@ export interface RestoreOptions {
    */
   readonly bumpRevision?: number;
   readonly segmentBytes?: number;
-  /** Refuse a source that does not end with its SHA-256, as backups do. Default false. */
+  /** Whether to require the trailing SHA-256 checksum that backups have. Default false. */
   readonly requireDigest?: boolean;
 }
 
@@ -129,7 +127,7 @@ export function planRestore(given: RestoreOptions): RestorePlan {
 }
 
 function recordOf({ id: given = randomId(), clientAddress = '', ...rest }: RestoredMember): RecordedMember {
-  // Empty instance: the members' folders do not exist yet.
+  // Leave the instance id empty, because the members' data folders do not exist yet.
   return { ...rest, id: given, clientAddress, instance: '', promoteWhenCaughtUp: false };
 }
 

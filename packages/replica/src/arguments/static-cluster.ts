@@ -1,6 +1,6 @@
 /**
- * A static cluster: all members start with the same list of names and peer URLs, as with etcd's `--initial-cluster`.
- * replica/boot/listed-start.ts shows how they found it together.
+ * Static clusters: all members start with the same list of names and peer URLs, as with etcd's `--initial-cluster`.
+ * See replica/boot/listed-start.ts for how they bootstrap the cluster.
  */
 import { idsOf, type StaticIds } from '../adapters/member-ids.js';
 import { orderedPeerUrls } from '../replica/members/peer-urls.js';
@@ -17,7 +17,7 @@ export interface StaticCluster {
   readonly token: string;
   /** All members, including this one under its own name. */
   readonly members: readonly StaticMember[];
-  /** `new`: the members found the cluster together. `existing`: the cluster runs and has added this member by its peer URLs. */
+  /** `new`: the members create the cluster together. `existing`: a running cluster has already added this member by its peer URLs. */
   readonly state: 'new' | 'existing';
 }
 

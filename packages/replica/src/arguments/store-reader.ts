@@ -1,4 +1,4 @@
-/** Read access to the store for programs: arguments are checked, and answers are copies. */
+/** Read access to the store for applications. Validates arguments and returns copies of the results. */
 import type { StoreReader } from '../api/api.js';
 import {
   type Alarm,

@@ -34,7 +34,7 @@ export interface MemberBackendOptions {
   readonly name?: string;
   /** Default: Math.random. */
   readonly random?: () => number;
-  /** Makes ids of leases. Default: random ones. */
+  /** Generates lease ids. Default: random ids. */
   readonly newLeaseId?: () => bigint;
 }
 
@@ -143,7 +143,7 @@ class MemberLeases implements LeaseBackend {
     const store = this.#door.store();
     const lease = store.lease(id);
     const leftMs = lease === undefined ? 0 : lease.deadlineMs - this.#door.timeMs();
-    // An expired lease counts as deleted, even before its deletion.
+    // Report an expired lease as missing, even if the store has not deleted it yet.
     if (lease === undefined || leftMs <= 0) return { remainingSeconds: -1, grantedSeconds: 0, keys: [] };
     const attached = keys ? store.leaseKeys(id).map((key) => Buffer.from(key, 'latin1')) : [];
     return { remainingSeconds: Math.floor(leftMs / 1000), grantedSeconds: lease.ttlSeconds, keys: attached };

@@ -14,7 +14,10 @@ import { MemberAuth } from './member-auth.js';
 const RETRY_MS = 100;
 const TRANSIENT: ReadonlySet<string> = new Set(['no-leader', 'not-leader', 'outcome-unknown', 'timeout', 'busy']);
 
-/** Waits for a quorum until the member stops, and for at most `versionWaitMs` for a cluster version that has users. */
+/**
+ * Applies the declared users and roles. Waits for a quorum indefinitely, unless the member stops.
+ * Waits at most `versionWaitMs` for the cluster to reach a version that supports authentication.
+ */
 export async function declareAuth(member: Member, options: AuthOptions, versionWaitMs: number): Promise<void> {
   await member.ready();
   const deadlineMs = performance.now() + versionWaitMs;
@@ -55,7 +58,7 @@ async function apply(member: Member, { rootPassword, roles = [], users = [] }: A
   await auth.status();
 }
 
-/** Returns whether this call has added the name. Another member may be faster. */
+/** Adds a user or role if it is missing. Returns false if it already exists, for example because another member added it first. */
 async function addMissing(
   name: string,
   list: () => Promise<readonly string[]>,

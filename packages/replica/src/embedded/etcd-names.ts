@@ -1,4 +1,4 @@
-/** The store's names for the enumerations of etcd's messages. */
+/** Maps etcd's enum values to the names that the store uses. */
 import type { CompareResult, SortOrder, SortTarget } from '../store/index.js';
 
 export const SORT_ORDERS: Readonly<Record<string, SortOrder>> = {

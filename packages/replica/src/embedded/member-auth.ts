@@ -1,4 +1,4 @@
-/** Users and roles of a cluster, for the process of one of its members: `member.auth`. */
+/** `member.auth`: manages the cluster's users and roles from within a member's process. */
 import { randomBytes } from 'node:crypto';
 import { hashPassword, PasswordsBusyError } from '../adapters/passwords.js';
 import { type Kv, type Member, QuorateError } from '../api/api.js';
@@ -115,13 +115,16 @@ export class MemberAuth {
     }));
   }
 
-  /** `grantPermission('writer', 'readwrite', { prefix: 'jobs/' })`. A second grant of the same keys replaces the first. */
+  /**
+   * Grants a role access to keys: `grantPermission('writer', 'readwrite', { prefix: 'jobs/' })`.
+   * Replaces an earlier grant for the same keys.
+   */
   async grantPermission(role: string, kind: PermissionType, keys: AuthKeys): Promise<void> {
     const type = access('kind', kind);
     await this.#change({ change: 'grant-permission', role: nameOf('role', role), type, ...rangeOf(keys) });
   }
 
-  /** `keys` must be the same as in the grant. */
+  /** Revokes a permission. `keys` must match the keys passed to grantPermission(). */
   async revokePermission(role: string, keys: AuthKeys): Promise<void> {
     await this.#change({ change: 'revoke-permission', role: nameOf('role', role), ...rangeOf(keys) });
   }

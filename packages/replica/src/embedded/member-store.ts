@@ -66,8 +66,8 @@ export function openStandalone(options?: StandaloneOptions): MemberStore {
 }
 
 /**
- * Opens the member of a data folder: `open({ dir: './data' })`. With a fresh folder it founds a cluster, alone or with the others of
- * `cluster`, or joins one with `join`.
+ * Opens a member on a data folder: `open({ dir: './data' })`. If the folder is empty, the member creates a single-member cluster,
+ * creates a cluster with the members listed in `cluster`, or joins an existing cluster through `join`.
  */
 export async function open(options: ClusterOptions): Promise<MemberStore> {
   const given = memberOptions(options);

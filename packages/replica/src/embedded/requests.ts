@@ -87,7 +87,7 @@ function compareOf(message: MessageInit<CompareMessage>): Compare {
   }
 }
 
-/** Copies the value: the original is the store's memory. */
+/** Copies the value, because the original points into the store's memory. */
 export function keyValueOf(stored: StoredKeyValue): KeyValue {
   const { key, value, createRevision, modRevision, version, lease } = stored;
   return { key: Buffer.from(key, 'latin1'), value: Buffer.from(value), createRevision, modRevision, version, lease };

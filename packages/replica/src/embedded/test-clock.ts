@@ -80,7 +80,7 @@ export class TestClock implements Clock {
     this.#nowMs = Math.max(this.#nowMs, endMs);
   }
 
-  /** The earliest timer; of several, the one that was set first. */
+  /** Returns the timer that is due first. Ties go to the oldest timer. */
   #next(): Timer | undefined {
     let first: Timer | undefined;
     for (const timer of this.#timers) if (first === undefined || timer.atMs < first.atMs) first = timer;

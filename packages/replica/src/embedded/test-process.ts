@@ -37,7 +37,7 @@ export interface MovableClock extends Clock {
   advance(byMs: number): Promise<void>;
 }
 
-/** A clock that is told whenever something happens in a process. */
+/** A test clock to which simulated processes report their activity. */
 export interface ProcessClock extends MovableClock {
   noteActivity(): void;
 }
@@ -64,7 +64,7 @@ export class TestProcess implements Backend {
     this.name = name;
     this.random = random;
     this.#network = { delayMs: 0, losses: 0, ...network };
-    // A paused process reads the right time, but its timers wait.
+    // While the process is paused, its clock keeps running but its timers do not fire.
     this.clock = {
       nowMs: () => clock.nowMs(),
       dateMs: () => clock.dateMs(),
@@ -95,7 +95,7 @@ export class TestProcess implements Backend {
     this.#backend.end();
   }
 
-  /** Stops the process until resume(): neither timers nor answers reach it, while the time goes on. */
+  /** Pauses the process until resume(). Time keeps passing, but timers and responses are held back. */
   pause(): void {
     if (this.#isPaused) return;
     this.#isPaused = true;

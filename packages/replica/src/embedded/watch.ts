@@ -1,4 +1,4 @@
-/** A watch of a member in this process, as an async iterator. A slow reader pauses it, and it continues from the store's history. */
+/** A watch on an in-process member, as an async iterator. The watch pauses for a slow reader and then catches up from history. */
 import {
   type KeyRange,
   leaving,
@@ -13,7 +13,7 @@ import type { MemberDoor } from '../api/api.js';
 import type { Watcher } from '../watch/index.js';
 import { keyOf, keyValueOf, rangeEndOf } from './requests.js';
 
-/** Number of events that wait for the reader before the watch is paused. */
+/** Maximum number of unread events before the watch is paused. */
 const WAITING_MAX = 1_000;
 
 export class MemberWatch implements Watch {
@@ -100,7 +100,7 @@ export class MemberWatch implements Watch {
   }
 }
 
-/** Batches on their way from the store to the reader. */
+/** Buffers event batches between the store and the reader. */
 class Mailbox {
   readonly #batches: WatchBatch[] = [];
   #events = 0;

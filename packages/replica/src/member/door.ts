@@ -152,7 +152,7 @@ export class ReplicaDoor implements MemberDoor {
     for (const listener of this.#leaderListeners) this.#notify(() => listener(leaderId));
   }
 
-  /** Ends serving and informs the listeners. */
+  /** Stops serving requests and notifies the onStop() listeners. */
   stopped(): void {
     if (this.#hasStopped) return;
     this.#hasStopped = true;
@@ -181,7 +181,7 @@ function rethrow(error: unknown): never {
   throw error;
 }
 
-/** Returns a frozen state as the bytes of a snapshot file, and releases it at the end. */
+/** Streams a point-in-time view of the state in the snapshot file format. Releases the view when done. */
 export function streamState(ids: FolderIds, state: FrozenState, revision: number): StateSnapshot {
   const framer = new SnapshotFramer(nodePlatform, ids, state.metadata);
   const source = state.chunks();

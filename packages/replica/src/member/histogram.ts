@@ -1,7 +1,7 @@
 /** A cumulative histogram of durations in seconds. */
 import type { HistogramSnapshot } from '../api/api.js';
 
-/** `length` bounds, each twice the one before. */
+/** Returns `length` exponential bucket bounds, starting at `first` and doubling each time. */
 export function doubling(first: number, length: number): readonly number[] {
   return Array.from({ length }, (_, i) => first * 2 ** i);
 }

@@ -36,7 +36,7 @@ import {
 } from '../store/index.js';
 import { slicedWork } from './sliced-work.js';
 
-/** The member that a StoreKv belongs to: a replicated one, or the store alone. */
+/** The member behind a StoreKv: either replicated or standalone. */
 export interface StoreOwner {
   /**
    * Applies a command. Refusals by the store resolve as a response; other failures reject with a QuorateError. Keeps none of the command's
@@ -145,7 +145,7 @@ export class StoreKv implements Kv {
   }
 }
 
-/** Reads a range. Lets other work run between two slices, and ends early when the signal is aborted. */
+/** Reads a range in slices, yielding to other work in between. Stops early if the signal is aborted. */
 export async function inSlices(store: Store, operation: RangeOperation, signal?: AbortSignal): Promise<RangeResult> {
   const { revision } = store;
   const walk = store.walkRange(operation);
@@ -202,7 +202,7 @@ function toValue(given: Bytes): Uint8Array {
 function toKeyValue(stored: StoredKeyValue): KeyValue {
   return {
     key: Buffer.from(stored.key, 'latin1'),
-    // Copy the value: the original is the store's memory.
+    // Copy the value, because the original points into the store's memory.
     value: Buffer.from(stored.value),
     createRevision: stored.createRevision,
     modRevision: stored.modRevision,

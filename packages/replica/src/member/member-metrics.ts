@@ -15,7 +15,7 @@ export interface MetricsSources {
   readonly roundTrips: RoundTrips;
   /** Undefined if the member opens no port. */
   readonly network: TcpNetworkStats | undefined;
-  /** Reads through `member.kv`. */
+  /** Number of reads made through `member.kv`. */
   readonly ranges: number;
 }
 

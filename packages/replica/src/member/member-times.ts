@@ -1,4 +1,4 @@
-/** Durations that a running member observes, in the buckets of etcd's metrics where etcd has them. */
+/** Latency histograms of a running member. Metrics that etcd also has use etcd's buckets. */
 
 import type { AppliedMetrics, MemberMetrics, WorkMetrics } from '../api/api.js';
 import type { CommandKind, Work, WorkListener } from '../replica/state/work-meter.js';

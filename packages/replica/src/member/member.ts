@@ -24,7 +24,7 @@ import { MemberTimes } from './member-times.js';
 import { peerTransport } from './peer-transport.js';
 import { DISK_GRACE_MS, RunningMember } from './running-member.js';
 
-/** Opens the member of a data folder. With a fresh folder it founds a cluster or joins one. */
+/** Opens a member on a data folder. If the folder is empty, the member creates or joins a cluster. */
 export async function open(options: OpenOptions): Promise<Member> {
   const settings = memberSettings(options);
   const folder = await OpenFolder.claim(settings.dir);

@@ -1,8 +1,8 @@
 /**
  * Finds members whose address has changed.
  *
- * A member with a new address connects to the others, which from then on use that address. Two members that both moved cannot reach each other
- * that way. So a member without a leader asks all members that it reaches, and the caller's `locate`, for current addresses.
+ * Normally a member announces its new address by connecting to the others. That fails between two members that have both moved.
+ * So a member without a leader requests current addresses from every reachable member and from the `locate` callback.
  */
 import { nodePlatform } from '../adapters/platform.js';
 import { askPeer } from '../adapters/tcp-query.js';

@@ -1,7 +1,6 @@
 /**
- * Measures the round trip to every other member at a steady interval, on leaders and followers alike.
- *
- * Each measurement opens its own connection and asks one question (tcp-query.ts). Its duration is divided by the number of round trips.
+ * Periodically measures the round-trip time to every other member, on both leaders and followers.
+ * Each probe opens a new connection, sends one query (tcp-query.ts), and divides the elapsed time by the number of round trips involved.
  */
 
 import { nodePlatform } from '../adapters/platform.js';

@@ -1,4 +1,4 @@
-/** A running member: connects the replica, its network and its folder with the interfaces for programs. */
+/** A running member. Wires the replica, network and data folder to the public API. */
 import { nodeLoop } from '../adapters/event-loop.js';
 import { nodePlatform } from '../adapters/platform.js';
 import { systemClock, systemRandom } from '../adapters/system.js';
@@ -27,15 +27,15 @@ import { RoundTrips } from './round-trips.js';
 /** Minimum milliseconds that shutdown waits for a hung disk. */
 export const DISK_GRACE_MS = 2_000;
 /**
- * If more serializable reads than this occur between two log writes, the main thread is too busy to block on the disk. These reads bypass
- * the replica's turns, so they are counted separately.
+ * Synchronous log writes are avoided if more than this many serializable reads have occurred since the previous write.
+ * Such reads keep the main thread busy but bypass the replica's processing loop, so they are counted separately.
  */
 const READS_BESIDE_WRITE_MAX = 4;
 
 export interface RunningOptions extends MemberSettings {
   readonly clusterId: number;
   readonly memberId: number;
-  /** Members to contact until the log names them. */
+  /** Initial peer addresses, used until the log provides the member list. */
   readonly peers: readonly PeerAddress[];
   readonly peerAddress: string;
   /** See ReplicaOptions. */
@@ -51,7 +51,7 @@ export interface RunningOptions extends MemberSettings {
   readonly faulted: (error: unknown) => void;
 }
 
-/** The network of a cluster of one. */
+/** A no-op network for a single-member cluster. */
 const noNetwork: Network = { setPeers: () => {}, send: () => {}, flush: () => {} };
 
 export class RunningMember implements Member, StoreOwner {
@@ -108,7 +108,7 @@ export class RunningMember implements Member, StoreOwner {
     if (options.awaitDisk === 'brief') this.#awaitDisk();
   }
 
-  /** Resolves when other members can reach this one. Rejects if it halts before. */
+  /** Resolves once other members can reach this member. Rejects if the member stops first. */
   static async start(
     options: RunningOptions,
     folder: OpenFolder,
@@ -172,7 +172,7 @@ export class RunningMember implements Member, StoreOwner {
       ]);
       if (ended === 'ready') return;
       if (ended !== 'again') throw ended ?? new QuorateError('stopped', 'rejected', 'this member has stopped');
-      // Without a leader, readable() rejects at once. Asking again without a pause would starve the ticks that elect one.
+      // Sleep before retrying. Without a leader readable() rejects immediately, so a tight loop would starve the election timer.
       await sleep(this.#options.tickMs);
     }
   }
@@ -217,7 +217,7 @@ export class RunningMember implements Member, StoreOwner {
     this.#peerFinder.close();
     this.#roundTrips.close();
     await within(Math.max(timeoutMs, DISK_GRACE_MS), this.#end());
-    // With a hanging disk, #end() has not closed the ports yet.
+    // Close the ports here too, because #end() may be blocked on a hung disk.
     await this.#network?.close();
     this.#settleStopped(reason);
   }
@@ -282,7 +282,7 @@ function makeNetwork(options: RunningOptions, listen: string, driver: () => Driv
   });
 }
 
-/** ready() tries again as long as no leader answers. */
+/** Returns 'again' for errors that ready() should retry: no leader, or a timeout. */
 function asOutcome(error: unknown): 'again' | Error {
   if (error instanceof QuorateError && (error.code === 'no-leader' || error.code === 'timeout')) return 'again';
   return error instanceof Error ? error : new Error(String(error));

@@ -13,7 +13,7 @@ const FIRST_SLICES_MAX = 4;
 /** The client key shared by all in-process calls. */
 const OWN_PROGRAM = 'own program';
 
-/** Does one slice, of a millisecond at most. Returns whether there is more to do now. */
+/** Runs one slice of work, for at most a millisecond. Returns true if more work is ready. */
 export type SlicedTask = () => boolean;
 
 export class SlicedWork {
@@ -22,7 +22,7 @@ export class SlicedWork {
   #firstSlices = 0;
   #isScheduled = false;
 
-  /** Whether no task waits. */
+  /** Whether the task queue is empty. */
   get isIdle(): boolean {
     return this.#tasks.size === 0;
   }
@@ -47,7 +47,7 @@ export class SlicedWork {
     this.#schedule();
   }
 
-  /** Like add(), with a promise for the end of the task, or for its error. */
+  /** Like add(), but returns a promise that resolves when the task finishes and rejects if it throws. */
   run(task: SlicedTask, client: unknown = OWN_PROGRAM): Promise<void> {
     return new Promise((resolve, reject) => {
       this.add(() => {

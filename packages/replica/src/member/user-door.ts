@@ -63,7 +63,10 @@ export class UserDoor implements ServedDoor {
     return this.#door.rights().refusalOf(this.#author, demand) ?? (this.#predatesPassword ? 'auth-old' : undefined);
   }
 
-  /** Whether the caller's JSON Web Token is older than its password. The judge accepts old tokens for administration, as etcd does. */
+  /**
+   * Whether the caller's JSON Web Token was issued before the user's last password change.
+   * Checked separately because, as in etcd, the permission check accepts outdated tokens for admin calls.
+   */
   get #predatesPassword(): boolean {
     if (this.#caller?.revision === undefined) return false;
     const { isEnabled, users } = this.#door.rights().auth;
@@ -129,7 +132,7 @@ export class UserDoor implements ServedDoor {
       put: (revision) => waiter.put(revision),
       done: (result) => {
         const isOld = result.ok && result.value.kind === 'error' && result.value.code === 'auth-old';
-        // Retrying is safe, because nothing was applied. It cannot help with a JSON Web Token, whose auth revision is fixed.
+        // Nothing was applied, so a retry is safe. Do not retry with a JSON Web Token, whose auth revision would still be stale.
         const mayRepeat = this.#caller?.revision === undefined && proposals < PROPOSALS_MAX;
         if (isOld && mayRepeat) this.#propose(command, waiter, proposals + 1);
         else waiter.done(result);

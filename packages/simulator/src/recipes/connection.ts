@@ -30,7 +30,7 @@ const LOOK_MS = 50;
 const PATIENCE_MS = 5_000;
 /** Larger than any key, value or store in a run. */
 const NO_LIMIT = 2 ** 30;
-/** Probability that a call goes to another member than the last one. */
+/** Probability that a call switches to a different member. */
 const MOVE_CHANCE = 0.02;
 
 const REFUSED: Failure = { ok: false, code: 'no-leader', outcome: 'rejected', message: 'the member is down' };
@@ -93,7 +93,7 @@ export class Connection
     );
   }
 
-  /** The state after the last read. */
+  /** Returns the store of the member that served the last read. */
   store(): Store {
     return this.#lastRead.state.store;
   }
@@ -115,7 +115,7 @@ export class Connection
     });
   }
 
-  /** The connection never ends by itself. */
+  /** No-op: a simulated connection never stops on its own. */
   onStop(): () => void {
     return () => {};
   }

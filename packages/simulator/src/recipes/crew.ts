@@ -15,15 +15,15 @@ import { ProcessClock } from './process-clock.js';
 
 /** The environment in which a simulated program runs. */
 export interface Setting {
-  /** Returns a number from 0 to below 1. */
+  /** Returns a random number in [0, 1). */
   random(): number;
   /** Virtual time in milliseconds. */
   nowMs(): number;
   /** Sleeps on the clock of the process that owns `store`. Pausing the process extends the sleep. */
   sleep(store: Store, delayMs: number): Promise<void>;
-  /** Ends the run with this error. Queues and schedules catch what their callbacks throw, which would hide a violation. */
+  /** Fails the run with this error. Use it instead of throwing, because queues and schedules swallow exceptions from their callbacks. */
   readonly fail: (error: unknown) => void;
-  /** Whether the storm is over and the program should end. */
+  /** Whether fault injection has ended and the program should finish. */
   readonly isOver: boolean;
   /** Whether all clocks run at nearly the same speed. If they do not, only fencing protects against former lock holders. */
   readonly areClocksRight: boolean;

@@ -57,7 +57,7 @@ async function writeOnce(store: Store, name: string, kind: number): Promise<void
   } else await store.txn().do(op.append(name, 'x')).commit({ once: name });
 }
 
-/** A write with an id is carried out once, however often it is sent. */
+/** Checks that a write with a `once` id is applied only once, however often it is sent. */
 export function once(setting: Setting): Crew {
   let names = 0;
   return {
@@ -111,7 +111,7 @@ export function rateLimit(setting: Setting): Crew {
   };
 }
 
-/** After current(), a cache has every write that was acknowledged before. */
+/** Checks that after current(), a cache contains every write acknowledged before the call. */
 export function cache(setting: Setting): Crew {
   let runs = 0;
   return {

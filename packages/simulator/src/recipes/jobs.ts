@@ -5,7 +5,7 @@ import { entriesOf, Holders } from './judges.js';
 
 const TTL_MS = 3_000;
 
-/** No job is lost, and each is done by one process at a time. */
+/** Checks that no job is lost and that each job runs in only one process at a time. */
 export function queue(setting: Setting): Crew {
   const jobs = 40;
   const holders = new Map<string, Holders>();
@@ -52,7 +52,7 @@ export function queue(setting: Setting): Crew {
 /** Checks that scheduled runs never overlap and that they continue after faults stop. */
 export function schedule(setting: Setting): Crew {
   const holders = new Holders('schedule', 1);
-  /** Number of runs that have ended after the storm. */
+  /** Number of scheduled runs completed since fault injection ended. */
   const later = { runs: 0 };
   return {
     processes: 4,

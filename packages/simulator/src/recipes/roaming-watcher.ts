@@ -28,7 +28,7 @@ export class RoamingWatcher implements Watcher {
   #isClosed = false;
 
   constructor(world: World, random: Stream, options: WatchOptions, sink: WatchSink) {
-    // Recipes read first, and watch from the next revision on.
+    // Recipes always read before they watch, so the start revision must be known.
     if (options.startRevision === 0) throw new Error('assertion failed: a recipe watches from an unknown revision on');
     this.#world = world;
     this.#random = random;

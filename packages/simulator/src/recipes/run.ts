@@ -1,4 +1,4 @@
-/** Runs the recipes on simulated clusters whose leaders change: each run has one recipe, and its scenario follows from the seed. */
+/** Runs recipes on simulated clusters with leader changes. Each run tests one recipe, in a scenario generated from the seed. */
 import { slicedWork } from '@quorate/replica/internal';
 import { type RunOptions, type RunResult, runInSteps } from '../swarm/run.js';
 import { SeededRandom } from '../world/random.js';
@@ -40,11 +40,11 @@ export const RECIPE_NAMES = Object.keys(CREWS) as readonly RecipeName[];
 /** Minimum election timeout in milliseconds. A run spans many lease TTLs, so shorter timeouts would make it slow to simulate. */
 const ELECTION_MS_MIN = 100;
 const PLAN_CHANCE = 0.5;
-/** Share of runs whose clocks may differ more than leases allow for. */
+/** Fraction of runs in which clock drift may exceed what leases tolerate. */
 const WRONG_CLOCKS_CHANCE = 0.25;
 const SECOND_MS = 1_000;
 
-/** Returns the scenario that the seed draws for runs with recipes. */
+/** Generates the scenario for a recipe run from the seed. */
 export function recipeScenarioOf(seed: number): Scenario {
   const random = new SeededRandom(seed).stream('recipe scenario');
   let drawn = drawChanceScenario(random);
@@ -71,7 +71,7 @@ async function rest(): Promise<void> {
   while (!slicedWork.isIdle);
 }
 
-/** Makes one run with programs of that recipe. */
+/** Runs one simulation with the given recipe's workload. */
 export function runRecipe(name: RecipeName, options: RunOptions): Promise<RunResult> {
   return runCrew(CREWS[name], options);
 }

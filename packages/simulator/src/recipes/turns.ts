@@ -53,12 +53,12 @@ function lockCrew(setting: Setting, fenceOf: (lock: Lock) => { readonly fence?: 
   };
 }
 
-/** One process holds the lock, and its fence keeps former holders from writing. */
+/** Checks that only one process holds the lock at a time, and that fencing blocks writes by former holders. */
 export function lock(setting: Setting): Crew {
   return lockCrew(setting, (held) => ({ fence: held }));
 }
 
-/** A planted defect: the lock without its fence. */
+/** A deliberately broken lock workload whose writes are not fenced. The simulator must detect the defect. */
 export function lockWithoutFence(setting: Setting): Crew {
   return lockCrew(setting, () => ({}));
 }
@@ -109,7 +109,7 @@ function unlessAlone(error: unknown): undefined {
 /** Checks that no process passes a barrier before enough processes have arrived, and that each further round needs new arrivals. */
 export function barrier(setting: Setting): Crew {
   const [count, roundsPerName] = [3, 4];
-  /** For each barrier name, the process behind every arrival and every pass. */
+  /** For each barrier, the names of the processes that arrived and that passed, with one entry per occurrence. */
   const barriers: { readonly arrivals: string[]; readonly passes: string[] }[] = [];
   let newest = 0;
   return {
@@ -129,7 +129,7 @@ export function barrier(setting: Setting): Crew {
       require(arrivals.length >= rounds * count, 'barrier', () =>
         `${store.processName} has passed barrier ${present} ${rounds} times after only ${arrivals.length} arrivals`);
       if (rounds === roundsPerName) newest = Math.max(newest, present + 1);
-      // Mix short and long rounds, so that a process often returns while others still hold their places.
+      // Vary the delay, so that a process often starts the next round before the others have left the barrier.
       await setting.sleep(store, setting.random() < 0.5 ? 0 : setting.random() * 3_000);
       await place.release();
     },
