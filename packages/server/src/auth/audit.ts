@@ -19,13 +19,13 @@ export interface AuditEntry {
   readonly address: string;
   readonly call: string;
   readonly about?: object | undefined;
-  /** `ok`, or the reason of the refusal or failure. */
+  /** `ok`, or the reason why the request was denied or failed. */
   readonly outcome: string;
   /** The store's revision after a Put, DeleteRange or Txn. */
   readonly revision?: number | undefined;
   /** The branch of a Txn that ran: true for `success`, false for `failure`. */
   readonly succeeded?: boolean;
-  /** The same for its nested transactions, in the order in which they began. */
+  /** The branch that each nested transaction took (true for `success`), in the order in which the transactions began. */
   readonly nestedSucceeded?: readonly boolean[];
 }
 
@@ -69,7 +69,7 @@ const ITEMS_MAX = 100;
 /** Maximum characters buffered for a slow disk. Further lines are dropped and counted. */
 const WAITING_MAX = 16 * 1024 * 1024;
 
-/** Names the caller. An unproven name is never the `user`, because anybody can send it. */
+/** Returns the audit fields that identify the caller. An unverified name is logged as `claimedUser`, because anyone can send it. */
 export function whoOf(
   caller: ReturnType<Callers['identify']>,
   authorization = '',
@@ -122,7 +122,7 @@ export class AuditLog implements Audit {
   #waitingLength = 0;
   /** The running write loop, or undefined when idle. */
   #writing: Promise<void> | undefined;
-  /** Lost lines that the file does not report yet. */
+  /** Number of dropped lines not yet reported in the audit file. */
   #gap = 0;
   #isFailing = false;
 
@@ -170,7 +170,7 @@ export class AuditLog implements Audit {
     this.#writing = undefined;
   }
 
-  /** Empties the buffer. After lost lines, prepends their count on a new line, because the file's last line may be incomplete. */
+  /** Drains the buffer. If lines were dropped, prepends a newline (the file may end mid-line) and a record of how many. */
   #take(): string {
     const time = new Date().toISOString();
     const gap = this.#gap === 0 ? '' : `\n${JSON.stringify({ time, lostLines: this.#gap })}\n`;

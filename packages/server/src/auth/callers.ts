@@ -14,7 +14,7 @@ import { SignedTokens } from './signed-tokens.js';
 export interface CallerOptions {
   /** Token lifetime in milliseconds. Each use restarts it. */
   readonly tokenTtlMs: number;
-  /** Undefined: the cluster signs its tokens itself. */
+  /** JWT configuration. If undefined, tokens are signed with the cluster's own key. */
   readonly jwt?: JwtOptions | undefined;
   /** Shortest password that a user may get, in bytes. */
   readonly passwordBytesMin: number;
@@ -32,7 +32,7 @@ export interface Credentials {
   readonly certificateName: string | undefined;
 }
 
-/** `refused`: an unknown user, or a wrong password. */
+/** A failed login. `refused` means that the user is unknown or the password is wrong. */
 export type Refused =
   | { readonly outcome: 'refused' | 'disabled' }
   | { readonly outcome: 'wait'; readonly waitMs: number };
@@ -84,8 +84,8 @@ export class Callers {
   }
 
   /**
-   * Returns undefined for a caller without a name. `invalid`: the token is not valid in this cluster. `unchecked`: call check() with the
-   * same header, then ask again.
+   * Identifies the caller. Returns undefined for an anonymous caller and `invalid` for a bad token. Returns `unchecked` if the password is
+   * not verified yet: call check() with the same header, then retry.
    */
   identify({ authorization, certificateName }: Credentials): Caller | 'invalid' | 'unchecked' | undefined {
     if (authorization === undefined || authorization === '') {
@@ -123,8 +123,8 @@ export class Callers {
   }
 
   /**
-   * Checks a password and issues a token; undefined if this member can only verify tokens. `address`: host:port of the client. `isWanted`:
-   * whether the client still waits. May reject with a PasswordsBusyError.
+   * Verifies a password and issues a token, unless this member has no signing key. May reject with a PasswordsBusyError. `address` is the
+   * client's host:port, and `isWanted` returns whether the client is still waiting.
    */
   async login(name: string, password: string, address: string, isWanted?: () => boolean): Promise<Login> {
     const user = nameOf(name);
@@ -149,7 +149,8 @@ export class Callers {
       const { auth } = this.#rights();
       if (!auth.isEnabled) return { outcome: 'disabled' };
       const hash = auth.users.get(user)?.passwordHash;
-      // Logins ahead in the queue may fail meanwhile. This one is then neither hashed nor told whether it was right.
+      // Earlier logins may fail and trigger throttling while this login is queued. If so, skip hashing and do not reveal whether the
+      // password was correct.
       const isDue = (): boolean => !isThrottled() && isWanted?.() !== false;
       const isRight = await isPassword(password, hash, isDue).catch((error: unknown) => {
         if (!isThrottled()) throw error;

@@ -5,14 +5,14 @@
  * A user is never locked out from all addresses: an attacker could otherwise lock out the administrator.
  */
 
-/** Failures of one user from one address before the first wait. */
+/** Failed logins allowed per user and address before backoff starts. */
 const FREE = 5;
 const WAIT_MS_MIN = 1_000;
 const WAIT_MS_MAX = 5 * 60_000;
 /** Failures from one address before logins from there are slowed down. */
 const FREE_OF_ADDRESS = 20;
 const PAUSE_MS = 1_000;
-/** Time without a failure after which earlier ones are forgotten. */
+/** The failure count resets after this long without a failed login. */
 const FORGOTTEN_AFTER_MS = 15 * 60_000;
 const COUNTED_MAX = 10_000;
 

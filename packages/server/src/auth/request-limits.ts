@@ -25,7 +25,7 @@ class Pace {
     this.#intervalMs = SECOND_MS / perSecond;
   }
 
-  /** Milliseconds until the caller may send a request; 0: now. */
+  /** Milliseconds until the caller may send another request, or 0 if there is no wait. */
   waitMs(caller: string, nowMs: number): number {
     const busyMs = (this.#busyUntilMs.get(caller) ?? 0) - nowMs;
     const waitMs = busyMs + this.#intervalMs - SECOND_MS;

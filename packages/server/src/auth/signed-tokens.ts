@@ -17,7 +17,7 @@ const NONCE_BYTES = 9;
 interface Known {
   readonly user: string;
   readonly passwordRevision: number;
-  /** Time of the issue or the last use, in milliseconds. */
+  /** Time at which the token was issued or last used, in milliseconds. */
   usedMs: number;
 }
 

@@ -1,4 +1,4 @@
-/** Advice for errors whose message does not say what to do. The messages are etcd's. */
+/** Hints for etcd error messages that do not tell the user what to do. */
 import { printable } from '../common/printable.js';
 
 const MAJORITY_ADVICE =

@@ -1,8 +1,8 @@
 /**
- * Keeps the bytes of arguments. Linux passes any bytes but NUL to a program, while Node.js replaces those that are not UTF-8 by U+FFFD.
+ * Preserves command-line arguments that are not valid UTF-8. Linux allows any byte but NUL, but Node.js replaces invalid bytes with U+FFFD.
  *
- * Here such an argument is a string in which each of these bytes is a lone surrogate, from U+DC80 for 0x80 to U+DCFF for 0xFF, as in
- * Python. No text contains these characters. bytesOfArgument() returns the bytes.
+ * Like Python's surrogateescape, this module maps the invalid bytes 0x80 to 0xFF to the lone surrogates U+DC80 to U+DCFF, which never occur
+ * in valid text. bytesOfArgument() recovers the original bytes.
  */
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
@@ -54,7 +54,7 @@ export function textOfBytes(bytes: Buffer): string {
   return text;
 }
 
-/** Length in bytes of the character at `at`; 0: no character begins there. */
+/** Returns the byte length of the UTF-8 character at `at`, or 0 if no valid character starts there. */
 function sequenceLength(bytes: Buffer, at: number): number {
   for (let length = 1; length <= SEQUENCE_BYTES_MAX && at + length <= bytes.length; length += 1) {
     if (isUtf8(bytes.subarray(at, at + length))) return length;

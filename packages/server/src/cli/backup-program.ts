@@ -1,4 +1,4 @@
-/** Options of the commands for backups and for moving from etcd. Their code is loaded when they run. */
+/** Defines the backup and migration commands. Their implementations are loaded on demand. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { parseDurationMs } from '../config/duration.js';
 import { addUserOption, credentialsOf, type UserFlag } from './credentials.js';

@@ -1,4 +1,4 @@
-/** Writes many keys: in transactions, several at a time. */
+/** Bulk writer: batches keys into transactions and runs several transactions concurrently. */
 import { ClientError, type ClientStore, op, StoreError } from '@quorate/client';
 
 /** Maximum keys per transaction. Servers accept 128 operations by default. */
@@ -14,7 +14,7 @@ export interface Entry {
   readonly value: Buffer;
   /** Remaining time in milliseconds, if the key expires. */
   readonly ttlMs?: number;
-  /** Id of the key's lease. It is preserved because the key of a lock is valid only with the lease that it is named after. */
+  /** Id of the key's lease. The id must be preserved, because a lock key embeds its lease id in its name. */
   readonly lease?: bigint;
 }
 
@@ -96,7 +96,7 @@ export class Batches {
     }
   }
 
-  /** Creates the leases of the entries. A lease that already exists keeps its own time. */
+  /** Grants the leases that the entries need. An existing lease keeps its TTL. */
   async #grant(entries: readonly Entry[]): Promise<void> {
     const pending = new Map(entries.map(({ lease, ttlMs }) => [lease, ttlMs])).entries();
     const work = async (): Promise<void> => {

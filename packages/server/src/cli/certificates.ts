@@ -21,7 +21,7 @@ export interface CertificatesOptions {
   readonly hosts: readonly string[];
   /** Names of users. */
   readonly clients: readonly string[];
-  /** Validity. Default: that of the certificate which is renewed, or DAYS. */
+  /** Validity period in days. Defaults to the previous certificate's period on renewal, otherwise to DAYS. */
   readonly days?: number;
   readonly json: boolean;
 }
@@ -34,7 +34,7 @@ const ROOT = 'root';
 const OWN_HOSTS: readonly string[] = ['localhost', '127.0.0.1', '::1'];
 const NAME = /^[^./\\\s][^/\\\s]{0,127}$/u;
 
-/** Names whose files belong to the CAs, to root, or to the port between members. */
+/** Reserved names that would collide with the certificate files of the CAs, the root user or the peer port. */
 const RESERVED = /^(?:ca|members-ca|client|.*\.member)$/iu;
 
 type Names = Pick<CertificatesOptions, 'members' | 'clients'>;
@@ -71,7 +71,7 @@ function checkNames({ members, clients }: Names): void {
   }
 }
 
-/** Without names, everything in the folder is renewed. A new client leaves the certificates of running members alone. */
+/** Chooses the certificates to issue. If no names are given, renews all of them. Adding a client does not reissue member certificates. */
 function namesToIssue({ members, clients, hosts }: CertificatesOptions, issued: ReadonlyMap<string, Issued>): Names {
   if (members.length > 0) return { members, clients };
   const known = (kind: Issued['kind']): string[] =>
@@ -117,7 +117,7 @@ async function issueAll(options: CertificatesOptions, issued: ReadonlyMap<string
 async function authority(dir: string, commonName: string, certFile: string, keyFile: string): Promise<KeyPair> {
   const [cert, key] = await Promise.all([certFile, keyFile].map((file) => textIn(path.join(dir, file))));
   if (cert !== undefined && key !== undefined) {
-    // While one CA replaces another, the file has both.
+    // During CA rotation the file contains both CAs. Pick the certificate that matches the private key.
     const all = cert.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [];
     const own = all.find((one) => new X509Certificate(one).checkPrivateKey(createPrivateKey(key)));
     if (own !== undefined) return { cert: own, key };

@@ -1,4 +1,4 @@
-/** The option `--endpoint` may be after the command, or before it, as users of etcdctl write it. */
+/** Accepts `--endpoint` both after the subcommand and before it, where etcdctl users tend to put it. */
 import { type Command, Option } from 'commander';
 import { DEFAULT_ENDPOINT } from './endpoints.js';
 import { CliFailure, EXIT } from './io.js';

@@ -18,7 +18,8 @@ export const DEFAULT_TIMEOUT_MS = 30_000;
 const NEIGHBOURS: readonly string[] = ['localhost:8889', 'localhost:8890'];
 
 /**
- * Addresses to try when the default endpoint is down and the user named none: this member's join addresses, and those of `make cluster`.
+ * Fallback addresses for when the default endpoint is down: the configured join addresses and the members that `make cluster` starts. Used
+ * only if the user specified no endpoint.
  */
 export function neighbours(env: Readonly<Record<string, string | undefined>>): readonly string[] {
   const joined = addressList.parse(meaningOf(env['SERVICE_RAFT_JOIN_ADDR'] ?? '')) ?? [];
@@ -35,7 +36,7 @@ export interface Call {
   readonly judge?: (answer: ClientResponse) => Verdict;
 }
 
-/** `elsewhere`: the next endpoint may be tried. `unknown`: the change may have been made. */
+/** How to treat a response: accept it (`final`), try the next endpoint (`elsewhere`), or report an uncertain outcome (`unknown`). */
 export type Verdict = 'final' | 'elsewhere' | 'unknown';
 
 /** Endpoints from flags, else from QUORATE_ENDPOINTS, else the default. Removes the scheme and a slash at the end: see commandTls(). */
@@ -120,7 +121,7 @@ function outcomeUnknown(reason: string, cause?: Error): CliFailure {
   });
 }
 
-/** Message of an error, which is `{"error", "message"}` or a line of text. */
+/** Extracts the message from an error response, whose body is either `{"error", "message"}` or a line of text. */
 export function messageOf(answer: ClientResponse): string {
   try {
     const value: unknown = JSON.parse(answer.body);

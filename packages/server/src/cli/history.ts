@@ -1,4 +1,4 @@
-/** `quorate history`: the changes of a key that are still known, with the users who made them. */
+/** `quorate history`: prints a key's retained changes and the user who made each change. */
 import { bytesOfArgument } from './argument-bytes.js';
 import type { Context } from './commands.js';
 import { failureOf } from './endpoints.js';

@@ -15,7 +15,7 @@ const POLL_MS = 25;
 interface Entry {
   readonly pid: number;
   readonly parent: number;
-  /** Start time, which tells a process from a later one with the same id. */
+  /** Process start time, used to detect reuse of a process id. */
   readonly started: number;
   readonly hasVariable: (name: string) => boolean;
 }
@@ -51,7 +51,7 @@ export class CommandProcesses {
     send(this.#find(), 'SIGKILL');
   }
 
-  /** Returns the ids of the running processes. The command itself is first, so that a script cannot go on to its next step. */
+  /** Returns the ids of the running processes. The command comes first, so that a script is killed before it can start its next step. */
   #find(): readonly number[] {
     const all = process.platform === 'linux' ? fromProc() : fromPs();
     const self = all.find(({ pid }) => pid === process.pid);
@@ -77,7 +77,7 @@ function send(pids: readonly number[], signal: NodeJS.Signals): void {
     try {
       process.kill(pid, signal);
     } catch {
-      // The process has exited, or belongs to another user and can only be awaited.
+      // The process has already exited, or belongs to another user and cannot be signalled.
     }
   }
 }

@@ -42,7 +42,7 @@ export interface ElectOptions extends HoldOptions {
   readonly listen?: boolean;
 }
 
-/** Returns the exit code of the command. With `listen` it reports leaders until the program is stopped. */
+/** Returns the command's exit code. With `listen`, prints each new leader until the program is stopped. */
 export async function elect(
   io: CliIo,
   name: string,
@@ -98,7 +98,7 @@ async function whileHeld(
     if (!stopping.aborted) throw new CliFailure(EXIT.failed, 'the lock was lost');
     return EXIT.ok;
   }
-  // The name is unique, so that nested locks keep each other's markers.
+  // Use a unique variable name, so that a nested `quorate lock` does not overwrite the outer command's marker.
   const marker = `_QUORATE_COMMAND_${randomBytes(12).toString('hex')}`;
   const env = { ...io.env, [marker]: '1', QUORATE_LOCK_KEY: key, QUORATE_LOCK_REVISION: String(revision) };
   const child = spawn(program, words, { stdio: 'inherit', env });
@@ -112,7 +112,7 @@ async function whileHeld(
   process.once('exit', kill);
   try {
     await Promise.race([exited, interrupted]);
-    // A command that finished by itself may have started a daemon on purpose.
+    // If the command exited on its own, leave its children running: it may have started a daemon on purpose.
     const hasFinished = !signal.aborted && !stopping.aborted && child.signalCode === null;
     if (!hasFinished) await processes.end();
   } finally {

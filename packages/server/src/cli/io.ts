@@ -1,4 +1,4 @@
-/** Input and output of a command, which tests replace. */
+/** I/O interface of the CLI commands. Tests supply their own implementation. */
 import { printable } from '../common/printable.js';
 
 export interface CliIo {
@@ -7,7 +7,7 @@ export interface CliIo {
   err(text: string): void;
   /** Writes bytes that may not be text to standard output. Resolves when they are written, rejects if that fails. */
   readonly outBytes?: (bytes: Uint8Array) => Promise<void>;
-  /** Standard input. Undefined: nothing is redirected to it. */
+  /** Standard input, or undefined if it is not redirected. */
   input?(): AsyncIterable<Uint8Array> | undefined;
 }
 

@@ -38,7 +38,7 @@ function parsed(bytes: Buffer): X509Certificate | undefined {
   }
 }
 
-/** Node.js writes IPv6 addresses in full. Their short form keeps a renewal from listing an address twice. */
+/** Extracts the host from a subject alternative name. Normalizes IPv6 addresses, which Node.js expands, to avoid duplicates on renewal. */
 function hostOf(altName: string): string {
   const host = altName.slice(altName.indexOf(':') + 1);
   return altName.startsWith('IP') && host.includes(':') ? new URL(`http://[${host}]`).hostname.slice(1, -1) : host;

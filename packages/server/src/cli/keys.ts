@@ -10,7 +10,7 @@ import type { Context } from './commands.js';
 import type { Verdict } from './endpoints.js';
 import { CliFailure, type CliIo, EXIT } from './io.js';
 
-/** Time after which a command says that it waits for input. */
+/** Delay before telling the user that the command is waiting for standard input. */
 const SILENCE_MS = 1_000;
 
 /** An error of the gateway, with gRPC's code. */
@@ -21,10 +21,10 @@ interface GatewayFailure {
 
 /** gRPC codes of definite rejections, such as an invalid request, a denied permission or a full store. */
 const REFUSALS: ReadonlySet<number> = new Set([3, 5, 6, 7, 8, 9, 11, 12, 15, 16]);
-/** Code for answers that do not come from the gateway. */
+/** gRPC code reported when a response did not come from the JSON gateway. */
 const UNIMPLEMENTED = 12;
 
-/** Refusals after which another member may accept the request. */
+/** Errors after which the request can be retried on another member. */
 const ELSEWHERE: ReadonlySet<string> = new Set([
   'etcdserver: no leader',
   'etcdserver: too many requests',
@@ -100,7 +100,7 @@ function print(context: Context, value: unknown, text: string): void {
   context.io.out(context.json ? `${JSON.stringify(value)}\n` : text);
 }
 
-/** Fields for JSON: text if the bytes are UTF-8, else base64 under another name. */
+/** Formats bytes for JSON output: as text if they are valid UTF-8, otherwise as base64 under a different field name. */
 export function named(name: string, bytes: Buffer): Readonly<Record<string, string>> {
   return isUtf8(bytes) ? { [name]: bytes.toString() } : { [`${name}Base64`]: base64(bytes) };
 }
@@ -178,7 +178,7 @@ function failureOf(body: string): GatewayFailure {
     const { code, message } = JSON.parse(body) as Partial<GatewayFailure>;
     if (typeof code === 'number' && typeof message === 'string') return { code, message };
   } catch {
-    // The answer is not the gateway's.
+    // The response did not come from the JSON gateway.
   }
   return { code: UNIMPLEMENTED, message: 'this is not a Quorate member' };
 }

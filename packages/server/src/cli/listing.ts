@@ -123,7 +123,7 @@ async function printLines<Item>(
   return count;
 }
 
-/** Writes the keys of exported lines, from a file or standard input. */
+/** Imports keys in the format of `quorate export`, from a file or standard input. */
 export async function importKeys(io: CliIo, file: string | undefined, options: ClientOptions): Promise<void> {
   const input = file === undefined || file === '-' ? io.input?.() : linesOf(file);
   if (input === undefined) throw new CliFailure(EXIT.usage, 'give a file, or lines on standard input');

@@ -1,5 +1,6 @@
 /**
- * `quorate migrate`: shows progress on standard error. The first SIGINT cuts over, the second one stops; the same command continues later.
+ * `quorate migrate`, with progress on standard error. The first SIGINT starts the cut-over and a second SIGINT aborts. Running the command
+ * again resumes the migration.
  */
 import { appendFileSync } from 'node:fs';
 import { Client, type Credentials } from '@quorate/client';
@@ -22,7 +23,7 @@ export interface MigrateOptions {
   readonly toTls?: CommandTls;
   readonly fromUser?: Credentials | undefined;
   readonly toUser?: Credentials | undefined;
-  /** File for the new passwords. Undefined: users and roles are not copied. */
+  /** Output file for the generated passwords. If undefined, users and roles are not copied. */
   readonly usersFile?: string | undefined;
   readonly untilSynced: boolean;
   readonly replaceTarget: boolean | number;
@@ -94,7 +95,10 @@ async function migrateUsers(io: CliIo, source: Client, target: Client, file: str
   if (isEnabled) io.err('the source asks for users: run `quorate auth enable` at the target after the cut-over\n');
 }
 
-/** Returns a callback that raises the target's revision. An etcd target cannot do this but still has all keys, so a failure only warns. */
+/**
+ * Returns a callback that raises the target's revision. Failure is only a warning: etcd lacks this operation, and the keys are copied
+ * regardless.
+ */
 function raiser(io: CliIo, target: Endpoints): (above: number) => Promise<void> {
   return async (above) => {
     const call = {

@@ -19,7 +19,8 @@ export async function loadMemberModules(): Promise<ServeModules> {
 }
 
 /**
- * Wraps open(), which creates a cluster if the folder is empty and `join` is absent. To forbid that, passes a `join` that always rejects.
+ * Wraps open(). Without a `join` callback, open() creates a cluster in an empty folder. If that is not allowed, the wrapper passes a `join`
+ * that always rejects.
  */
 export function openWith(open: (options: OpenOptions) => Promise<Member>): OpenMember {
   return ({ found, join: given, log, peer, place: _place, ...options }) => {

@@ -56,7 +56,7 @@ export async function runCli(
     await program.parseAsync([...argv], { from: 'user' });
     return exitCode;
   } catch (error) {
-    // Commander has printed its errors already. Help and version also end with such an error.
+    // Commander has already printed the error. It also throws after printing the help or the version.
     if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage;
     if (!(error instanceof CliFailure)) throw error;
     io.err(`quorate: ${error.message}\n`);
@@ -90,7 +90,7 @@ function buildProgram(io: CliIo, loadServe: () => Promise<ServeModules>): Comman
   return program;
 }
 
-/** Commander's own help command takes one name only and does not know the help of `simulate`. */
+/** Replaces Commander's help command, which supports neither nested subcommands nor the simulator's own help. */
 function addHelp(program: Command): void {
   program
     .helpCommand(false)
@@ -108,7 +108,7 @@ function addHelp(program: Command): void {
     });
 }
 
-/** Errors in arguments mention the help of their command. */
+/** Makes each command's usage errors point to its --help. */
 function pointToHelp(command: Command, path: string): void {
   command.showHelpAfterError(`(see ${path} --help)`);
   for (const one of command.commands) pointToHelp(one, `${path} ${one.name()}`);

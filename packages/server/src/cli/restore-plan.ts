@@ -9,10 +9,10 @@ import { CliFailure, EXIT } from './io.js';
 
 export interface RestoreFlags {
   readonly name: string;
-  /** Undefined: the cluster has only this member, at `initialAdvertisePeerUrls`. */
+  /** Value of --initial-cluster. Defaults to a single-member cluster at `initialAdvertisePeerUrls`. */
   readonly initialCluster: string | undefined;
   readonly initialClusterToken: string;
-  /** Undefined: the URLs in `initialCluster`. */
+  /** This member's peer URLs. Defaults to its URLs in `initialCluster`. */
   readonly initialAdvertisePeerUrls: string | undefined;
   readonly bumpRevision: number;
   readonly markCompacted: boolean;
@@ -25,7 +25,7 @@ export interface RestorePlan {
   readonly bumpRevision: number;
 }
 
-/** Ids and position of the saved state. */
+/** Cluster id, member id and log position recorded in a backup. */
 export type SavedPosition = Pick<SnapshotSummary, 'clusterId' | 'memberId' | 'index' | 'term'>;
 
 const PEER_URL_DEFAULT = 'http://localhost:2380';

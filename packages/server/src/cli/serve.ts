@@ -52,7 +52,7 @@ export async function serve(io: CliIo, options: ServeOptions, load: () => Promis
   }
 }
 
-/** Makes the member the only one of its cluster. */
+/** Wraps `modules` to open the member with `forceNewCluster`, which drops all other members from the cluster. */
 function forcing(modules: ServeModules): ServeModules {
   const openMember: OpenMember = (options) => {
     const forced = { forceNewCluster: true };
@@ -112,7 +112,7 @@ export async function runServer(
   }
 }
 
-/** Number of members that QUORATE_REMOVE_ABSENT_AFTER keeps if QUORATE_EXPECT is not set. */
+/** Minimum cluster size for automatic removal (QUORATE_REMOVE_ABSENT_AFTER) when QUORATE_EXPECT is not set. */
 const KEPT_MEMBERS = 3;
 
 /** Runs a member until it stops itself or the signal is aborted. */
@@ -155,8 +155,8 @@ function connectionsFor({ connectionsMax: wanted }: Config, log: Log): number {
 }
 
 /**
- * Calls `stop` on SIGINT, SIGTERM, and SIGHUP if the server runs in a terminal. Without one, as under systemd or nohup, SIGHUP makes the server
- * read its certificates again.
+ * Calls `stop` on SIGINT and SIGTERM. SIGHUP also stops a server that runs in a terminal. Otherwise, as under systemd or nohup, SIGHUP
+ * reloads the certificates.
  */
 function onStopRequest(log: Log, stop: (signal: StopSignal) => void): () => void {
   if ([0, 1, 2].some(isatty)) return onStopSignals(['SIGINT', 'SIGTERM', 'SIGHUP'], stop);

@@ -1,4 +1,4 @@
-/** Signals that stop a program. The first one stops it in an orderly way, a later one at once. */
+/** Signal handling: the first signal starts a graceful shutdown, and a second signal exits immediately. */
 
 const SIGNAL_NUMBERS = { SIGINT: 2, SIGTERM: 15, SIGHUP: 1 } as const;
 

@@ -1,6 +1,6 @@
 /**
- * Backup files of `quorate snapshot save`, and of `etcdctl snapshot save` with a Quorate member: the state, zeros up to a multiple of 512
- * bytes, and the SHA-256 of all that.
+ * Reads and writes backup files, as saved from a Quorate member by `quorate snapshot save` or `etcdctl snapshot save`. A file contains the
+ * state, zero padding to a multiple of 512 bytes, and a SHA-256 of both.
  */
 import { createHash } from 'node:crypto';
 import { createReadStream, type Stats } from 'node:fs';
@@ -28,7 +28,7 @@ export async function inspectFile(file: string, skipHashCheck: boolean): Promise
   return summary;
 }
 
-/** Reads only the beginning of a file: the rest may be damaged. */
+/** Reads only the beginning of the file, without verifying the rest. */
 export async function readPosition(file: string): Promise<SavedPosition> {
   const reader = new SnapshotUnframer(nodePlatform, 'the snapshot', () => undefined);
   try {
@@ -210,7 +210,7 @@ async function writeDurably(
   }
 }
 
-/** Makes the file's name durable. Some systems cannot sync folders, and need not. */
+/** Syncs the folder to make the file's directory entry durable. Some platforms neither support nor need this. */
 async function syncFolder(folder: string): Promise<void> {
   const handle = await open(folder, 'r');
   try {

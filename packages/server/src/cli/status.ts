@@ -15,7 +15,7 @@ export interface MemberRow {
   readonly name: string;
   /** '' if the member has not reported an address. */
   readonly address: string;
-  /** Undefined: no answer; `problem` has the reason. */
+  /** Undefined if the member did not respond, in which case `problem` gives the reason. */
   readonly status: MemberStatus | undefined;
   readonly problem: string | undefined;
 }
@@ -41,7 +41,7 @@ async function collect(context: Context, neighbours: readonly string[]): Promise
   const [first] = answers.views;
   if (first === undefined) throw new CliFailure(EXIT.unavailable, asked.problems.join('; '));
   const views = answers.views.filter(({ clusterId }) => clusterId === first.clusterId);
-  // The member that has applied most has the newest list of members.
+  // Use the member list from the member with the highest applied index, which is the most recent.
   const newest = views.toSorted((left, right) => right.appliedIndex - left.appliedIndex)[0] ?? first;
   const rows = await Promise.all(newest.members.map((member) => row(context, member, views)));
   const strangers = answers.views.filter(({ clusterId }) => clusterId !== first.clusterId);

@@ -1,2 +1,2 @@
-/** The answer to a plain request where only TLS is served. Go's servers have the same text. */
+/** Response to a plaintext request on a TLS-only port. The text matches Go's HTTP server. */
 export const HTTPS_ONLY_TEXT = 'Client sent an HTTP request to an HTTPS server.';

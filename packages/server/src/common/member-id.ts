@@ -5,7 +5,7 @@ export function memberIdText(id: number): string {
   return id.toString(16);
 }
 
-/** Finds a member by its hexadecimal or decimal id, or by its name. Undefined: no member matches, or the id matches two. */
+/** Finds a member by hexadecimal id, decimal id or name. Returns undefined if there is no match or the id is ambiguous. */
 export function findMember(members: readonly MemberInfo[], idOrName: string): MemberInfo | undefined {
   const wanted = idOrName.toLowerCase().replace(/^0x/, '');
   const found = members.filter(({ id }) => memberIdText(id) === wanted || String(id) === wanted);

@@ -1,6 +1,6 @@
 /**
- * Env files: one NAME=value per line, like Node's `--env-file`. Lines that Node.js skips or guesses at are errors here, because a mistyped
- * line would leave a setting at its default or swallow the next line.
+ * Parses env files: one NAME=value per line, like Node's `--env-file`. Unlike Node.js, rejects malformed lines, because a typo could
+ * silently leave a setting at its default or swallow the next line.
  */
 import { readingsOfPlain, readingsOfQuoted } from './readings.js';
 import { isDecoded } from './text-file.js';

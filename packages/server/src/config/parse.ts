@@ -1,6 +1,6 @@
 /**
- * Reads the settings. Flags have priority over environment variables, then come the env file and the defaults. All errors are reported
- * together. Files are read through functions, so that tests need none.
+ * Parses the settings and reports all errors together. Precedence, highest first: flags, environment variables, env file, defaults. File
+ * access is injected, so tests need no real files.
  */
 import { formatAddress, isUnspecified, parseAddress } from './address.js';
 import { formatDurationMs } from './duration.js';
@@ -19,20 +19,20 @@ import {
 import { nearest } from './suggest.js';
 import { checkTlsRelations } from './tls-relations.js';
 
-/** Read if --env-file is not given and this file exists. */
+/** Default env file, used if it exists and --env-file is not given. */
 export const DEFAULT_ENV_FILE = '.env';
 
 export interface ConfigSources {
-  /** Texts from the command line, by setting. */
+  /** Raw flag values, keyed by setting. */
   readonly flags: Readonly<Partial<Record<SettingKey, string>>>;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Value of --env-file. Undefined: DEFAULT_ENV_FILE, if it exists. */
+  /** Value of --env-file. Defaults to DEFAULT_ENV_FILE if that file exists. */
   readonly envFile?: string | undefined;
   /** Returns the file's text, or undefined if there is no such file. Throws if the file cannot be read. */
   readonly readFile: (path: string) => string | undefined;
   /** Returns the name of the member whose data is in a folder, or undefined. Default: no folder has data. */
   readonly memberIn?: (dir: string) => string | undefined;
-  /** Whether logs go to a terminal, where they are text unless another format is set. */
+  /** Whether logs go to a terminal. If so, the default log format is text. */
   readonly isTerminal?: boolean;
 }
 
@@ -40,7 +40,7 @@ export interface ConfigSources {
 export interface ConfigEntry {
   readonly key: SettingKey;
   readonly name: string;
-  /** The value as text; undefined: not set. */
+  /** The value as text, or undefined if it is not set. */
   readonly value: string | undefined;
   /** `flag --x`, `environment`, the path of the env file, `default`, or the setting that the value is derived from. */
   readonly origin: string;
@@ -57,7 +57,7 @@ export type ConfigResult =
   | { readonly ok: false; readonly errors: readonly string[]; readonly warnings: readonly string[] };
 
 interface Found {
-  /** Possible meanings of the text, at least one. */
+  /** Possible interpretations of the raw value (see readings.ts). Never empty. */
   readonly readings: readonly string[];
   readonly origin: string;
   /** Line number, if the value comes from a file. */
@@ -121,7 +121,7 @@ function readEnvFile(
   const { values: written, errors: wrongLines } = parseEnvFile(content);
   for (const problem of wrongLines) errors.push(`${path} ${problem}`);
   const values = new Map(Object.entries(written));
-  // Accept names in small letters too: they can mean nothing else in a file for this program.
+  // Also accept lower-case names, which are unambiguous in Quorate's own env file.
   for (const [name, value] of Object.entries(written)) {
     const capital = name.toUpperCase();
     if (!values.has(capital)) values.set(capital, value);
@@ -170,7 +170,7 @@ function find(
     : { readings: value.readings, origin: file.path, line: value.line };
 }
 
-/** Picks the interpretation of an ambiguous folder or member name that matches existing data. Any other would start a new, empty member. */
+/** Resolves an ambiguous folder or member name by matching it against the data on disk. A wrong guess would start a new, empty member. */
 function usedReading(
   key: SettingKey,
   { readings }: Found,
@@ -213,7 +213,7 @@ function requirePresence(key: SettingKey, values: Partial<Record<SettingKey, unk
   const { name, required, kind } = settings[key];
   const isFounded = required === 'founder' && values.expect !== undefined;
   const needed = required === 'always' || (required !== 'no' && values.debug !== true && !isFounded);
-  // A key that is absent from `values` was refused and reported before.
+  // Skip settings that are absent from `values`: they failed to parse and were already reported.
   if (!needed || !(key in values) || values[key] !== undefined) return;
   errors.push(`${name} is required: set it, or give --${flagName(name)}; allowed: ${kind.allowed}`);
 }

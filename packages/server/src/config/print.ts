@@ -17,7 +17,7 @@ export function configTable(entries: readonly ConfigEntry[]): string {
     .join('');
 }
 
-/** A JSON object by name. Values are texts as in an env file; null: not set. */
+/** Formats the settings as a JSON object keyed by name. Values are strings in env file syntax, or null if unset. */
 export function configJson(entries: readonly ConfigEntry[]): string {
   const object = Object.fromEntries(
     entries.map((entry) => [

@@ -7,9 +7,7 @@
 const QUOTED = /^(["'`])((?:(?!\1)[^])*)\1\s*(?:#.*)?$/;
 const COMMENT = /(?:^|\s)#.*$/;
 
-/**
- * Removes quotes, comment, spaces and carriage return around a value. `docker run --env-file` and Kubernetes pass them on as part of it.
- */
+/** Strips quotes, a trailing comment, spaces and a carriage return, which `docker run --env-file` and Kubernetes leave in the value. */
 export function meaningOf(text: string): string {
   const trimmed = text.trim();
   return QUOTED.exec(trimmed)?.[2] ?? trimmed.replace(COMMENT, '').trim();

@@ -6,7 +6,7 @@ export interface Setting<T> {
   /** Environment variable. The flag has the same name in lower case, with dashes. */
   readonly name: string;
   readonly kind: Kind<T>;
-  /** Undefined: no default; see `required`. */
+  /** The default value, if any. See also `required`. */
   readonly default: T | undefined;
   /** `raft`: required unless SERVICE_DEBUG is set. `founder`: required unless SERVICE_DEBUG or QUORATE_EXPECT is set. */
   readonly required: 'always' | 'raft' | 'founder' | 'no';

@@ -1,6 +1,6 @@
 /**
- * Every setting of a server. Flag, `--help`, `--print-config`, errors and the table in docs/configuration.md all follow from its entry here.
- * `REWRITE=1 node --test packages/server/dist/test/readme.test.js` writes the table.
+ * Defines every server setting. Flags, `--help`, `--print-config`, error messages and the table in docs/configuration.md are generated from
+ * these entries. To regenerate the table, run `REWRITE=1 node --test packages/server/dist/test/readme.test.js`.
  */
 import type { OpenOptions } from '@quorate/replica';
 import { type AuthConfig, authSettings } from './auth-settings.js';
@@ -26,7 +26,7 @@ export const VALUE_BYTES_CEILING: number = 8 * MEBIBYTE;
 /** JSON may write one byte of a key or value as `\u0000`. */
 export const JSON_BYTES_PER_BYTE_MAX = 6;
 
-/** Checked values of all settings. `advertiseAddress` is '' if SERVER_ADDRESS has port 0: it follows the port that the system assigns. */
+/** The validated settings. If SERVER_ADDRESS has port 0, `advertiseAddress` is '' because the port is not known yet. */
 export interface Config extends TlsConfig, AuthConfig {
   readonly serverAddress: string;
   readonly shutdownTimeoutMs: number;
@@ -41,11 +41,11 @@ export interface Config extends TlsConfig, AuthConfig {
   readonly raftNodeId: string | undefined;
   readonly raftAdvertiseAddress: string | undefined;
   readonly raftJoinAddresses: readonly string[];
-  /** Number of members that found the cluster together. Undefined: `raftLeader` decides who founds it. */
+  /** Number of members that bootstrap the cluster together. If undefined, the member with `raftLeader` set creates the cluster. */
   readonly expect: number | undefined;
   /** Whether a removed member joins again when it starts. */
   readonly rejoin: boolean;
-  /** Undefined: members are removed only on request. */
+  /** How long a member may be unreachable before it is removed automatically. Undefined disables automatic removal. */
   readonly removeAbsentAfterMs: number | undefined;
   readonly raftTimeoutMs: number;
   readonly debug: boolean;
@@ -260,7 +260,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
 
 export const settingKeys: readonly SettingKey[] = Object.keys(settings) as SettingKey[];
 
-/** The options of the member that settings define. */
+/** Maps the settings to the member's OpenOptions. */
 export function memberOptions(config: Config): Partial<OpenOptions> {
   const given = settingKeys.filter((key) => settings[key].option !== undefined && config[key] !== undefined);
   return Object.fromEntries(given.map((key) => [settings[key].option, config[key]]));
@@ -271,7 +271,7 @@ export function flagName(name: string): string {
   return name.toLowerCase().replaceAll('_', '-');
 }
 
-/** Variables that other commands read. They cause no warning. */
+/** Environment variables used by other commands. The server does not warn about them as unknown settings. */
 export const OTHER_VARIABLES: readonly string[] = [
   'QUORATE_ENDPOINTS',
   'QUORATE_USER',

@@ -1,11 +1,11 @@
 /**
  * Every flag of etcd 3.4 to 3.7 (server/embed/config.go and server/etcdmain/config.go), and how `quorate-etcd` treats it:
  *
- *     supported  works as in etcd, except for the remark
+ *     supported  works as in etcd, apart from any difference noted in its entry
  *     ignored    causes a warning if the value is not etcd's default: it has no meaning here
- *     refused    ends the program if the value is not etcd's default: ignoring it would be unsafe, or found another cluster
+ *     refused    ends the program if the value is not etcd's default: ignoring it would be unsafe, or create a different cluster
  *
- * Parsing, help, the ETCD_* variables and docs/in-etcds-place.md all follow from a flag's entry.
+ * Parsing, help, the ETCD_* variables and docs/in-etcds-place.md are generated from these entries.
  */
 
 export type FlagKind = 'text' | 'boolean' | 'integer' | 'natural' | 'duration' | 'urls';

@@ -26,7 +26,7 @@ export type Plan =
       readonly config: Config;
       readonly etcdOptions: EtcdOptions;
       readonly warnings: readonly string[];
-      /** Set if two flags list different peer URLs for this member that may resolve to the same addresses. */
+      /** Set if two flags give different peer URLs for this member. A DNS lookup must then confirm that the URLs are equivalent. */
       readonly doubt: UrlDoubt | undefined;
     }
   | { readonly ok: false; readonly errors: readonly string[]; readonly warnings: readonly string[] };
@@ -47,7 +47,7 @@ const LOG_LEVELS: ReadonlyMap<string, LogLevel> = new Map([
   ['fatal', 'fatal'],
 ]);
 
-/** `hasData`: whether a member's data is in the folder. Flags for founding or joining do not matter then. */
+/** Builds the server configuration from etcd's flags. Bootstrap and join flags are ignored if `hasData` finds existing member data. */
 export function planServer(values: FlagValues, hasData: (dir: string) => boolean): Plan {
   const reader = new Reader(values);
   judgeStandings(reader);
@@ -96,7 +96,7 @@ export function planServer(values: FlagValues, hasData: (dir: string) => boolean
     hosts: readHosts(reader),
     authToken,
     authTokenTtlMs: 1000 * reader.number('auth-token-ttl'),
-    // As in etcd, any password will do.
+    // Accept short passwords, as etcd does.
     passwordBytesMin: 1,
     logLevel: level ?? 'info',
     logFormat: format === 'json' ? 'json' : 'text',
@@ -232,7 +232,7 @@ function readCluster(
   return { token, members, state: state === 'existing' ? 'existing' : 'new' };
 }
 
-/** etcd's checks before it founds or joins a cluster. */
+/** Runs the checks that etcd performs before bootstrapping or joining a cluster. */
 function membershipProblem(members: readonly ListedMember[], own: ListedMember, reader: Reader): string | undefined {
   const self = members.find(({ name }) => name === own.name);
   if (self === undefined) return `couldn't find local name "${own.name}" in the initial cluster configuration`;
@@ -325,7 +325,7 @@ function readLimits(reader: Reader): EtcdOptions['settings'] {
   };
 }
 
-/** Settings for which etcd has no flag. The key API keeps working, with room for etcd's keys and values. */
+/** Defaults for the settings that have no etcd flag. The key API's limits are raised to fit etcd's keys and values. */
 function keyApiDefaults(): Config {
   const defaults = Object.fromEntries(Object.entries(settings).map(([key, setting]) => [key, setting.default]));
   return {

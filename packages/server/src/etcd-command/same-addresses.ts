@@ -1,6 +1,6 @@
 /**
- * Checks whether two lists of URLs lead to the same addresses: etcd accepts a member that is listed by name and advertises its IP address.
- * Names are looked up for half a minute, because a container's name may be known only some time after its start.
+ * Checks whether two URL lists resolve to the same addresses, because etcd lets a member be listed by name but advertise an IP address. DNS
+ * lookups are retried for 30 s, since a new container's name may not resolve immediately.
  */
 import { lookup } from 'node:dns/promises';
 import { setTimeout as delay } from 'node:timers/promises';

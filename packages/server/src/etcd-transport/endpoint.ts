@@ -1,6 +1,6 @@
 /**
- * etcd's API of a server: the services over its member, through gRPC and the JSON gateway. gRPC connections that arrive before the member
- * is open are closed at once, and clients try again.
+ * Serves etcd's API for one member, over gRPC and the JSON gateway. Until the member is open, gRPC connections are closed immediately and
+ * clients retry.
  */
 import type { Socket } from 'node:net';
 import { type GrpcServer, type HealthMethod, type HealthObserver, HealthService, ServingStatus } from '@quorate/grpc';

@@ -159,7 +159,7 @@ export function answer(outgoing: ServerResponse, status: number, body: Uint8Arra
   outgoing.end(body);
 }
 
-/** Undefined `bodyBytes`: the length is not known yet. */
+/** Writes the response headers. `bodyBytes` is undefined if the body length is not known yet. */
 export function writeHead(
   outgoing: ServerResponse,
   status: number,

@@ -42,7 +42,7 @@ export interface GatewayOptions {
   readonly receiveTimeoutMs: number;
   readonly onFault: (error: unknown) => void;
   readonly counts: CallCounts;
-  /** Gets the result of every request; status 0: the client disconnected. */
+  /** Called with the result of every request. The status is 0 if the client disconnected. */
   readonly observe?: ((method: string, path: string, status: number, seconds: number) => void) | undefined;
 }
 
@@ -230,7 +230,7 @@ export class Gateway {
   }
 }
 
-/** The path under `/v3/` without its query. Undefined: another path. */
+/** Returns the path under `/v3/` without its query, or undefined if the path does not belong to the gateway. */
 function gatewayPath(target: string): string | undefined {
   if (!target.startsWith('/v3')) return undefined;
   const mark = target.indexOf('?');
@@ -245,7 +245,7 @@ function tooLarge(bytes: number, bytesMax: number): RpcFailure {
   return { code: GRPC_CODES.RESOURCE_EXHAUSTED, message };
 }
 
-/** Decodes the first JSON value of a body and ignores the rest, like etcd's gateway. Undefined: the request was refused. */
+/** Decodes the body's first JSON value and ignores the rest, like etcd's gateway. On error, fails the call and returns undefined. */
 function decoded(codec: Codec<unknown>, body: Buffer, reply: Pick<Reply<never>, 'fail'>): unknown {
   try {
     return codec.fromJson(firstValue(body.toString('utf8'), body));

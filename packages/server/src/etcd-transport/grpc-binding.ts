@@ -48,7 +48,7 @@ export function grpcServer(served: readonly Served[], counts: CallCounts, option
   return server;
 }
 
-/** Texts of grpc-go for a malformed message, in a unary call and in a stream. */
+/** grpc-go's error messages for a malformed request, in unary and streaming calls respectively. */
 const UNARY_MALFORMED = 'grpc: error unmarshalling request';
 const STREAM_MALFORMED = 'grpc: failed to unmarshal the received message';
 

@@ -1,8 +1,8 @@
 /**
  * Sends range results over gRPC. The response may not fit in memory, so it is encoded in slices as the client reads.
  *
- * A message's length comes before the message. So a first pass through the results adds up their lengths, and a second one writes them. A
- * short list is ready in its first slice, and needs no second pass.
+ * Messages are length-prefixed, so encoding takes two passes: the first computes the size and the second writes the results. A response
+ * that fits in one slice needs only one pass.
  */
 import { GrpcStatus, type UnaryCall } from '@quorate/grpc';
 import { MessageTooLargeError, RangeResponse, TxnResponse } from '@quorate/proto';
@@ -210,7 +210,7 @@ function piecesOf({ header, walks, succeeded }: List, resultBytes: readonly numb
   return [TxnResponse.encode({ header, succeeded }), ...responses];
 }
 
-/** The fields after the results. */
+/** Encodes the response fields that follow the key-value pairs. */
 function tailOf({ more, count }: RangeWalk): Uint8Array {
   return RangeResponse.encode({ more, count });
 }

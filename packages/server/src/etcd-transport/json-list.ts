@@ -13,7 +13,7 @@ import type { JsonSender } from './json-sender.js';
 
 type KeyValues = RangeResponse['kvs'];
 
-/** Sends a list whose first results are `first`. Calls `ended` once: when the last part has been queued, or the client is gone. */
+/** Streams a range response, starting with the results in `first`. Calls `ended` once, when all is queued or the client disconnects. */
 export function sendJsonList(
   { header, walks, succeeded, ended: releaseMemory }: List,
   first: KeyValues,
@@ -91,7 +91,7 @@ function fieldsOf(message: MessageInit<RangeResponse>): readonly JsonPart[] {
   return cut(RangeResponse.toJsonParts(message), 1, 1);
 }
 
-/** Removes bytes at the beginning and at the end. The first and the last part are text. */
+/** Trims `first` bytes from the start and `last` bytes from the end. The outermost parts must be text. */
 function cut(parts: readonly JsonPart[], first: number, last: number): readonly JsonPart[] {
   const end = parts.length - 1;
   return parts

@@ -79,11 +79,11 @@ export class UnreadAnswers {
 }
 
 export class JsonSender {
-  /** Time at which the client last read, or had nothing to read. */
+  /** Last time the client read data or had none pending. Used to detect stalled clients. */
   movedAtMs: number = performance.now();
   readonly #outgoing: ServerResponse;
   readonly #unread: UnreadAnswers;
-  /** Whether an unread answer is dropped after a time. Watches wait without a limit. */
+  /** Whether the response times out if the client stops reading. False for watches. */
   readonly #isTimed: boolean;
   #parts: JsonPart[] = [];
   /** Index of the first part that is not completely written, and the written length of that part. */

@@ -1,4 +1,4 @@
-/** Writes changes and refusals of etcd's calls to the audit log. */
+/** Records writes and denied calls of the etcd API in the audit log. */
 import { GRPC_CODES, type TxnRequest, type TxnResponse, type WatchRequest, type WatchResponse } from '@quorate/proto';
 import { type Audit, type AuditEntry, aboutOf, whoOf } from '../auth/audit.js';
 import type { Callers } from '../auth/callers.js';
@@ -29,7 +29,7 @@ const READS: ReadonlySet<string> = new Set([
 
 const DENIED: ReadonlySet<number> = new Set([GRPC_CODES.PERMISSION_DENIED, GRPC_CODES.UNAUTHENTICATED]);
 
-/** Denials whose codes other failures have too. */
+/** Access-denied errors that must be matched by message, because other errors use the same gRPC codes. */
 const DENIED_TEXTS: ReadonlySet<string> = new Set([
   'etcdserver: user name is empty',
   'etcdserver: user name not found',
@@ -114,7 +114,7 @@ function changes({ success, failure }: TxnRequest): boolean {
 /** Wraps a stream to audit denied streams, rejected watches and the start of each backup. */
 function watched(duplex: Duplex<unknown, unknown>, name: string, report: Recorder): Duplex<unknown, unknown> {
   if (name === 'Snapshot') report('begun');
-  // The latest request: a watch is created or refused before the next request is read.
+  // Audit fields of the latest request. One variable suffices, because each watch request is answered before the next is read.
   let about: object | undefined;
   const watches = new Map<number, object | undefined>();
   const follow = ({ watchId, created, canceled, cancelReason }: WatchResponse): void => {
@@ -126,7 +126,7 @@ function watched(duplex: Duplex<unknown, unknown>, name: string, report: Recorde
   return {
     onMessage: (listener) =>
       duplex.onMessage((request) => {
-        // Renewals overlap, so the latest need not be the one that is refused.
+        // Omit request details for lease renewals: several can be in flight, so a denial may not belong to the latest request.
         if (name !== 'LeaseKeepAlive') about = aboutOf((request as WatchRequest).createRequest ?? request);
         listener(request);
       }),

@@ -1,17 +1,15 @@
 /**
- * One call of Lock or Campaign: a session's key in the queue of a name.
+ * Runs one Lock or Campaign call: adds the session's key to the named queue and waits for its turn.
  *
  *     session --> enter --+--(no older key)-------------------> won
  *                         +--(wait)--> turn --(key exists)----> won
  *                                        +--(key is gone)-----> lost
  *
- * Calls of one session share a key, whose name consists of the queue's name and the lease. So a client that repeats its call, perhaps at
- * another member, keeps its position. If the first member was paused or had no leader, the first call may be cancelled only after the second
- * has won. So every call writes the key when it enters, and a call that gives up deletes the key only if no later call has
- * written it.
+ * All calls of a session share one key, `name/lease`, so a client that retries on another member keeps its position. The original call may
+ * be cancelled after the retry has won, for example if its member was paused or leaderless. To protect the winner, every call writes the
+ * key on entry, and a cancelled call deletes the key only if no other call has written it since.
  *
- * The last call may also be cancelled while an earlier one of the same session wins. So the earlier one writes the key once more before it
- * answers.
+ * Conversely, the retry may be cancelled while the original call wins. The original call therefore rewrites the key before responding.
  */
 import { type Key, type LeaseId, putOf, rangeOf, type TxnResponse } from '@quorate/replica/internal';
 import {
@@ -95,7 +93,7 @@ export class Candidacy {
     const place: Place = { key, lease, createRevision, revision, hasWaited: !isOldest };
     const { call, name } = this.#options;
     if (call.isCancelled) {
-      // If the key already existed and is first in the queue, an earlier call of this session has won with it. Do not delete it then.
+      // Keep a key that already existed and is first in the queue: an earlier call of this session has won with that key.
       if (isNew || !isOldest) this.#giveUp(place, etcdFailure('RequestCanceled'));
       else this.#end(etcdFailure('RequestCanceled'));
       return;
@@ -125,7 +123,7 @@ export class Candidacy {
     });
   }
 
-  /** Writes the key again, so that a later call of the session does not delete it when it gives up. */
+  /** Rewrites the key, so that cancelling a later call of the same session will not delete it. */
   #claim(place: Place): void {
     const { key, lease, createRevision } = place;
     const put = putOf(key, new Uint8Array(0), { lease, ignoreValue: true });

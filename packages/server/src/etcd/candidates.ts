@@ -83,7 +83,7 @@ export class Candidates {
     this.#owner = owner;
   }
 
-  /** Passes on the caller's lease, or creates one. */
+  /** Calls `done` with the caller's lease, or with a new lease if the caller has none. */
   session(lease: LeaseId, done: Done<LeaseId>): void {
     if (lease !== NO_LEASE) {
       done(succeeded(lease));
@@ -123,7 +123,7 @@ export class Candidates {
     });
   }
 
-  /** Waits until no candidate of the name is older than the revision. */
+  /** Waits until all older candidates, as determined by `revision`, have left the queue for `name`. */
   waitFor(name: Key, revision: number, done: Done<undefined>): Wait {
     return new Wait(this.#owner, this, { name, revision, done });
   }

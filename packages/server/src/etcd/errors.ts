@@ -27,7 +27,7 @@ const STORE_ERRORS: Readonly<Record<Exclude<StoreErrorCode, UpdateRefusal>, Etcd
   'future-revision': 'FutureRevision',
   'duplicate-key': 'DuplicateKey',
   'too-many-operations': 'TooManyOps',
-  // These limits belong to the key API. Commands of etcd's clients never carry them.
+  // Only the HTTP key API sets these limits, so etcd clients never hit them.
   'key-too-long': 'RequestTooLarge',
   'value-too-long': 'RequestTooLarge',
   'too-many-keys': 'NoSpace',
@@ -81,7 +81,7 @@ const MEMBER_ERRORS: Readonly<Record<Exclude<ErrorCode, StoreErrorCode | 'answer
   'not-enough-started': 'MemberNotEnoughStarted',
   unhealthy: 'Unhealthy',
   'bad-transferee': 'BadLeaderTransferee',
-  // No running member could take over leadership, or the change does not fit the present members.
+  // No running member could take over leadership, or the change conflicts with the current membership.
   'configuration-refused': 'Unhealthy',
   // Peer URLs are the only arguments of these services that can be invalid.
   'invalid-argument': 'MemberBadUrls',
@@ -110,10 +110,7 @@ export function errorFailure(error: unknown): RpcFailure {
   return { code: GRPC_CODES.INTERNAL, message: String(error) };
 }
 
-/**
- * Ends a call whose answer could not be encoded. An answer that is too large is refused like grpc-go does. Any other error is a bug of this
- * program and is thrown again.
- */
+/** Fails a call whose response could not be encoded. An oversized response gets grpc-go's error; other errors are bugs and are rethrown. */
 export function encodingFailed(error: unknown, call: Pick<Reply<never>, 'fail'>): void {
   if (!(error instanceof MessageTooLargeError)) {
     call.fail({ code: GRPC_CODES.INTERNAL, message: 'internal error' });

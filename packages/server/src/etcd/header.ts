@@ -8,7 +8,7 @@ export class Headers {
   readonly #door: MemberDoor;
   readonly #clusterId: bigint;
   readonly #memberId: bigint;
-  /** Both ids, encoded. */
+  /** The cluster id and member id, pre-encoded as protobuf. */
   readonly #identities: Uint8Array;
   #answer = new Uint8Array(0);
 
@@ -41,7 +41,7 @@ export class Headers {
     return this.#answer;
   }
 
-  /** `revision`: revision of the answered change. Default: the store's present revision [E4]. */
+  /** Builds a response header for `revision`, which defaults to the store's current revision [E4]. */
   now(revision: number = this.#door.header.revision): ResponseHeader {
     return {
       clusterId: this.#clusterId,

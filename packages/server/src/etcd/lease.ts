@@ -86,7 +86,7 @@ export class LeaseService {
       const lease = door.store().lease(ID);
       // Cap the remaining time at the TTL, because renewals add slack to the deadline (renewals.ts).
       const leftMs = Math.min((lease?.deadlineMs ?? 0) - door.timeMs(), 1000 * (lease?.ttlSeconds ?? 0));
-      // An expired lease counts as deleted, even before its deletion [E30].
+      // Report an expired lease as missing, even if it has not been revoked yet [E30].
       if (lease === undefined || leftMs <= 0) {
         reply.ok({ header, ID, TTL: -1, grantedTTL: 0, keys: [] });
         return;
@@ -113,8 +113,8 @@ export class LeaseService {
 const RENEWALS_MAX = 1024;
 
 /**
- * One client's stream of renewals, answered in order. It reads no more renewals while too many are in flight, or while the client does not
- * read the answers, so its memory is bounded.
+ * One client's stream of lease renewals, answered in order. To bound memory, reading pauses while too many renewals are in flight or the
+ * client is not consuming the responses.
  */
 class KeepAlive {
   readonly #owner: EtcdOwner;

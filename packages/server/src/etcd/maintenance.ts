@@ -105,7 +105,7 @@ export class MaintenanceService {
     });
   }
 
-  /** Reads linearizably, like etcd. Undefined `kind`: all alarms. */
+  /** Lists the alarms of the given kind, or all alarms if `kind` is undefined. The read is linearizable, as in etcd. */
   #alarms(kind: AlarmKind | undefined, reply: Reply<AlarmResponse>): void {
     const { door, headers } = this.#owner;
     door.read('linearizable', (result) => {

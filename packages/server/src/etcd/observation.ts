@@ -1,6 +1,6 @@
 /**
- * One call of Election's Observe: sends the present leader, the values that it proclaims, and each next leader. A slow client misses
- * leaders that come and go while its stream is full.
+ * Implements Election.Observe: streams the current leader, its proclaimed values and each later leader. A slow client misses leaders that
+ * come and go while its send buffer is full.
  */
 import type { LeaderRequest, LeaderResponse } from '@quorate/proto';
 import type { WatchEvent, Watcher, WatchOptions } from '@quorate/replica';

@@ -9,7 +9,7 @@ import type { SortedLists } from './sorted-lists.js';
 
 /** Durations of sending watch messages that carry no events. */
 export interface WatchTimes {
-  /** Responses to requests. */
+  /** Send durations of the responses to watch requests. */
   readonly control: CallTimes;
   readonly progress: CallTimes;
 }

@@ -1,5 +1,5 @@
 /**
- * Fast path for reads of one key without options, which most reads are: neither the request nor the answer becomes a message object.
+ * Fast path for the most common read: a single key without options. Works on encoded bytes and creates no message objects.
  *
  *     request   0a key-length key, and 38 01 if serializable
  *     answer    header | 12 length ( 0a key | 10 create | 18 mod | 20 version | 2a value ) | 20 count
@@ -40,7 +40,7 @@ export interface PlainGet {
   readonly isSerializable: boolean;
 }
 
-/** Reads the bytes of a RangeRequest. Undefined: the request needs the ordinary path. */
+/** Parses an encoded RangeRequest. Returns undefined if the request does not qualify for the fast path. */
 export function plainGet(request: Uint8Array): PlainGet | undefined {
   const keyBytes = request[1] ?? 0;
   if (request[0] !== KEY || keyBytes === 0 || keyBytes > KEY_BYTES_MAX) return undefined;
@@ -65,7 +65,7 @@ export function plainGet(request: Uint8Array): PlainGet | undefined {
   return { operation, isSerializable };
 }
 
-/** Sends the store's response to the operation of plainGet(). */
+/** Encodes and sends the result of a fast-path read. */
 export function answerPlainGet(
   response: RangeResponse,
   headers: Headers,

@@ -1,9 +1,9 @@
 /**
- * Fast path for puts of a key and a value only, which most puts are: converts the bytes of the request to those of the command, and the
- * revision to the bytes of the answer, without message objects.
+ * Fast path for the most common put: just a key and a value. Converts the encoded request directly to a log command and encodes the
+ * response by hand, without creating message objects.
  *
- * The ordinary path handles all other requests: those with a lease, a flag, an empty key, unknown fields, another order, lengths that are
- * not in shortest form, and malformed bytes. Tests compare both paths.
+ * Requests fall back to the ordinary path if they have a lease, a flag, an empty key, unknown or reordered fields, non-minimal varints or
+ * malformed bytes. Tests compare both paths.
  */
 import type { PutWaiter } from '@quorate/replica';
 import {

@@ -1,13 +1,13 @@
 /**
- * A range in parts, all as of one revision. Header, count and `more` come with the last part, as etcd's clients expect. Each part is read
- * when the client has room for it, so neither large ranges nor slow clients take time or memory from others.
+ * Streams a range in chunks, all read at one revision. The last chunk carries the header, count and `more`, as etcd clients expect. Chunks
+ * are read only as the client consumes them, so large ranges and slow clients do not starve other calls of time or memory.
  */
 import type { RangeRequest, RangeStreamResponse, ResponseHeader } from '@quorate/proto';
 import { nextSlice, type RangeWalk, slicedWork } from '@quorate/replica/internal';
 import { type CallContext, type Duplex, TOO_SLOW } from './service.js';
 import { keyValueMessage } from './translate.js';
 
-/** Streams the results of `walk`, which must have been created in the current turn. */
+/** Streams the results of `walk`, which must have been created in the current event loop turn. */
 export function streamRange(
   walk: RangeWalk,
   parts: Duplex<RangeRequest, RangeStreamResponse>,

@@ -91,9 +91,7 @@ export class Renewals {
     done({ ok: true, value: { kind: 'lease', revision: door.header.revision, lease, ttlSeconds } });
   }
 
-  /**
-   * Whether more than a full TTL remains and the caller may still renew the lease. A re-granted lease has no slack, so it fails this check.
-   */
+  /** Whether the caller may renew the lease and more than a full TTL remains. False for a lease that was revoked and granted again. */
   #hasSlackLeft(lease: LeaseId, ttlSeconds: number): boolean {
     const { door, refusalOf } = this.#owner;
     const info = door.store().lease(lease);

@@ -44,7 +44,7 @@ export interface CallContext {
 /** The content of a RangeResponse, or of the TxnResponse to a transaction of ranges. */
 export interface List {
   readonly header: ResponseHeader;
-  /** One iterator per range, created in the current turn. Only a transaction has more than one. */
+  /** One iterator per range, created in the current event loop turn. Only transactions have several ranges. */
   readonly walks: readonly RangeWalk[];
   /** Whether the transaction's conditions were true. Undefined for a plain range. */
   readonly succeeded?: boolean | undefined;
@@ -110,7 +110,7 @@ export type Served =
       readonly kind: 'unary';
       readonly method: Method<unknown, unknown>;
       readonly handler: UnaryHandler<unknown, unknown>;
-      /** Tried before the ordinary handler by transports that have encoded messages. */
+      /** Optional fast path. Transports that receive protobuf bytes try it before `handler`. */
       readonly direct?: DirectHandler | undefined;
     }
   | {

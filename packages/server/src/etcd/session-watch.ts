@@ -1,10 +1,10 @@
 /**
- * One watch of a stream: gets events from the member's hub and sends them as etcd's messages.
+ * A single watch on a stream: receives events from the member's watch hub and sends them as etcd WatchResponses.
  *
- * A watch that catches up gets its events in the same portions as from etcd: up to GATHERED_REVISIONS_MAX revisions per answer.
+ * While catching up, a watch batches events as etcd does: up to GATHERED_REVISIONS_MAX revisions per response.
  *
- * One change may concern thousands of watches, and most of their cost is reading memory that is not in the processor's cache. So a watch is
- * its own sink, without closures, and allocates nothing for an event that it sends at once.
+ * One write may notify thousands of watches, and CPU cache misses dominate that cost. So the watch implements the sink interface itself
+ * instead of using closures, and allocates nothing for events that it sends immediately.
  */
 import { type WatchRequest, WatchResponse, Writer } from '@quorate/proto';
 import type { WatchEvent, Watcher, WatchOptions, WatchSink } from '@quorate/replica';
@@ -46,7 +46,7 @@ export interface WatchOwner {
   compacted(id: number, compactRevision: number): void;
 }
 
-/** Events for a watch that catches up, not sent yet. */
+/** Unsent events, buffered while the watch catches up. */
 interface Gathered {
   readonly batches: (readonly WatchEvent[])[];
   revisions: number;
@@ -59,7 +59,7 @@ export class SessionWatch implements WatchSink {
   readonly id: number;
   readonly watcher: Watcher;
   readonly wantsProgress: boolean;
-  /** Whether events were sent since the last progress notice. Then the next notice is not needed. */
+  /** Whether events were sent since the last progress notification. If so, the next notification is skipped. */
   isActive = false;
   #gathered: Gathered | undefined;
   readonly #stream: Duplex<WatchRequest, WatchResponse>;

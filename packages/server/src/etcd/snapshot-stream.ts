@@ -1,7 +1,6 @@
 /**
- * A member's state as the stream that `etcdctl snapshot save` writes to a file [E37]: pieces of 32 KiB, then their SHA-256. etcdctl accepts
- * a file only if its length is 32 bytes more than a multiple of 512, like etcd's database pages. So zeros fill up the state, and readers
- * stop where the state ends.
+ * Streams a member's state for `etcdctl snapshot save` [E37]: 32 KiB chunks followed by their SHA-256. etcdctl requires the data before the
+ * hash to be a multiple of 512 bytes, like an etcd database. So the state is padded with zeros, which readers ignore.
  */
 import { createHash } from 'node:crypto';
 import type { SnapshotRequest, SnapshotResponse } from '@quorate/proto';

@@ -20,7 +20,7 @@ export class SortedLists {
   #keys = 0;
   readonly #waiting: Waiting[] = [];
 
-  /** Calls `then` when there is memory to sort the results of these operations, usually at once. `then` must call `ended` at the end. */
+  /** Calls `then` once there is enough memory to sort the results, usually immediately. `then` must call `ended` to release the memory. */
   whenRoom(store: ServedStore, operations: readonly Operation[], then: (ended: () => void) => void): void {
     const keys = operations.reduce((sum, operation) => sum + keysToSort(store, operation), 0);
     if (keys <= SHORT_KEYS_MAX) {
@@ -50,7 +50,7 @@ export class SortedLists {
   }
 }
 
-/** Number of results that must be kept at the same time to sort them. */
+/** Number of results that must be held in memory for sorting. */
 function keysToSort(store: ServedStore, operation: Operation): number {
   if (operation.kind !== 'range' || operation.rangeEnd === undefined || operation.countOnly) return 0;
   const { limit, sortTarget, sortOrder } = operation;

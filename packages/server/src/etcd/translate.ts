@@ -39,7 +39,7 @@ import { COMPARE_RESULTS, nodePlatform, SORT_ORDERS, SORT_TARGETS, updateOf } fr
 import { etcdFailure, invalidArgument } from './errors.js';
 import type { RpcFailure } from './service.js';
 
-/** A request that is refused before anything was done. Thrown by the translation and answered by the caller. */
+/** An invalid request, rejected before execution. The translation functions throw this error, and their caller sends it to the client. */
 export class Refused extends Error {
   readonly failure: RpcFailure;
 
@@ -132,7 +132,7 @@ export function deleteOperation(request: DeleteRangeRequest): DeleteOperation {
   };
 }
 
-/** `operationsMax`: operations left for this transaction. Nested transactions share the limit [E10]. */
+/** Translates a TxnRequest. `operationsMax` is the remaining operation budget, which nested transactions share [E10]. */
 export function txnOperation(request: TxnRequest, operationsMax: number): TxnOperation {
   const operations = Math.max(request.compare.length, request.success.length, request.failure.length);
   if (operations > operationsMax) throw new Refused(etcdFailure('TooManyOps'));
@@ -151,7 +151,7 @@ function operationOf(operation: RequestOp, operationsMax: number): Operation {
   if (operation.requestPut !== undefined) return putOperation(operation.requestPut);
   if (operation.requestDeleteRange !== undefined) return deleteOperation(operation.requestDeleteRange);
   if (operation.requestTxn !== undefined) return txnOperation(operation.requestTxn, operationsMax);
-  // etcd's answer to an empty operation, although the text does not fit.
+  // etcd returns this misleading error for an empty operation.
   throw new Refused(etcdFailure('KeyNotFound'));
 }
 

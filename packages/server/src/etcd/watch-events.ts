@@ -76,7 +76,7 @@ function eventMessage(event: WatchEvent, withPrevious: boolean): Event {
   const kv =
     event.type === 'put'
       ? keyValueMessage(event.keyValue)
-      : // Only the key and the revision of the deletion [E21].
+      : // A delete event carries only the key and the revision [E21].
         {
           key: keyBytes(event.keyValue.key),
           modRevision: event.keyValue.modRevision,

@@ -1,13 +1,12 @@
 /**
- * The watches of one stream.
+ * Manages the watches on one stream.
  *
- * The member's hub sends whole revisions and stores nothing for slow clients. When the stream has no room, the session reports that, and
- * the hub later continues the watcher from the store's history. So a client that does not read costs one position per watch, and at most one
- * queued message, whose large values are the store's own memory.
+ * The member's watch hub delivers whole revisions and buffers nothing. When the stream is full, the hub pauses the watcher and later
+ * resumes it from the store's history. A stalled client therefore costs only one cursor per watch and at most one queued message, which
+ * references large values in the store instead of copying them.
  *
- * Progress: the reply to a progress request promises that no event at or below its revision will follow on this stream [E23] [B72]. It is
- * sent only when every watch is synced, and has the lowest revision up to which the hub has sent everything to all of them. Those events
- * are before the reply in the same queue.
+ * A progress response guarantees that no event at or below its revision will follow on this stream [E23] [B72]. It is sent only when all
+ * watches are synced, reports the lowest revision that they have reached, and is queued after their events.
  */
 import { GRPC_CODES, type WatchCreateRequest, type WatchRequest, WatchResponse } from '@quorate/proto';
 import { etcdFailure } from './errors.js';
@@ -17,7 +16,7 @@ import { SessionWatch, type WatchOwner } from './session-watch.js';
 import { keyOf, rangeEndOf, safeInteger } from './translate.js';
 
 const EVERY_KEY_FROM = '\0';
-/** Id in messages that belong to no watch: refused creations and the progress of a whole stream. */
+/** Watch id for responses that belong to no watch: rejected create requests and stream-wide progress notifications. */
 const NO_WATCH = -1;
 
 const EMPTY_RANGE = 'mvcc: watcher range is empty';

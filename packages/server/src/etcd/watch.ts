@@ -5,7 +5,7 @@ import type { EtcdOwner } from './owner.js';
 import { type CallContext, type Duplex, type RpcFailure, type Served, stream } from './service.js';
 import { WatchSession } from './watch-session.js';
 
-/** Number of election timeouts without a leader after which a stream ends, if the client asked for a leader [E24]. */
+/** A stream that requires a leader is closed after this many election timeouts without one [E24]. */
 const LEADERLESS_ELECTIONS = 3;
 
 export class WatchService {

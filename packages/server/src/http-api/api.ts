@@ -1,6 +1,6 @@
 /**
- * Routes of the HTTP API, as a function from request to answer without a socket. Requests for keys come first and are cheap: no URL object,
- * no table, one await.
+ * Routes HTTP API requests to their handlers, independently of sockets. Key requests are the hot path: they are matched first, with no URL
+ * object, no table lookup and a single await.
  */
 
 import type { ServedDoor } from '@quorate/replica';
@@ -30,7 +30,7 @@ export interface HttpApiOptions {
   readonly callers?: Callers;
   readonly audit?: Audit | undefined;
   readonly requestLimits?: RequestLimits | undefined;
-  /** Gets errors that are bugs of this program. The client gets status 500. */
+  /** Called with unexpected errors (bugs). The client receives status 500. */
   readonly onFault?: (error: unknown) => void;
 }
 
@@ -53,10 +53,10 @@ function pathOf(target: string): string {
   return mark === -1 ? target : target.slice(0, mark);
 }
 
-/** State of a server without a member. `no-cluster`: its folder belongs to no cluster. */
+/** State of the server before its member is open. `no-cluster` means that the data folder does not belong to a cluster yet. */
 export type Phase = 'starting' | 'no-cluster';
 
-/** A member without a cluster, as it introduces itself to other members. */
+/** The identity that a member reports to others before it belongs to a cluster. */
 export interface Newcomer {
   readonly name: string;
   readonly peerAddress: string;
@@ -77,7 +77,7 @@ export class HttpApi implements RequestHandler {
   #gate: CallerGate | undefined;
   #stopping = false;
 
-  /** Without a member, requests that need one get status 503 until attach(). */
+  /** If no member is given, routes that need the member return 503 until attach() is called. */
   constructor(member: Member | undefined, options: HttpApiOptions) {
     this.#options = options;
     this.#onFault = options.onFault ?? (() => {});
@@ -104,7 +104,7 @@ export class HttpApi implements RequestHandler {
     this.#cluster = new ClusterCalls(member, this.#onFault, founders);
   }
 
-  /** From now on, answers to other members say that this server's folder belongs to no cluster. */
+  /** Starts reporting to other members that this server does not belong to a cluster yet. */
   enterNoCluster(newcomer?: Newcomer): void {
     this.#phase = 'no-cluster';
     this.#newcomer = newcomer;

@@ -1,4 +1,4 @@
-/** Writes changes and refusals of the HTTP API to the audit log. */
+/** Records writes and denied requests of the HTTP API in the audit log. */
 import { type Audit, aboutOf, whoOf } from '../auth/audit.js';
 import type { Callers } from '../auth/callers.js';
 import type { HttpRequest, HttpResponse } from '../listen/types.js';

@@ -1,7 +1,8 @@
 /**
- * Requests that manage the cluster. `POST /register-follower` belongs to the key API: it answers with text, and with 500 for every refusal.
- * With `Accept: application/json`, which Quorate's members send, it answers like the requests under `/cluster`: with JSON, and errors as
- * `{"error": code, "message": text}`.
+ * Handlers for cluster management. Routes under `/cluster` return JSON, with errors as `{"error": code, "message": text}`.
+ *
+ * `POST /register-follower` follows the key API instead: it returns text, and status 500 for every rejection. It switches to the JSON
+ * format if the request has `Accept: application/json`, which Quorate members send.
  */
 import { isNestedTooDeep } from '@quorate/proto';
 import type { Cluster, JoinRequest, Kv, Member, MemberInfo } from '@quorate/replica';
@@ -21,7 +22,7 @@ export class ClusterCalls {
   readonly #onFault: (error: unknown) => void;
   readonly #founders: readonly unknown[] | undefined;
 
-  /** `founders`: part of the status while there is no leader. */
+  /** `founders` lists the founding members, which the status response includes while there is no leader. */
   constructor(
     { cluster, kv }: Pick<Member, 'cluster' | 'kv'>,
     onFault: (error: unknown) => void,
@@ -100,7 +101,7 @@ export class ClusterCalls {
     }
   }
 
-  /** Like etcd's `member add`: by URLs, without a name. */
+  /** Adds an unnamed member by its peer URLs, like etcd's `member add`. */
   async #addByUrls(peerUrls: unknown, isLearner: unknown): Promise<HttpResponse> {
     if (!Array.isArray(peerUrls) || peerUrls.some((url) => typeof url !== 'string')) {
       return badRequest('peerUrls must be a list of URLs');
@@ -147,7 +148,7 @@ export class ClusterCalls {
     }
   }
 
-  /** Lets this cluster replace another one: see RaiseRevisionOperation. */
+  /** Raises the store's revision, so that this cluster can take over another cluster's clients. See RaiseRevisionOperation. */
   async raiseRevision(body: Uint8Array | undefined): Promise<HttpResponse> {
     const above = decodeObject(body)?.['above'];
     if (typeof above !== 'number' || !Number.isSafeInteger(above) || above < 0) {

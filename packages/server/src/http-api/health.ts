@@ -32,7 +32,7 @@ function readCheck(options: ReadOptions): Check {
 const serializableRead = readCheck({ consistency: 'serializable' });
 const linearizableRead = readCheck({ consistency: 'linearizable' });
 
-/** Checks the alarm. The member whose data is corrupt stops itself. */
+/** Only checks for the CORRUPT alarm, because a member whose own data is corrupt stops itself. */
 const dataCorruption: Check = (member) => {
   const isRaised = alarmsOf(member).includes('CORRUPT');
   return Promise.resolve(isRaised ? 'alarm activated: CORRUPT' : undefined);
@@ -116,7 +116,7 @@ export class Health {
     return { status: 200, contentType: JSON_TYPE, body };
   }
 
-  /** Answers `/livez` or one of its checks. Undefined: no such check. */
+  /** Serves `/livez` or one of its checks. Returns undefined for an unknown check. */
   async livez(life: Life, check: string | undefined, query: string): Promise<HttpResponse | undefined> {
     const checks = select(LIVEZ_CHECKS, check);
     // A member that is still replaying its log counts as alive: a restart would not help.
@@ -124,7 +124,7 @@ export class Health {
     return life.member === undefined ? text(200, 'ok\n') : this.#run('livez', checks, life.member, query);
   }
 
-  /** Answers `/readyz` or one of its checks. Undefined: no such check. */
+  /** Serves `/readyz` or one of its checks. Returns undefined for an unknown check. */
   async readyz(life: Life, check: string | undefined, query: string): Promise<HttpResponse | undefined> {
     const checks = select(READYZ_CHECKS, check);
     if (checks === undefined) return undefined;

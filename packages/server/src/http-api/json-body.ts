@@ -10,7 +10,7 @@ import { endOfString, isNestedTooDeep } from '@quorate/proto';
 
 export type StringFields<Name extends string> = Partial<Record<Name, string>>;
 
-/** `names`: in lower case. Undefined: the body cannot be decoded. */
+/** Returns the named string fields of a JSON body, or undefined if the body cannot be decoded. `names` must be in lower case. */
 export function decodeStringFields<Name extends string>(
   body: Uint8Array | undefined,
   names: readonly Name[],
@@ -46,7 +46,7 @@ function matching<Name extends string>(name: string, names: readonly Name[]): Na
   return undefined;
 }
 
-/** Undefined: the text does not begin with a valid JSON value. */
+/** Parses the first JSON value in the text. Returns undefined if that value is invalid. */
 function parseFirstValue(source: string): unknown {
   try {
     return JSON.parse(source);

@@ -143,7 +143,7 @@ export class KeyCalls {
     return answers.INTERNAL_ERROR;
   }
 
-  /** The answer to a write that exceeds a limit. Undefined: it is another error. */
+  /** Maps a limit-exceeded error to its response. Returns undefined for any other error. */
   #limitAnswer(error: unknown): HttpResponse | undefined {
     if (!(error instanceof QuorateError)) return undefined;
     if (error.code === 'key-too-long') return this.#keyTooLong;

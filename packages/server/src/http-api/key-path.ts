@@ -3,7 +3,7 @@
  * the path unknown. Keys are bytes: `%FF` is the byte 255.
  */
 
-/** Returns text, or bytes if the key may not be UTF-8. Undefined: the percent-encoding is invalid. */
+/** Decodes the key to a string, or to bytes if it might not be UTF-8. Returns undefined for invalid percent-encoding. */
 export function decodeKeySegment(segment: string): string | Buffer | undefined {
   if (!isAscii(segment)) return decodeBytes(segment);
   if (!segment.includes('%')) return segment;
@@ -26,7 +26,7 @@ function decodeBytes(segment: string): Buffer | undefined {
   const bytes: number[] = [];
   for (let index = 0; index < segment.length; index += 1) {
     const code = segment.charCodeAt(index);
-    if (code > 0xff) return undefined; // Not a byte, so it cannot have come from the wire.
+    if (code > 0xff) return undefined; // A character code above 255 cannot have come from the wire.
     if (code !== PERCENT) {
       bytes.push(code);
       continue;
@@ -39,7 +39,7 @@ function decodeBytes(segment: string): Buffer | undefined {
   return Buffer.from(bytes);
 }
 
-/** The first parameter of that name, decoded; '' for a name without value. The query has no `?`. */
+/** Returns the first query parameter with this name, decoded, or '' if it has no value. Pass the query without the leading `?`. */
 export function queryParameter(query: string, name: string): string | undefined {
   if (query === '') return undefined;
   return new URLSearchParams(query).get(name) ?? undefined;

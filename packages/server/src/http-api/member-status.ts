@@ -8,9 +8,9 @@ export interface OtherStatus extends MemberStatus {
   readonly founders?: unknown;
 }
 
-/** What a member needs to be let in by the others. */
+/** Credentials for calling other members over HTTP. */
 export interface MemberAccess extends Pick<ClientRequest, 'security'> {
-  /** The join token, which replaces a user while authentication is enabled. */
+  /** The join token, accepted instead of user credentials when authentication is enabled. */
   readonly token?: string | undefined;
 }
 

@@ -1,7 +1,6 @@
 /**
- * Serves connections in the protocol that their first bytes show. HTTP/1.1 has two readers: a fast one for plain requests
- * (plain-connection.ts), and node:http, which takes over a connection at the first request that the fast reader cannot handle. See
- * docs/decisions/0004.
+ * Detects each connection's protocol from its first bytes and dispatches it. HTTP/1.1 starts on a fast parser for simple requests
+ * (plain-connection.ts), and falls back to node:http at the first request that this parser cannot handle. See docs/decisions/0004.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -21,13 +20,13 @@ const HEADER_BYTES_MAX = 16 * 1024;
 const HEADERS_TIMEOUT_MS = 10_000;
 
 export class Connections {
-  /** The server of node:http. It emits `connection`, and leaves it to the owner to call serve(). */
+  /** The node:http server. The owner must handle its `connection` event by calling serve(). */
   readonly server: Server;
   /** Number of open connections. */
   count = 0;
   readonly #owner: ConnectionsOwner;
   readonly #http2: ((socket: Socket, head: Buffer) => void) | undefined;
-  /** The listener of node:http for new connections. */
+  /** node:http's original `connection` listener. */
   readonly #serveByNode: (socket: Socket) => void;
   readonly #plain: Set<PlainConnection> = new Set();
   /** Connections without a request so far. node:http does not count them as idle and would wait for a first request. */
@@ -40,7 +39,7 @@ export class Connections {
     this.server = createServer({
       maxHeaderSize: HEADER_BYTES_MAX,
       headersTimeout: HEADERS_TIMEOUT_MS,
-      // Streams of etcd's JSON gateway have no time limit. Each other request has a deadline in exchange.ts, which sends an answer.
+      // Disable node:http's timeout: gateway streams must stay open, and exchange.ts enforces a deadline on all other requests.
       requestTimeout: 0,
       // node:http rounds the Keep-Alive header down to seconds, which hides KEEP_ALIVE_MARGIN_MS from clients.
       keepAliveTimeout: owner.idleMs,
@@ -51,11 +50,11 @@ export class Connections {
     this.#serveByNode = (socket) => serve?.call(this.server, socket);
     this.server.removeAllListeners('connection');
     this.server.on('request', (incoming, outgoing) => this.#enter(incoming, outgoing));
-    // The exchange that reads the body sends `100 Continue`.
+    // Defer `100 Continue` until the exchange starts reading the body.
     this.server.on('checkContinue', (incoming, outgoing) => this.#enter(incoming, outgoing));
   }
 
-  /** `isOrdinary`: node:http reads all requests, and HTTP/2 is refused. `tls` gets connections that begin with a handshake. */
+  /** Serves a new connection. `isOrdinary` disables the fast parser and HTTP/2. TLS connections are passed to `tls`. */
   serve(socket: Socket, isOrdinary: boolean, tls?: TlsAcceptor): void {
     this.count += 1;
     this.#fresh.add(socket);
@@ -66,7 +65,7 @@ export class Connections {
     this.#read(socket, isOrdinary, tls);
   }
 
-  /** Serves a TLS connection, whose TCP connection is counted already. */
+  /** Serves a TLS socket. serve() has already counted the underlying TCP connection. */
   serveSecure(socket: Socket, isOrdinary: boolean): void {
     this.#fresh.add(socket);
     socket.once('close', () => this.#fresh.delete(socket));

@@ -1,7 +1,4 @@
-/**
- * One request and its answer. The exchange reads the body up to the limit, calls the API, and answers exactly once: at its deadline at
- * the latest.
- */
+/** Handles one HTTP request: reads the body up to the size limit, calls the API and responds exactly once, no later than the deadline. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Deadline } from './deadlines.js';
 import { GatheredBytes } from './gathered-bytes.js';
@@ -15,14 +12,14 @@ const LINGER_BYTES_MAX = 4 * 1024 * 1024;
 
 export interface ExchangeOwner {
   readonly bodyBytesMax: number;
-  /** Time limit of a request, and of a body that is still arriving after the answer. */
+  /** Request timeout in milliseconds. Also bounds how long the body may keep arriving after the response. */
   readonly requestTimeoutMs: number;
   readonly closing: boolean;
   /** Whether the answer to a request depends on its body. */
   readsBody(method: string, path: string): boolean;
   handle(request: HttpRequest): Promise<HttpResponse> | HttpResponse;
   onFault(error: unknown): void;
-  /** Called once per exchange; status 0: the client disconnected before the answer. */
+  /** Called once per exchange. The status is 0 if the client disconnected before the response. */
   onEnd(exchange: Exchange, status: number): void;
 }
 
@@ -37,7 +34,7 @@ export interface Exchange extends Deadline {
   refuse(response: HttpResponse): void;
 }
 
-/** An exchange whose request node:http reads. */
+/** An exchange for a request parsed by node:http. */
 export class NodeExchange implements Exchange {
   expiresAtMs = 0;
   previous: Deadline | undefined = undefined;

@@ -13,7 +13,7 @@ export class OwnHosts {
   readonly #listed: ReadonlySet<string> | undefined;
   readonly #advertised: () => readonly string[];
 
-  /** `listed`: further names; `*`: all. `advertised`: host:port and URLs of all members. */
+  /** `listed` contains extra allowed host names, or `*` to allow any. `advertised` returns the addresses and URLs of all members. */
   constructor(listed: readonly string[] | undefined, advertised: () => readonly string[]) {
     this.#listed = listed && new Set(listed);
     this.#advertised = advertised;

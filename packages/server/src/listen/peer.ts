@@ -8,7 +8,7 @@ const certified = new WeakMap<Socket, Certified>();
 export class Peer {
   readonly #socket: Socket;
   /**
-   * Common name of the verified client certificate. Undefined without TLS, without a certificate, and where certificates do not name users
+   * Common name of the verified client certificate, if any. Set only if certificate authentication is enabled
    * (QUORATE_TLS_CLIENT_CERT_AUTH, --client-cert-auth).
    */
   readonly certificateName: string | undefined;

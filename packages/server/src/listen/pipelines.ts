@@ -1,6 +1,6 @@
 /**
- * Runs the requests of a connection one after the other. node:http emits pipelined requests at once and orders only their answers, so
- * that a delete could overtake the write before it. RFC 9112 9.3.2 allows that for safe requests only.
+ * Serializes the requests on a connection. node:http dispatches pipelined requests concurrently and orders only the responses, so a delete
+ * could overtake an earlier write. RFC 9112 9.3.2 allows concurrent processing only for safe methods.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';

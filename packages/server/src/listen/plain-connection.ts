@@ -1,6 +1,6 @@
 /**
- * Answers plain requests (plain-request.ts) with the same bytes as node:http, for less processor time: see docs/decisions/0004. Any other
- * kind of request hands the connection and its unprocessed bytes to node:http permanently.
+ * Fast path for simple HTTP requests (plain-request.ts). Sends the same responses as node:http with less CPU: see docs/decisions/0004. On
+ * any other request, hands the connection and its unprocessed bytes to node:http permanently.
  */
 import { STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
@@ -18,7 +18,7 @@ export interface PlainConnectionOwner extends ExchangeOwner {
   readonly idleMs: number;
   /** Whether the request's `Host` header is allowed. */
   isServedHost(fields: PlainFields): boolean;
-  /** Starts the exchange, or refuses it when there are too many. */
+  /** Starts the exchange, or rejects it if too many requests are in flight. */
   exchange(exchange: Exchange): void;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Parses plain requests for keys, which most requests are. A request is plain if
+ * Fast parser for the common case, a "plain" key request. A request is plain if
  *
- * - it arrived whole in one piece of bytes, and nothing follows it;
+ * - it arrived complete in a single chunk, and nothing follows it;
  * - its path is /key or begins with /key;
  * - all its header fields are listed here, and `connection` is absent or `keep-alive`.
  *
@@ -16,8 +16,8 @@ const HEAD_BYTES_MAX = 4096;
 const HEAD_END = Buffer.from('\r\n\r\n', 'latin1');
 const REQUEST_LINE = /^(GET|POST|PUT|DELETE) (\/key[!-~]*) HTTP\/1\.1\r\n/;
 /**
- * A header field that does not change what a request for a key means. The pattern takes one space before the value: with ` *`, a long
- * line of spaces would take quadratic time.
+ * Matches a header that does not affect key requests. The pattern allows only one space before the value, because ` *` would take quadratic
+ * time on a long run of spaces.
  */
 const FIELD =
   /(?:(host)|(content-length)|(connection)|content-type|user-agent|accept(?:-encoding|-language)?|cache-control|pragma|referer|sec-fetch-(?:mode|site|dest)): ?([ -~]*)(?:\r\n|$)/iy;
@@ -80,7 +80,7 @@ function parseFields(text: string): PlainFields | undefined {
   return hosts === 1 ? { text, host: name, contentLength: Math.max(0, contentLength) } : undefined;
 }
 
-/** The fields of a plain request as node:http shows them. */
+/** Converts raw header lines to an object with lower-case names, as node:http does. */
 export function headersOf(text: string): Readonly<Record<string, string>> {
   const fields = text.split('\r\n').map((line) => /^([^:]+): ?(.*)$/.exec(line) ?? []);
   return Object.fromEntries(fields.map(([, name = '', value = '']) => [name.toLowerCase(), value]));

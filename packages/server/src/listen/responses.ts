@@ -1,6 +1,6 @@
 /**
- * Answers of the HTTP API, and the answer to each error of a member. Errors are text in the key API, with a newline at the end as Go's
- * http.Error writes it, and `{"error": code, "message": text}` elsewhere.
+ * Builds HTTP API responses and maps member errors to them. The key API returns errors as newline-terminated text, like Go's http.Error.
+ * All other routes return `{"error": code, "message": text}`.
  */
 
 import { type ErrorCode, QuorateError } from '@quorate/replica';
@@ -38,7 +38,7 @@ export const REGISTERED: HttpResponse = text(200, 'registered');
 export const KEY_EXISTS: HttpResponse = textError(409, 'key already exists');
 export const KEY_EMPTY: HttpResponse = textError(400, 'key is empty');
 export const BAD_BODY: HttpResponse = textError(400, 'Unable to decode body');
-/** Begins with a small letter, unlike BAD_BODY: clients compare the text. */
+/** Deliberately starts in lower case, unlike BAD_BODY, because clients match the exact text. */
 export const BAD_REGISTRATION_BODY: HttpResponse = textError(400, 'unable to decode body');
 export const REGISTRATION_FAILED: HttpResponse = textError(500, 'Registration of Follower failed');
 export const KEY_NOT_FOUND: HttpResponse = textError(404, 'key not found');
@@ -143,7 +143,7 @@ const STATUS_BY_CODE = {
   'no-space': 507,
   corrupt: 500,
   'configuration-refused': 409,
-  // Only calls with an AbortSignal can end like this, and HTTP calls have none.
+  // Unreachable over HTTP: this error requires an AbortSignal, and HTTP calls pass none.
   cancelled: 503,
   'not-leader': 503,
   'data-folder': 500,

@@ -1,6 +1,6 @@
 /**
- * Serves the HTTP API on sockets: limits on bodies, requests and connections, deadlines, and a close that finishes the requests under
- * way. Connections are read in connections.ts.
+ * The HTTP server: enforces timeouts and limits on bodies, requests and connections, and shuts down gracefully. connections.ts reads from
+ * the sockets.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { Server as NetServer, type Socket } from 'node:net';
@@ -30,17 +30,17 @@ export interface Interface {
   readonly serves?: ((path: string) => boolean) | undefined;
   /** Whether connections with TLS are served. Needs HttpServerOptions.tls. */
   readonly tls?: boolean;
-  /** Returns whether a path is served without TLS. Default: as with TLS. */
+  /** Returns whether a path is served over plaintext. Defaults to `serves`. */
   readonly servesPlainly?: ((path: string) => boolean) | undefined;
 }
 
 export interface HttpServerOptions {
   readonly bodyBytesMax: number;
-  /** Time limit of every request, in milliseconds; the answer is 504 then. */
+  /** Request timeout in milliseconds. A request that times out gets status 504. */
   readonly requestTimeoutMs: number;
-  /** Time limit of requests that write, in milliseconds. The shorter limit counts. */
+  /** Timeout for write requests in milliseconds, capped at `requestTimeoutMs`. */
   readonly writeTimeoutMs: number;
-  /** Maximum number of requests for keys at the same time. */
+  /** Maximum number of concurrent key requests. */
   readonly requestsMax: number;
   readonly connectionsMax: number;
   /**
@@ -49,23 +49,23 @@ export interface HttpServerOptions {
   readonly keepAliveMs?: number;
   /** Serves HTTP/2 connections; `head` is the data read so far. By default they are rejected as malformed requests. */
   readonly http2?: (socket: Socket, head: Buffer) => void;
-  /** Gets each request before the handler. Returns true for a request that it answers, including `Expect: 100-continue`. */
+  /** Called before the handler. Returns true to take over the request, and must then also handle `Expect: 100-continue`. */
   readonly gateway?: (incoming: IncomingMessage, outgoing: ServerResponse) => boolean;
-  /** Gets the result of every request; status 0: the client disconnected before the answer. */
+  /** Called with the result of every request. The status is 0 if the client disconnected before the response. */
   readonly observe?: (method: string, path: string, status: number, seconds: number) => void;
   readonly onFault?: (error: unknown) => void;
-  /** Default: connections with TLS are refused. */
+  /** If unset, TLS connections are rejected. */
   readonly tls?: HttpTlsOptions | undefined;
-  /** Further host names of this server; `*`: all. Default: only browsers must use a name of this server. */
+  /** Extra names allowed in the `Host` header, or `*` for any. If unset, the header is checked only for browser requests. */
   readonly hosts?: readonly string[] | undefined;
-  /** Origins whose web pages may call, besides this server's own; `*`: all. Default: none. */
+  /** Allowed CORS origins besides the server's own, or `*` for any. Default: none. */
   readonly origins?: readonly string[];
 }
 
 const KEEP_ALIVE_MS = 75_000;
 /** Extra time before an idle connection closes, so that a request sent at the last moment is served. Must be below a second. */
 const KEEP_ALIVE_MARGIN_MS = 900;
-/** Idle time after which TCP probes the client's machine. */
+/** Idle time before TCP keepalive probes start. */
 const TCP_KEEP_ALIVE_MS = 30_000;
 /** Extra connections beyond `connectionsMax`, reserved for the health and metrics listeners. */
 const OPERATORS_CONNECTIONS_MAX = 100;
@@ -95,7 +95,7 @@ export class HttpServer implements ConnectionsOwner {
   readonly #reads: Deadlines;
   readonly #writes: Deadlines;
   #requestsUnderWay = 0;
-  /** Listeners besides the one of node:http. */
+  /** Listening sockets in addition to the node:http server's own. */
   readonly #furtherListeners: NetServer[] = [];
   /** Rules of the connections that are restricted to certain paths. */
   readonly #entrances: WeakMap<Socket, Entrance> = new WeakMap();

@@ -2,11 +2,11 @@
 import type { Peer } from './peer.js';
 
 export interface HttpRequest {
-  /** As sent, in upper case. */
+  /** The HTTP method, in upper case. */
   readonly method: string;
-  /** As sent: percent-encoded, with the query. */
+  /** The raw request path, still percent-encoded and including the query. */
   readonly path: string;
-  /** Lower-case names. */
+  /** Request headers, keyed by lower-case name. */
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
   readonly body: Uint8Array | undefined;
   /** The sender of the request. Undefined in tests and benchmarks that call a handler directly. */

@@ -196,7 +196,7 @@ function callLabels(count: CallCount): CallLabels {
   return labels;
 }
 
-/** Includes codes that have not occurred, as etcd does: alerts need a zero before the first one. */
+/** Also exports zero counts, as etcd does, because alerts need a zero sample before a code first occurs. */
 function handled(count: CallCount): readonly Sample[] {
   const { byCode } = callLabels(count);
   return count.ended.flatMap((value, code) => {

@@ -115,10 +115,10 @@ export class Metrics {
     this.#metrics.push(...metricsOf(CALL_ROWS, () => source));
   }
 
-  /** Begins with the first scrape, because measuring the event loop's lag wakes the process a hundred times a second. */
+  /** Starts collecting process metrics. Deferred to the first scrape, because sampling event loop lag causes 100 wakeups per second. */
   async #collectOfProcess(): Promise<void> {
     collectDefaultMetrics({ register: this.#registry });
-    // Without a measured value, the lowest lag would be the highest number.
+    // Wait for the first lag sample. An empty histogram reports a huge value as its minimum.
     await new Promise((resolve) => setTimeout(resolve, FIRST_LAG_MS));
   }
 

@@ -27,9 +27,9 @@ class Cell {
   readonly route: string;
   readonly method: string;
   readonly labels: Labels;
-  /** Number of requests by status; 0: the client disconnected before the answer. */
+  /** Request counts by HTTP status. Status 0 means that the client disconnected before the response. */
   readonly counts: Map<number, number> = new Map();
-  /** Number of requests by bound, not cumulative; the last bucket is above all bounds. */
+  /** Request counts per histogram bucket, not cumulative. The last bucket is +Inf. */
   readonly buckets: number[] = Array.from({ length: BOUNDS.length + 1 }, () => 0);
   sum = 0;
 
@@ -60,7 +60,7 @@ export class RequestMetrics {
     this.#cells[routeIndex(path) * METHODS.length + methodIndex(method)]?.observe(status, seconds);
   }
 
-  /** Cells that have counted a request. */
+  /** Returns the cells that have recorded at least one request. */
   used(): readonly Cell[] {
     return this.#cells.filter((cell) => cell.counts.size > 0);
   }

@@ -131,7 +131,7 @@ export const RUNTIME_ROWS: readonly MetricRow<ProcessReader>[] = [
 /** Milliseconds for which memory statistics are cached. */
 const READING_MS = 100;
 
-/** Reads the values of a scrape once for all rows. */
+/** Reads the process statistics once per scrape and shares them among all metrics. */
 export class ProcessReader {
   readonly pauses: Pauses = new Pauses();
   #reading: Reading | undefined;

@@ -1,6 +1,6 @@
 /**
- * Metrics that cost nothing between scrapes: each is one row, which reads its values from existing counters when a client asks for them.
- * A scrape has thousands of lines, so the text of labels is cached for as long as their object lives: rows reuse constant label objects.
+ * Metrics computed at scrape time from existing counters, so they cost nothing between scrapes. Each metric is a row in a table. A scrape
+ * has thousands of lines, so formatted labels are cached by object identity, and rows should reuse their label objects.
  */
 import type { HistogramSnapshot } from '@quorate/replica';
 
@@ -25,7 +25,7 @@ export type MetricRow<Source> = readonly [
 /** A metric in Prometheus' text format. */
 export type Metric = () => string;
 
-/** The rows' metrics, which have no samples while `source` returns undefined. */
+/** Creates a metric for each row. The metrics have no samples while `source` returns undefined. */
 export function metricsOf<Source>(
   rows: readonly MetricRow<Source>[],
   source: () => Source | undefined,

@@ -1,6 +1,6 @@
 /**
- * The work inside a member and its durations, under etcd's names. Quorate has no database file behind its store: "commit" metrics show
- * what one turn applies.
+ * Counts and durations of a member's internal work, under etcd's metric names. Quorate has no backend database, so the "commit" metrics
+ * describe the entries applied in one turn of the member's loop.
  */
 import type { HistogramSnapshot, PeerMetrics, WorkMetrics } from '@quorate/replica';
 import { hexId, type MemberReading } from './member.js';

@@ -1,8 +1,8 @@
 /**
- * Groups changes into transactions: no key twice, and within etcd's default limits of operations and bytes.
+ * Groups changes into transactions that have no duplicate keys and fit etcd's default operation and size limits.
  *
- * All changes of a transaction get one revision. Locks and elections belong to the key with the lowest revision, and two equal ones would
- * both win. These keys have leases, so keys with leases share a revision only if they shared one in the source.
+ * All changes in a transaction get the same revision. In a lock or election the key with the lowest revision wins, so a tie would produce
+ * two winners. Such keys always have leases, so leased keys are batched together only if they shared a revision in the source.
  */
 import type { Operation } from '@quorate/client';
 import type { Target } from './target.js';
@@ -21,7 +21,7 @@ export interface Change {
   readonly bytes: number;
   /** Revision in the source. */
   readonly revision: number;
-  /** Whether changes with different revisions in the source need different ones in the target. */
+  /** Whether this change must keep its revision order, and so cannot be batched with changes from other source revisions. */
   readonly isOrdered: boolean;
 }
 
@@ -32,7 +32,7 @@ export class Batch {
   #bytes = 0;
   /** Source revision of the last change. */
   #lastRevision = 0;
-  /** Whether the batch has keys that must not share their revision. */
+  /** Whether the batch contains a change with `isOrdered` set. */
   #isOrdered = false;
   /** Source revision up to which the target is complete once this batch is applied. */
   #revision: number;

@@ -1,16 +1,15 @@
 /**
- * Computes the changes that turn the target into a copy of the source: keys to put, and keys to delete before.
+ * Computes the deletes and puts that turn the target into a copy of the source.
  *
- * Locks and elections belong to the oldest key with a lease under their name. So these keys are created in the same order as in the source.
- * If the target lacks one or has it out of order, because its lease was lost or the source created the key again, that key and all younger
- * ones are created again.
+ * The oldest leased key under a prefix wins a lock or election, so leased keys must be created in source order. A target key can be missing
+ * or out of order if its lease was lost or the source recreated it. That key and all newer leased keys are then recreated.
  */
 export interface SourceKey {
   /** Key in latin1. */
   readonly name: string;
   readonly createRevision: number;
   readonly modRevision: number;
-  /** 0n: no lease. */
+  /** Lease id, or 0n if the key has no lease. */
   readonly lease: bigint;
 }
 
@@ -42,7 +41,7 @@ export class Difference {
     if (!this.#isCopied(key, found)) this.#others.push(key);
   }
 
-  /** Call this after all keys. `leased` is in order of creation, `others` in order of the last change. */
+  /** Returns the difference once all source keys are added. `leased` is sorted by creation revision, `others` by modification revision. */
   finish(): { readonly deleted: Iterable<string>; readonly leased: SourceKey[]; readonly others: SourceKey[] } {
     const leased: SourceKey[] = [];
     let last = { source: 0, target: 0 };
@@ -51,7 +50,7 @@ export class Difference {
       const found = this.#target.get(key.name);
       isInOrder &&= found !== undefined && follows(key, found, last);
       if (!isInOrder || found === undefined) {
-        // The key stays in #target, whose remaining keys are deleted first.
+        // Leave any existing copy in #target, so that the caller deletes the key and then recreates it in the right order.
         leased.push(key);
         continue;
       }

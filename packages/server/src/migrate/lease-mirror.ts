@@ -66,7 +66,7 @@ export class LeaseMirror {
     return attached;
   }
 
-  /** Forgets all leases, so that they are granted again after the target has lost something. */
+  /** Clears the tracked leases, so that they are granted again. Used after the target has lost data. */
   reset(): void {
     this.#leases.clear();
   }

@@ -36,8 +36,8 @@ export interface MigrationOptions {
   readonly source: Client;
   readonly target: Client;
   /**
-   * Whether to accept a non-empty target and delete the keys that the source lacks. A number limits the deletions; `true` limits them to
-   * the source's key count. An empty source is always rejected.
+   * Allows a non-empty target, whose extra keys are deleted. A number sets the maximum deletions; `true` uses the source's key count as the
+   * maximum. An empty source is always rejected.
    */
   readonly replaceTarget: boolean | number;
   /** Called before any key of the target is deleted. */
@@ -48,12 +48,12 @@ export interface MigrationOptions {
   readonly untilSynced: boolean;
   /** Abort this signal to start the cut-over. */
   readonly cutOver: AbortSignal;
-  /** Keys copied per second; 0: no limit. */
+  /** Maximum keys copied per second, or 0 for no limit. */
   readonly keysPerSecond: number;
   readonly onProgress: (progress: Progress) => void;
   /**
-   * Raises the target's revision above the given one and marks all earlier revisions as compacted. A client that continues a watch at the
-   * target then learns that it missed changes, instead of waiting for a revision that is long past or far ahead.
+   * Raises the target's revision above the given revision and marks all earlier ones as compacted. A client that resumes a watch on the
+   * target then gets a compaction error instead of silently missing changes.
    */
   readonly raiseRevision?: (above: number) => Promise<void>;
 }
@@ -88,7 +88,7 @@ export class Migration {
     this.#mustCompare = target.isFilled;
   }
 
-  /** Resolves when the target is verified to be a copy. After a MigrationFailure or ClientError it may run again. */
+  /** Resolves once the target is verified to match the source. Safe to retry after a MigrationFailure or ClientError. */
   static async run(options: MigrationOptions): Promise<MigrationResult> {
     const [from, to] = await Promise.all([options.source.maintenance.status(), options.target.maintenance.status()]);
     if (from.clusterId === to.clusterId) throw new MigrationFailure('source and target are the same cluster');
@@ -222,7 +222,7 @@ export class Migration {
     this.#changes += 1;
   }
 
-  /** Resolves with the source's revision at the cut-over. Undefined: the keys must be compared again. */
+  /** Resolves with the source's revision at the cut-over, or with undefined if the keys must be compared again. */
   async #follow(): Promise<number | undefined> {
     const { source, cutOver, untilSynced } = this.#options;
     const stop = new AbortController();

@@ -1,4 +1,4 @@
-/** Counts what a target would lose, before anything is deleted: source and target are easily mixed up. */
+/** Counts the keys that a migration would delete from the target, as a safeguard against swapping source and target by mistake. */
 import type { Client } from '@quorate/client';
 import { MigrationFailure } from './failure.js';
 
@@ -10,8 +10,8 @@ export interface Replacement {
 }
 
 /**
- * Rejects with a MigrationFailure if the source is empty, or if more than `deletedMax` keys would be deleted. Default: the number of the
- * source's keys.
+ * Rejects with a MigrationFailure if the source is empty or more than `deletedMax` keys would be deleted. `deletedMax` defaults to the
+ * source's key count.
  */
 export async function checkReplacement(
   source: Client,

@@ -23,7 +23,7 @@ export interface Mark {
 export class Target {
   readonly client: Client;
   readonly sourceClusterId: string;
-  /** Whether the target had keys before: from an earlier migration, or to be replaced. They must be compared with the source's. */
+  /** Whether the target already had keys, either its own or from an earlier run. If so, they must be compared with the source. */
   readonly isFilled: boolean;
   #revision: number;
   #markRevision: number;
@@ -38,7 +38,7 @@ export class Target {
     this.#markRevision = markRevision;
   }
 
-  /** `mayReplace` rejects if the target has keys of its own that must stay. */
+  /** Opens the target. If it has keys of its own, calls `mayReplace`, which can reject to protect them. */
   static async open(
     client: Client,
     sourceCluster: bigint,
@@ -66,7 +66,7 @@ export class Target {
     return new Target(client, mark, revision, count > 0);
   }
 
-  /** The target has everything of the source up to this revision. */
+  /** Source revision up to which all changes have been copied. */
   get revision(): number {
     return this.#revision;
   }

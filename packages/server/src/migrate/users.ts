@@ -1,8 +1,6 @@
 /**
- * Copies users and roles from one cluster to another. The API does not expose password hashes, so each new user gets a new password,
- * unless the source tells that it has none.
- *
- * A second run adds what is missing and changes no password.
+ * Copies users and roles between clusters. The API does not expose password hashes, so each copied user gets a new password, except users
+ * known to be passwordless. Running again adds missing entries and leaves existing passwords unchanged.
  */
 import { randomBytes } from 'node:crypto';
 import { type Client, ClientError, type Permission } from '@quorate/client';
@@ -21,7 +19,7 @@ export interface CopiedUsers {
   readonly isEnabled: boolean;
 }
 
-/** `keep` gets each new user's password before the user is added, so that none is lost. */
+/** Calls `keep` with each generated password before adding the user, so that a failure cannot lose a password. */
 export async function copyUsers(
   source: Client,
   target: Client,
@@ -50,7 +48,7 @@ export async function copyUsers(
   return { roles: roles.length, added, withoutPassword, isEnabled };
 }
 
-/** Whether authentication is enabled. etcd 3.4 has no AuthStatus method, but tells it in the answer to a login. */
+/** Whether authentication is enabled. etcd 3.4 has no AuthStatus method, so there the state is inferred from a login attempt. */
 async function asksForUsers(source: Client): Promise<boolean> {
   try {
     return (await source.auth.status()).enabled;
@@ -60,7 +58,7 @@ async function asksForUsers(source: Client): Promise<boolean> {
   }
 }
 
-/** Why a login with an empty password fails; empty if it succeeds. No other call of etcd tells that a user has no password. */
+/** Tries an empty password and returns the error message, or '' on success. This is the only way to detect a passwordless etcd user. */
 async function loginRefusal(source: Client, name: string): Promise<string> {
   try {
     await source.call(SERVICES['etcdserverpb.Auth'].Authenticate, { name });

@@ -9,7 +9,7 @@ export interface Contents {
   readonly hash: string;
 }
 
-/** `revision`: default is the latest one. */
+/** Reads at `revision`, which defaults to the latest revision. */
 export async function contentsOf(client: Client, revision?: number): Promise<Contents> {
   const digest = createHash('sha256');
   const numbers = Buffer.alloc(16);

@@ -1,6 +1,6 @@
 /**
- * QUORATE_REMOVE_ABSENT_AFTER: the leader removes silent members, one at a time, as long as more members than expected are left. Members
- * that never come back would otherwise count towards the majority.
+ * QUORATE_REMOVE_ABSENT_AFTER: the leader removes unresponsive members, one at a time, while the cluster is above its expected size.
+ * Members that never return would otherwise still count towards the quorum size.
  *
  *     expected 3, members node1 to node4, node4 is silent     remove node4
  *     expected 3, members node1 to node3, node3 is silent     wait for node3
@@ -74,7 +74,7 @@ export class AbsentMembers {
       )
       .finally(() => {
         this.#isRemoving = false;
-        // The next attempt must wait for `afterMs` again.
+        // Reset the member's timer, so that the removal is retried only after another `afterMs`.
         this.#heard.delete(absent.id);
       });
   }

@@ -4,11 +4,11 @@ import type { EtcdSettings } from '../etcd/settings.js';
 import type { TlsPlan } from '../tls/plan.js';
 
 export interface EtcdOptions {
-  /** host:port of further interfaces for clients, besides SERVER_ADDRESS. */
+  /** Client listen addresses (host:port) in addition to SERVER_ADDRESS. */
   readonly clientAddresses: readonly string[];
   /** host:port of interfaces that serve health and metrics only. */
   readonly metricsAddresses: readonly string[];
-  /** host:port of further interfaces for members, besides SERVICE_RAFT_ADDR. */
+  /** Peer listen addresses (host:port) in addition to SERVICE_RAFT_ADDR. */
   readonly peerAddresses: readonly string[];
   readonly settings: Omit<EtcdSettings, 'electionMs'>;
   /** Overrides the TLS settings in Config. */

@@ -1,18 +1,18 @@
 /**
- * Founding without a designated founder: with `QUORATE_EXPECT=3`, members with the same settings find each other and found the cluster
- * together.
+ * Bootstraps a cluster without a designated founder. With `QUORATE_EXPECT=3`, three identically configured members discover each other
+ * and create the cluster together.
  *
  * Founders are the first QUORATE_EXPECT addresses of SERVICE_RAFT_JOIN_ADDR; this member's own address is added if it is missing. Each
  * founder collects names and peer addresses of all founders, so that all write the same first entries (docs/decisions/0010). All other
  * members join.
  *
  *     node1 asks node2 and node3:   node2 is empty, node3 does not answer     wait: node3 may belong to a cluster
- *                                   node2 and node3 are empty                 found the cluster of all three
+ *                                   node2 and node3 are empty                 create a cluster of all three
  *                                   node3 belongs to a cluster                join it
  *
- * The cluster's id is computed from the founders' instances, random values in their data folders. So each founding makes a new cluster, and
- * a member that has lost its folder is no founder any more. A founder that was interrupted gets the list from one that was faster. Once the
- * cluster exists, a majority of its members is enough.
+ * The cluster id is derived from random instance ids in the founders' data folders. So every bootstrap creates a distinct cluster, and a
+ * member that lost its folder no longer counts as a founder. An interrupted founder fetches the founder list from a peer that finished.
+ * Once the cluster exists, only a majority of its members needs to be up.
  */
 import type { StaticCluster } from '@quorate/replica';
 import type { Answer } from './founding-quorum.js';
@@ -21,7 +21,7 @@ import type { Answer } from './founding-quorum.js';
 export interface Founder {
   readonly name: string;
   readonly peerAddress: string;
-  /** Random value in its data folder. */
+  /** Random id stored in the founder's data folder. */
   readonly instance: string;
 }
 
@@ -51,7 +51,7 @@ export class ExpectedMembers {
   learn(answers: readonly FounderAnswer[]): readonly Founder[] | undefined {
     const { instance } = this.#self;
     const written = answers.find(({ founders }) => founders?.some((founder) => founder.instance === instance));
-    // Adopt an existing list that includes this member. This is safe: its folder is still empty, so it has never voted.
+    // Adopt an existing founder list that includes this member. This is safe because a member with an empty folder has never voted.
     if (written !== undefined) return written.founders;
     for (const [position, { kind, founder }] of answers.entries()) {
       if (kind === 'self') this.#known.set(position, this.#self);
@@ -77,7 +77,7 @@ export function together(founders: readonly Founder[]): StaticCluster {
   return { token: `quorate ${instances.join(' ')}`, members, state: 'new' };
 }
 
-/** Checks a list of founders from another member or a file. Undefined: it is invalid. */
+/** Validates a founder list from another member or a file. Returns undefined if the list is invalid. */
 export function readFounders(given: unknown): readonly Founder[] | undefined {
   if (!Array.isArray(given)) return undefined;
   const founders = given.map(readFounder);

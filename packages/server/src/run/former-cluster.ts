@@ -16,7 +16,7 @@ export interface FormerClusterOptions {
   readonly addresses: readonly string[];
   readonly access: MemberAccess;
   readonly log: Log;
-  /** Receives the reason why this member should serve no clients, or undefined when there is none. */
+  /** Called with the reason why this member should stop serving clients, or with undefined if there is no conflict. */
   readonly claimed: (reason: string | undefined) => void;
 }
 
@@ -33,7 +33,7 @@ export class FormerCluster {
     this.#options = options;
   }
 
-  /** Asks now and every ROUND_MS until close(). */
+  /** Polls the other members immediately and then every ROUND_MS until close(). */
   watch(): void {
     if (this.#isOver || this.#options.addresses.length === 0) return;
     void this.#look().finally(() => {

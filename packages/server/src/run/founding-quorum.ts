@@ -1,10 +1,10 @@
 /**
- * Decides whether a member may found a cluster, from one round of answers of all join addresses.
+ * Decides whether this member may create a cluster, based on one round of responses from the join addresses.
  *
- * A founder that lost its data folder looks like one that starts for the first time, so silence proves nothing. Acknowledged writes are on
- * a majority of the members: if a majority belongs to no cluster, no cluster exists.
+ * A member cannot tell a first start from a lost data folder, and unreachable peers may belong to an existing cluster. Acknowledged writes
+ * are stored on a majority, so creating a cluster is safe if a majority of the members report that they are empty.
  *
- *     3 members, this one and node2 are empty, node3 is down     found
+ *     3 members, this one and node2 are empty, node3 is down     create the cluster
  *     3 members, this one is empty, node2 and node3 are down     unknown: both may belong to a cluster
  */
 
@@ -16,10 +16,10 @@ export type Answer =
   | 'empty'
   /** Connection refused. */
   | 'absent'
-  /** No route, no answer in time, or a member that still reads its folder. A cluster may exist there. */
+  /** The member is unreachable, timed out or is still loading its data, so it may belong to a cluster. */
   | 'unclear';
 
-/** `unknown`: too few members answered. `wait`: a member that may belong to a cluster has not said so yet. */
+/** Whether to create a cluster: yes (`found`), too few members responded (`unknown`), or a member's state is still unclear (`wait`). */
 export type FounderVerdict = 'found' | 'unknown' | 'wait';
 
 export function judgeFounder(answers: readonly Answer[]): FounderVerdict {

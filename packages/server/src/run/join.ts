@@ -1,9 +1,9 @@
 /**
- * Joins a cluster with an empty folder: asks each join address in turn (`POST /register-follower`), with growing pauses, until a member
- * accepts or the time is over.
+ * Joins a new member to a cluster. Tries each join address in turn (`POST /register-follower`), with backoff, until a member accepts or the
+ * timeout expires.
  *
- * Members that may found a cluster ask too, because two clusters can never be merged. Each round of answers is judged: for a designated
- * founder in founding-quorum.ts, for members that found together in expected-members.ts.
+ * Even a member that may create a cluster tries to join first, because two clusters can never be merged. After each round,
+ * founding-quorum.ts (single founder) or expected-members.ts (several founders) decides whether to create the cluster.
  */
 import type { JoinRequest, JoinResult, NewCluster } from '@quorate/replica';
 import { JOIN_TOKEN_HEADER } from '../http-api/admission.js';
@@ -23,13 +23,13 @@ import type { Log } from './log.js';
 
 export interface JoinOptions {
   readonly addresses: readonly string[];
-  /** Whether this member may found a cluster if there is none. */
+  /** Whether this member may create a new cluster if it finds no cluster to join. */
   readonly found: boolean;
-  /** Number of members that found the cluster together. They wait for each other without a time limit. */
+  /** Number of members that bootstrap the cluster together. They wait for each other indefinitely. */
   readonly expect?: number | undefined;
-  /** Gets the founders before the cluster is founded, so that they can be stored. */
+  /** Called before the cluster is created, so that the caller can persist the founder list. */
   readonly founding?: (founders: readonly Founder[]) => void;
-  /** Milliseconds that a founder waits for unreachable members before it founds a cluster alone. */
+  /** Milliseconds to wait for unreachable members before creating a single-member cluster. */
   readonly waitForOthersMs?: number;
   /** Overall timeout for joining, in milliseconds. Ignored if `expect` is above 1. */
   readonly timeoutMs: number;
@@ -68,7 +68,7 @@ export class JoinError extends Error {
 type Attempt =
   | { readonly kind: 'joined'; readonly result: JoinResult }
   | (FounderAnswer & { readonly reason: string })
-  /** Another attempt would not help. */
+  /** Retrying would not help. */
   | { readonly kind: 'refused'; readonly reason: string };
 
 /** Resolves when the member may open. Rejects with a JoinError, or with the signal's reason. */
@@ -106,7 +106,7 @@ export async function joinCluster(request: JoinRequest, options: JoinOptions): P
   }
 }
 
-/** How to found the cluster, or why this member waits. `isDoubtful`: members that did not answer may belong to a cluster. */
+/** The cluster to create, or the reason to keep waiting. `isDoubtful` is set if unreachable members might already form a cluster. */
 type Verdict = (NewCluster & { readonly isDoubtful?: boolean }) | string;
 
 /** The number of founders to wait for, or undefined if only this member is expected. */

@@ -115,7 +115,7 @@ export class LineOutput {
     return this.#isCutOff ? LINE_BREAK : (this.#waiting[0] ?? LINE_BREAK);
   }
 
-  /** Handles the result of a write. False: the write must be repeated later. */
+  /** Handles the result of a write. Returns false if the write must be retried later. */
   #takeResult(error: NodeJS.ErrnoException | null, written: number): boolean {
     if (error?.code === 'EAGAIN') return false;
     const [line = LINE_BREAK] = this.#waiting;
@@ -173,9 +173,7 @@ function isPipeOrSocket(): boolean {
   return stats.isFIFO() || stats.isSocket();
 }
 
-/**
- * Opens a second descriptor, so that other processes with the same terminal or pipe keep their blocking mode. Undefined: not possible here.
- */
+/** Reopens standard error as non-blocking, without affecting other processes on the same terminal or pipe. Returns undefined on failure. */
 function openAgain(isTerminal: boolean): number | undefined {
   const path = process.platform === 'linux' ? `/proc/self/fd/${STANDARD_ERROR}` : isTerminal ? '/dev/tty' : undefined;
   if (path === undefined) return undefined;

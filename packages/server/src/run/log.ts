@@ -12,7 +12,7 @@ export interface LogOptions {
   readonly format: LogFormat;
   /** Fields of every line, such as the member's name. */
   readonly bindings?: Readonly<Record<string, unknown>>;
-  /** Gets whole lines. Default: standard error. */
+  /** Destination for complete log lines. Default: standard error. */
   readonly write?: (line: string) => void;
 }
 

@@ -33,11 +33,11 @@ export interface WatchOptions {
   readonly peerAddress: string;
   readonly access?: MemberAccess;
   readonly nowMs?: () => number;
-  /** Returns the status of the member at an HTTP address. Undefined: no answer. */
+  /** Fetches the status of the member at an HTTP address. Resolves with undefined if the member does not respond. */
   readonly ask?: (address: string) => Promise<MemberStatus | undefined>;
 }
 
-/** Counters at one check. */
+/** Counter values sampled during one check. */
 interface Sight {
   readonly atMs: number;
   readonly received: Readonly<Record<number, number>>;
@@ -137,7 +137,7 @@ export class MemberWatch {
   async #explain(status: MemberStatus, since: Sight, sight: Sight): Promise<void> {
     const previous = this.#last?.received;
     const answers = await Promise.all(othersOf(status).map(({ clientAddress }) => this.#ask(clientAddress)));
-    // A leader was elected while the other members answered.
+    // Skip the warning if a leader was elected while the status requests were in flight.
     if (this.#leaderlessSince !== since) return;
     const led = answers.find((answer) => answer !== undefined && answer.leaderId !== 0);
     if (led !== undefined) {
@@ -201,7 +201,7 @@ function isMajority(count: number, members: readonly MemberInfo[]): boolean {
   return count > members.filter(({ voter }) => voter).length / 2;
 }
 
-/** Mean duration of a sync between two checks. Undefined: there was none. */
+/** Mean disk sync duration between two checks, or undefined if there were no syncs. */
 function meanMs(before: HistogramSnapshot, after: HistogramSnapshot): number | undefined {
   const count = (after.cumulative.at(-1) ?? 0) - (before.cumulative.at(-1) ?? 0);
   return count === 0 ? undefined : Math.round((1000 * (after.sum - before.sum)) / count);

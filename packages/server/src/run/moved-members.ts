@@ -1,6 +1,6 @@
 /**
- * Finds the present addresses of members through the join addresses, for members that moved while this one was down. The member decides when
- * to ask (peer-finder.ts of @quorate/replica).
+ * Queries the join addresses to locate peers whose addresses changed while this member was down. peer-finder.ts in @quorate/replica decides
+ * when to run the query.
  */
 import type { MemberPlace } from '@quorate/replica';
 import type { MemberAccess } from '../http-api/member-status.js';

@@ -1,15 +1,15 @@
 /**
- * QUORATE_REJOIN: a removed member that starts again joins its cluster with an empty folder.
+ * QUORATE_REJOIN: when a removed member restarts, it rejoins the cluster with an empty data folder.
  *
- * This is for orchestrators that start members without knowing who was removed: Kubernetes starts a pod again on its old volume after
- * scaling down and up. The old folder is kept under another name until the next time.
+ * This helps orchestrators that are unaware of removals: after scaling down and up, Kubernetes restarts a pod on its old volume. The old
+ * folder is renamed and kept until the next rejoin.
  */
 import { renameSync, rmSync } from 'node:fs';
 import type { Log } from './log.js';
 
 /** How one run of a member ended. */
 export interface Ending {
-  /** Undefined: the member was asked to stop. */
+  /** The error that stopped the member, or undefined after a requested shutdown. */
   readonly error: Error | undefined;
   readonly wasReady: boolean;
 }

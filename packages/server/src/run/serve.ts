@@ -2,8 +2,8 @@
  * Starts and stops a server: HTTP API, member, metrics. HTTP listens first, so that probes get answers (`/livez` succeeds, `/readyz` fails)
  * while the member reads its log or looks for its cluster.
  *
- * A stop takes at most SERVER_SHUTDOWN_TIMEOUT. First `/readyz` fails, and no new connections are accepted. Then requests under way are
- * finished, for at most half of the time. At last the member hands over leadership and stops, which answers the requests that are left.
+ * Shutdown takes at most SERVER_SHUTDOWN_TIMEOUT. First the server fails `/readyz` and stops accepting connections. Requests in flight then
+ * get up to half of the timeout to finish. Finally the member transfers leadership and stops, answering any remaining requests.
  */
 import type { JoinRequest, JoinResult, Member, NewCluster, OpenOptions, PeerOptions } from '@quorate/replica';
 import { errorFields } from '../common/error-fields.js';
@@ -40,14 +40,14 @@ type GivenOption =
   | 'onFault'
   | 'signal';
 
-/** Options of the member, and whether it may found a cluster. */
+/** The member's options, plus whether it may create a new cluster. */
 export interface OpenMemberOptions
   extends Omit<OpenOptions, 'join' | GivenOption>,
     Required<Pick<OpenOptions, GivenOption>> {
   readonly peer: PeerOptions & { readonly advertise: string };
-  /** Whether a member with an empty folder may found a cluster. With `join`, the result of `join` decides. */
+  /** Whether a member with an empty folder may create a cluster. If `join` is set, its result decides instead. */
   readonly found: boolean;
-  /** Called only for an empty folder. Undefined: there are no join addresses. */
+  /** Called to join a cluster if the data folder is empty. Undefined if no join addresses are configured. */
   readonly join: ((request: JoinRequest) => Promise<JoinResult | NewCluster>) | undefined;
   readonly log: Log;
   /** @deprecated A copy of the quota and of the options set by etcd's flags, for callers that merge them into their own options. */
@@ -219,7 +219,7 @@ async function openMember(
     join: addresses.length > 0 ? join : undefined,
     locate: (clusterId) => locateMembers(addresses, clusterId, { security, token }),
     ...(tls.members && { tls: tls.members.options }),
-    // Advertise https only when TLS is required. Clients take endpoints from the member list, and until then some may not support TLS.
+    // Advertise https only if TLS is mandatory. While TLS is optional, clients that read endpoints from the member list may not support it.
     ...(tls.isRequired && { clientUrls: etcdOptions?.member.clientUrls ?? [`https://${clientAddress}`] }),
     log,
     onFault,
@@ -239,7 +239,7 @@ function announceReady(member: Member, log: Log): void {
   );
 }
 
-/** Time in which answers carry `connection: close` before idle connections are closed. */
+/** Grace period at shutdown, during which responses carry `connection: close`. Idle connections are closed afterwards. */
 const LINGER_MS = 100;
 
 interface Interfaces {

@@ -12,7 +12,7 @@ export interface TraceSink {
 
 type Level = 'debug' | 'info' | 'warn' | 'error';
 
-/** Events above the level `debug`. */
+/** Log levels of the events that are logged above `debug`. */
 const LEVELS: ReadonlyMap<string, Level> = new Map<TraceEventName, Level>([
   ['recovered', 'info'],
   ['role', 'info'],

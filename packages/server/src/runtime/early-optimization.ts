@@ -1,9 +1,9 @@
 /**
- * Makes V8 optimize functions after a quarter to a third of the usual calls.
+ * Lowers V8's optimization threshold to between a quarter and a third of its default.
  *
- * V8 waits long because most programs soon stop calling a function. A server keeps calling its functions, but many run once per turn
- * instead of once per request. With one client it takes long until the last one is compiled, and until then the compiler competes with
- * requests for the processors. See docs/decisions/0011-garbage-collector.md.
+ * The default suits programs whose functions are hot only briefly. Many server functions run once per turn rather than per request, so with
+ * a single client warm-up is slow, and the compiler competes with requests for CPU throughout. See
+ * docs/decisions/0011-garbage-collector.md.
  */
 import { setFlagsFromString } from 'node:v8';
 import { isFlagGiven } from './v8-flags.js';

@@ -1,10 +1,9 @@
 /**
  * Lets a small heap grow further before V8 collects its old generation.
  *
- * V8 allows growth by a share of the objects that survived the last collection. In a server with few keys, few objects survive, because
- * values, versions and the log are arrays outside of the heap. A few megabytes of new values then start a full collection several times a
- * second, which frees nothing and delays requests. A small heap may therefore grow by GROWTH_BYTES; for a large heap V8's own share is
- * enough. See docs/decisions/0011-garbage-collector.md.
+ * V8 sets the next collection threshold in proportion to the live heap. With few keys the live heap is tiny, because values, versions and
+ * the log are stored off-heap. A few megabytes of writes then trigger a useless full collection, several times a second, which delays
+ * requests. So small heaps may grow by GROWTH_BYTES, while large heaps keep V8's default. See docs/decisions/0011-garbage-collector.md.
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { memoryThere } from '@quorate/replica/internal';

@@ -19,7 +19,7 @@ export function serverProblem(versions: Readonly<Record<string, string | undefin
     : `a server does not run on Bun (this is ${versions['bun']}), whose node:http would carry out requests twice: start it with Node.js or Deno`;
 }
 
-/** Ends the process with one sentence if Node.js is too old. */
+/** Exits with a one-line error if Node.js is too old. */
 export function requireNodeVersion(): void {
   const problem = versionProblem(process.versions.node);
   if (problem === undefined) return;

@@ -1,4 +1,4 @@
-/** How a process calls a server over HTTP with TLS. */
+/** TLS settings for outgoing HTTP requests. */
 import { isIP, type Socket } from 'node:net';
 import { type ConnectionOptions, connect } from 'node:tls';
 

@@ -1,4 +1,4 @@
-/** The TLS of a server's two ports, as its settings describe it. */
+/** Derives the TLS configuration of the client and peer ports from the settings. */
 import path from 'node:path';
 import type { TlsOptions } from '@quorate/replica';
 import type { Config } from '../config/settings.js';
@@ -17,9 +17,9 @@ export interface AddressOffer {
 }
 
 export interface TlsPlan {
-  /** Undefined: clients connect without TLS. */
+  /** TLS configuration of the client port, or undefined for plaintext. */
   readonly clients: ClientPort | undefined;
-  /** Undefined: members connect without TLS. */
+  /** TLS configuration of the peer port, or undefined for plaintext. */
   readonly members: TlsOptions | undefined;
   /** Protocols accepted on each client host:port. By default, `clients.plain` applies to all addresses. */
   readonly offers?: ReadonlyMap<string, AddressOffer>;

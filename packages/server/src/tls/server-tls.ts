@@ -1,4 +1,4 @@
-/** The certificates of a running server: those of its two ports, and those with which it calls other members over HTTP. */
+/** Manages a running server's certificates for the client port, the peer port and outgoing HTTP requests to other members. */
 import path from 'node:path';
 import {
   type Expiry,
@@ -27,7 +27,7 @@ export interface ServerTlsOptions {
   readonly onRefused: TlsAcceptorOptions['onRefused'];
 }
 
-/** Maximum number of handshakes of clients at the same time: about 60 ms of work for the main thread. */
+/** Maximum concurrent client handshakes. This many take about 60 ms on the main thread. */
 const HANDSHAKES_MAX = 32;
 
 export class ServerTls {
@@ -72,7 +72,7 @@ export class ServerTls {
     return this.#port !== undefined && this.#port.plain !== 'allowed';
   }
 
-  /** Undefined: clients connect without TLS. */
+  /** Undefined if the client port does not use TLS. */
   get http(): HttpTlsOptions | undefined {
     const [port, credentials, members] = [this.#port, this.clients, this.members];
     if (port === undefined || credentials === undefined) return undefined;
@@ -90,7 +90,7 @@ export class ServerTls {
     return { serves, tls: true, servesPlainly: plain === 'probes' ? this.#options.isProbe : () => false };
   }
 
-  /** How this server calls others over HTTP. Undefined: without TLS. */
+  /** TLS settings for HTTP requests to other members, or undefined for plaintext. */
   get calls(): CallSecurity | undefined {
     const { clients, members } = this;
     if (clients === undefined) return undefined;
