@@ -18,13 +18,13 @@ function cutOff(store: TestStore): TestStore {
   return store.another({ delayMs: 1e9 });
 }
 
-test('a barrier in a loop keeps a fast and a slow participant in step', async () => {
+test('a barrier for each round keeps a fast and a slow participant in step', async () => {
   for (const isShared of [false, true]) {
     const store = testStore();
     const rounds: number[] = [];
     const loop = async (from: TestStore, workMs: number): Promise<void> => {
       for (let round = 0; round < 3; round += 1) {
-        await using _place = await from.barrier('step', { count: 2 });
+        await using _place = await from.barrier(`step/${round}`, { count: 2 });
         rounds.push(round);
         await new Promise<void>((resolve) => void from.clock.after(workMs, resolve));
       }

@@ -1,4 +1,4 @@
-/** Typed values: initial values, what update() preserves, and values that JSON cannot hold. */
+/** Typed values: initial values, update() with schemas, and values that JSON cannot hold. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Schema } from '@quorate/recipes';
@@ -43,64 +43,40 @@ test('an initial value is an output of its schema', async () => {
   const timed = store.value('v', z.object({ t: seconds, n }), { initial: { t: 5000, n: 0 } });
   await assert.rejects(
     timed.update((old) => ({ ...old, n: 1 })),
-    /t is not stored yet/,
+    /transform t a second time/,
   );
   assert.deepEqual(await timed.update(({ t }) => ({ t: t / 1000, n: 1 })), { t: 5000, n: 1 });
 });
 
-test('update keeps the stored form of untouched and unknown fields', async () => {
-  const fields: readonly (readonly [z.ZodType, unknown])[] = [
-    [seconds, 5],
-    [z.string().transform(BigInt), '5'],
-    [z.string().transform((text) => text.split(',')), 'a,b'],
-    [z.array(n).transform((list) => new Set(list)), [1]],
-    [z.array(seconds).transform((list) => list.toSorted((a, b) => a - b)), [3, 1]],
-    [z.coerce.date(), '2030-01-01'],
-    [z.enum(['a']).catch('a'), 'newer'],
-    [z.object({ t: seconds }), { t: 1, newer: 2 }],
-    [z.object({ a: n }).transform(({ a }) => ({ b: a })), { a: 1 }],
-  ];
-  for (const [field, value] of fields) {
-    const stored = { field: value, n: 0, newer: true };
-    assert.deepEqual(await updated(z.object({ field, n }), stored, (old) => ({ ...old, n: 1 })), { ...stored, n: 1 });
-  }
-});
-
-test('update follows array elements that are moved, copied or removed', async () => {
-  const schema = z.array(z.object({ id: n, t: seconds, n }));
-  const [a, b, c] = [1, 2, 3].map((id) => ({ id, t: 5, n: 0, newer: id }));
-  assert.deepEqual(await updated(schema, [a, b, c], (old) => old.slice(1).toReversed()), [c, b]);
-  const copied = await updated(schema, [a, b], (old) => old.toReversed().map((item) => ({ ...item, n: 1 })));
-  assert.deepEqual(
-    copied,
-    [b, a].map((item) => ({ ...item, n: 1 })),
-  );
-  assert.deepEqual(await updated(z.array(seconds), [1, 2], (old) => [3, ...old]), [3, 1, 2]);
-});
-
-test('update works with defaults, removals, and schemas that sort, derive or migrate', async () => {
-  const defaults = z.object({ n: n.default(1), d: n.default(7), t: seconds.prefault(5), gone: n.optional() });
-  assert.deepEqual(await updated(defaults, { gone: 1 }, (old) => ({ d: old.d, t: old.t, n: old.n + 1 })), {
-    n: 2,
-    d: 7,
-  });
-  assert.deepEqual(
-    await updated(
-      z.array(n).transform((list) => list.toSorted((a, b) => a - b)),
-      [3, 1],
-      (old) => [old[1], 0],
-    ),
-    [3, 0],
-  );
-  const derived = z.object({ n }).transform((old) => ({ ...old, twice: 2 * old.n }));
-  assert.equal(derived.parse(await updated(derived, { n: 1 }, (old) => ({ ...old, n: 2 }))).twice, 4);
-  const first = z.object({ v: z.literal(1), t: seconds }).transform(({ t }) => ({ v: 2, t }));
-  const versions = z.union([first, z.object({ v: z.literal(2), t: n })]);
-  assert.deepEqual(await updated(versions, { v: 1, t: 5 }, (old) => ({ ...old, t: old.t + 1 })), { v: 2, t: 5001 });
+test('update refuses to transform a copied field again, at any depth', async () => {
+  const schema = z.object({ list: z.array(z.object({ t: seconds })), n });
+  const stored = { list: [{ t: 5 }], n: 0 };
   await assert.rejects(
-    updated(defaults, {}, (old) => ({ ...old, n: 'x' })),
+    updated(schema, stored, (old) => ({ ...old, n: 1 })),
+    /transform list\.0\.t a second time/,
+  );
+  await assert.rejects(
+    updated(schema, stored, (old) => Object.assign(old, { n: 1 })),
     INVALID,
   );
+  const converted = await updated(schema, stored, ({ list }) => ({
+    list: list.map(({ t }) => ({ t: t / 1000 })),
+    n: 1,
+  }));
+  assert.deepEqual(converted, { ...stored, n: 1 });
+});
+
+test('update stores what its callback returns, with schemas that fill in, derive or keep fields', async () => {
+  let reads = 0;
+  const cases: readonly (readonly [Schema<unknown, object>, object])[] = [
+    [z.object({ n, d: n.default(7) }), { d: 7 }],
+    [z.object({ n }).transform((old) => ({ ...old, twice: 2 * old.n })), { twice: 2 }],
+    [z.object({ n }).transform((old) => ({ ...old, read: reads++ })), { read: 0 }],
+    [z.looseObject({ n }), { newer: true }],
+  ];
+  for (const [schema, others] of cases) {
+    assert.deepEqual(await updated(schema, { n: 1, newer: true }, (old) => ({ ...old, n: 2 })), { n: 2, ...others });
+  }
 });
 
 test('a repeated update does not call its callback', async () => {

@@ -2,7 +2,7 @@
 import { tagOf } from './json.js';
 
 /** Whether the value is an object literal, from any realm, or has no prototype. */
-export function isPlain(value: unknown): value is Record<string, unknown> {
+function isPlain(value: unknown): value is Record<string, unknown> {
   if (tagOf(value) !== 'Object') return false;
   const prototype: unknown = Object.getPrototypeOf(value);
   return prototype === null || Object.getPrototypeOf(prototype) === null;

@@ -2,8 +2,7 @@
 import { type Bytes, textOf } from '../arguments/kinds.js';
 import { invalid, StoreError } from '../common/errors.js';
 import { jsonOf } from '../common/json.js';
-import { Origins } from './value-origins.js';
-import { rewritten } from './value-rewrite.js';
+import { transformedTwice } from './double-transform.js';
 
 /** Turns values into bytes and back. */
 export interface Codec<Input, Output> {
@@ -13,8 +12,8 @@ export interface Codec<Input, Output> {
   absent?(): Promise<Output | undefined>;
   /** Validates an already decoded value, where possible. Rejects if decode() could never return `value`. */
   checkOutput?(value: unknown): Promise<void>;
-  /** Returns an encoder for updates to `old`. Fields that an update leaves unchanged keep their original encoding from `stored`. */
-  rewriter?(stored: Uint8Array | undefined, old: unknown): (value: unknown) => Promise<Bytes>;
+  /** Rejects if `next`, the encoded result of an update, would change a field that the update has copied from `old`. */
+  checkUpdate?(old: unknown, next: Bytes): Promise<void>;
 }
 
 type SchemaResult<Output> =
@@ -80,9 +79,12 @@ export function checkedBy<Input, Output>(schema: Schema<Input, Output>): Codec<I
         if (acceptsItsOutput(schema)) throw error;
       }
     },
-    rewriter: (stored, old) => {
-      const origins = new Origins(stored && parsed(stored), old);
-      return (value) => rewritten(origins.draftOf(value), (json) => check(JSON.parse(json)));
+    checkUpdate: async (old, next) => {
+      const path = await transformedTwice(old, String(next), (json) => check(JSON.parse(json)));
+      if (path === undefined) return;
+      throw invalid(
+        `the schema would transform ${path.join('.') || 'the value'} a second time: return it as put() takes it`,
+      );
     },
     absent: async () => {
       const result = await schema['~standard'].validate(undefined);

@@ -82,8 +82,8 @@ export class Value<Input, Output = Input, Absent = undefined> {
    * Atomically replaces the value with `change(old)`, calling `change` again after a conflicting write. Returns the written value, or the
    * key's current value if `once` is set. Rejects if the key does not exist and has no initial value.
    *
-   * With a schema, `old` is the schema's output, and the fields that you change are its input. Fields that you return unchanged, and stored
-   * fields that the schema does not know, keep their stored form.
+   * With a schema, `change` gets what get() returns, and must return what put() takes: convert transformed fields back. The result replaces
+   * the whole value, so fields that the schema strips are lost; `z.looseObject()` keeps them.
    *
    * If an update with the same `once` has already succeeded, `change` is not called.
    */
@@ -98,14 +98,14 @@ export class Value<Input, Output = Input, Absent = undefined> {
       // Read the `once` marker after the value. Otherwise `change` could be called on a value that already includes this update.
       const marker = markerKey === undefined ? undefined : await this.#store.kv.get(markerKey, left());
       if (marker !== undefined) return await this.#repeated(marker.createRevision, left);
-      // A schema may return the same default object every time, and `change` may mutate it.
-      const old = copyOf(await this.#read(found));
+      const old = await this.#read(found);
       if (old === undefined) {
         const advice = 'put a first value, or pass { initial } where you make the value';
         throw new StoreError('invalid', 'invalid', `${textOf(this.#key)} does not exist: ${advice}`);
       }
-      const encode = this.#codec.rewriter?.(found?.value, old) ?? ((value: Input) => this.#codec.encode(value));
-      const next = await encode(await make(old));
+      // A schema may return the same default object every time, and `change` may mutate it.
+      const next = await this.#codec.encode(await make(copyOf(old)));
+      await this.#codec.checkUpdate?.(old, next);
       const { succeeded } = await this.#store.kv.compareAndSet(this.#key, found?.modRevision ?? 0, next, {
         ...options,
         ...left(),

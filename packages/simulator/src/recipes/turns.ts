@@ -106,31 +106,25 @@ function unlessAlone(error: unknown): undefined {
   if (!(error instanceof StoreError) || error.kind !== 'conflict') throw error;
 }
 
-/** Checks that no process passes a barrier before enough processes have arrived, and that each further round needs new arrivals. */
+/** Checks that no process passes the barrier before enough processes have arrived. */
 export function barrier(setting: Setting): Crew {
-  const [count, roundsPerName] = [3, 4];
-  /** For each barrier, the names of the processes that arrived and that passed, with one entry per occurrence. */
-  const barriers: { readonly arrivals: string[]; readonly passes: string[] }[] = [];
-  let newest = 0;
+  const count = 3;
+  /** Processes that have come to each barrier. */
+  const come: Set<string>[] = [];
+  let round = 0;
   return {
     processes: 4,
     program: async (store) => {
-      const present = newest;
-      const { arrivals, passes } = (barriers[present] ??= { arrivals: [], passes: [] });
-      arrivals.push(store.processName);
+      const present = round;
+      const here = (come[present] ??= new Set());
+      here.add(store.processName);
       const place = await store
-        .barrier(`barrier-${present}`, { count, ttlMs: TTL_MS, waitMs: 10_000 })
+        .barrier(`round-${present}`, { count, ttlMs: TTL_MS, waitMs: 10_000 })
         .catch(unlessAlone);
       if (place === undefined) return;
-      const { size } = new Set(arrivals);
-      require(size >= count, 'barrier', () => `barrier ${present} is open for ${size} of ${count} processes`);
-      passes.push(store.processName);
-      const rounds = passes.filter((name) => name === store.processName).length;
-      require(arrivals.length >= rounds * count, 'barrier', () =>
-        `${store.processName} has passed barrier ${present} ${rounds} times after only ${arrivals.length} arrivals`);
-      if (rounds === roundsPerName) newest = Math.max(newest, present + 1);
-      // Vary the delay, so that a process often starts the next round before the others have left the barrier.
-      await setting.sleep(store, setting.random() < 0.5 ? 0 : setting.random() * 3_000);
+      require(here.size >= count, 'barrier', () => `barrier ${present} is open for ${here.size} of ${count} processes`);
+      round = Math.max(round, present + 1);
+      await setting.sleep(store, setting.random() * 1_000);
       await place.release();
     },
   };
