@@ -83,6 +83,9 @@ export const authOptions: Check<AuthOptions> = secret('an object with rootPasswo
   if (new Set(['root', ...users.map((one) => one.name)]).size <= users.length) {
     throw invalidArgument(`${name}.users has a name twice, or has root, which rootPassword declares`);
   }
+  if (new Set(roles.map((one) => one.name)).size < roles.length) {
+    throw invalidArgument(`${name}.roles has a name twice`);
+  }
   const declared = listOf(oneOf('root', ...roles.map((one) => one.name)), 'a list of names');
   for (const [at, one] of users.entries()) declared(`${name}.users[${at}].roles`, one.roles ?? []);
   return checked;

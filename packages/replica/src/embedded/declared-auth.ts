@@ -9,10 +9,23 @@ import type { AuthOptions, AuthUser } from '../arguments/auth-options.js';
 import { directDoor } from '../arguments/door.js';
 import { invalidArgument } from '../arguments/kinds.js';
 import { toKey } from '../member/key-value.js';
-import { MemberAuth } from './member-auth.js';
+import { MemberAuth, rangeOf } from './member-auth.js';
 
 const RETRY_MS = 100;
+/** The first cluster version that supports authentication. */
+const AUTH_VERSION = 3;
 const TRANSIENT: ReadonlySet<string> = new Set(['no-leader', 'not-leader', 'outcome-unknown', 'timeout', 'busy']);
+
+/** Rejects a role that lists the same keys twice, in any notation: the second grant would replace the first. */
+export function checkRanges({ roles = [] }: AuthOptions): void {
+  for (const [at, { permissions }] of roles.entries()) {
+    if (new Set(permissions.map((keys) => JSON.stringify(rangeOf(keys)))).size < permissions.length) {
+      throw invalidArgument(
+        `auth.roles[${at}].permissions has the same keys twice: use readwrite to grant both rights`,
+      );
+    }
+  }
+}
 
 /**
  * Applies the declared users and roles. Waits for a quorum indefinitely, unless the member stops.
@@ -21,14 +34,18 @@ const TRANSIENT: ReadonlySet<string> = new Set(['no-leader', 'not-leader', 'outc
 export async function declareAuth(member: Member, options: AuthOptions, versionWaitMs: number): Promise<void> {
   await member.ready();
   const deadlineMs = performance.now() + versionWaitMs;
+  let refusal: QuorateError | undefined;
   for (;;) {
     try {
       await apply(member, options);
       return;
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      const isEarly = error.code === 'configuration-refused' && performance.now() < deadlineMs;
-      if (!isEarly && !TRANSIENT.has(error.code)) throw error;
+      if (error.code === 'configuration-refused') refusal = error;
+      else if (!TRANSIENT.has(error.code)) throw error;
+      // A member that gave up first may have broken the quorum, so the deadline also applies to transient errors.
+      const lacksVersion = error === refusal || (member.cluster.status().clusterVersion ?? 0) < AUTH_VERSION;
+      if (lacksVersion && performance.now() >= deadlineMs) throw refusal ?? error;
     }
     await delay(RETRY_MS);
   }
@@ -36,6 +53,10 @@ export async function declareAuth(member: Member, options: AuthOptions, versionW
 
 async function apply(member: Member, { rootPassword, roles = [], users = [] }: AuthOptions): Promise<void> {
   const auth = new MemberAuth(member);
+  const declared = [{ name: 'root', password: rootPassword, roles: ['root'] }, ...users];
+  // Validate against the current users first, so that a rejected declaration changes nothing.
+  await auth.status();
+  for (const { name, password } of declared) if (password !== undefined) changeableHashOf(member, name);
   for (const { name, permissions } of roles) {
     await addMissing(
       name,
@@ -44,7 +65,7 @@ async function apply(member: Member, { rootPassword, roles = [], users = [] }: A
     );
     for (const { access, ...keys } of permissions) await auth.grantPermission(name, access, keys);
   }
-  for (const user of [{ name: 'root', password: rootPassword, roles: ['root'] }, ...users]) {
+  for (const user of declared) {
     const isNew = await addMissing(
       user.name,
       () => auth.users(),
@@ -76,9 +97,14 @@ async function addMissing(
 
 async function updatePassword(member: Member, auth: MemberAuth, { name, password }: AuthUser): Promise<void> {
   if (password === undefined) return;
+  if (!(await isPassword(password, changeableHashOf(member, name)))) await auth.changePassword(name, password);
+}
+
+/** Returns the user's password hash, or undefined for an unknown user. Throws if the user cannot have a password. */
+function changeableHashOf(member: Member, name: string): string | undefined {
   const hash = directDoor(member.door).rights().auth.users.get(toKey('name', name))?.passwordHash;
   if (hash === '') {
     throw invalidArgument(`auth: the user ${name} was added without a password and cannot get one: delete it first`);
   }
-  if (!(await isPassword(password, hash))) await auth.changePassword(name, password);
+  return hash;
 }

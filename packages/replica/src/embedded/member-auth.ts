@@ -164,6 +164,6 @@ function namesOf(names: Iterable<string>): readonly string[] {
   return [...names].toSorted().map((name) => Buffer.from(name, 'latin1').toString());
 }
 
-function rangeOf(keys: AuthKeys): KeyRange {
+export function rangeOf(keys: AuthKeys): KeyRange {
   return 'key' in keys ? { key: toKey('key', keys.key), rangeEnd: undefined } : boundsOf(keys);
 }

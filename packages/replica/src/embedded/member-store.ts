@@ -9,7 +9,7 @@ import { open as openMember } from '../member/member.js';
 import { openStandalone as openStandaloneMember, type StandaloneOptions } from '../member/standalone.js';
 import { type ClusterOptions, memberOptions } from './addresses.js';
 import { MemberBackend, type MemberBackendOptions } from './backend.js';
-import { declareAuth } from './declared-auth.js';
+import { checkRanges, declareAuth } from './declared-auth.js';
 import { MemberKv } from './kv.js';
 import { MemberAuth } from './member-auth.js';
 
@@ -72,6 +72,7 @@ export function openStandalone(options?: StandaloneOptions): MemberStore {
 export async function open(options: ClusterOptions): Promise<MemberStore> {
   const given = memberOptions(options);
   const { auth, signal, requestTimeoutMs } = memberSettings(given);
+  if (auth !== undefined) checkRanges(auth);
   const member = await openMember(given);
   try {
     if (auth !== undefined) await until(signal, 'unknown', () => declareAuth(member, auth, requestTimeoutMs));
