@@ -10,6 +10,7 @@ import { openWith } from '../src/cli/open-member.js';
 import { type ConfigResult, parseConfig } from '../src/config/parse.js';
 import type { Config, SettingKey } from '../src/config/settings.js';
 import { ETCD_DEFAULTS } from '../src/etcd/settings.js';
+import { statusTokenOf } from '../src/http-api/admission.js';
 import { send } from '../src/http-api/client.js';
 import type { EtcdOptions } from '../src/run/etcd-options.js';
 import { joinCluster } from '../src/run/join.js';
@@ -367,7 +368,7 @@ test('the member is opened with a `join` exactly if it must not found a cluster'
   await assert.rejects(async () => refusing?.(request), /names nobody/);
 });
 
-test('questions for the status of other members carry the join token', async (t) => {
+test('questions for the status of other members carry a token derived from the join token', async (t) => {
   const tokens: unknown[] = [];
   const other = createServer(({ url, headers }, outgoing) => {
     if (url === '/cluster/status') tokens.push(headers['quorate-join-token']);
@@ -392,5 +393,5 @@ test('questions for the status of other members carry the join token', async (t)
   await waitFor(() => tokens.length >= 3);
   stop.abort();
   await joining;
-  assert.deepEqual(new Set(tokens), new Set([token]));
+  assert.deepEqual(new Set(tokens), new Set([statusTokenOf(token)]));
 });

@@ -26,6 +26,8 @@ export interface Caller {
   readonly user: string;
   /** Auth revision at which the caller's JSON Web Token was issued. Undefined for other callers, which use the current revision. */
   readonly revision: number | undefined;
+  /** Revision of the password that the caller logged in with. If set, the caller loses all permissions when the password changes. */
+  readonly passwordRevision?: number | undefined;
 }
 
 /** The store methods available to services. judgedStore() adds permission checks to those that return keys or values. */
@@ -64,20 +66,22 @@ export class UserDoor implements ServedDoor {
   }
 
   /**
-   * Whether the caller's JSON Web Token was issued before the user's last password change.
+   * Whether the caller logged in before the user's last password change.
    * Checked separately because, as in etcd, the permission check accepts outdated tokens for admin calls.
    */
   get #predatesPassword(): boolean {
-    if (this.#caller?.revision === undefined) return false;
+    const caller = this.#caller;
+    const revision = caller?.revision ?? caller?.passwordRevision;
+    if (caller === undefined || revision === undefined) return false;
     const { isEnabled, users } = this.#door.rights().auth;
-    return isEnabled && this.#caller.revision < (users.get(this.#caller.user)?.passwordRevision ?? 0);
+    return isEnabled && revision < (users.get(caller.user)?.passwordRevision ?? 0);
   }
 
   /** Checks a watch's permission again, because users and roles may have changed since the caller authenticated. */
   stillMay(demand: Demand): boolean {
     const { auth } = this.#door.rights();
     const author = this.#caller && { user: this.#caller.user, revision: auth.revision };
-    return this.#door.rights().refusalOf(author, demand) === undefined;
+    return this.#door.rights().refusalOf(author, demand) === undefined && !this.#predatesPassword;
   }
 
   get #author(): NamedAuthor | undefined {

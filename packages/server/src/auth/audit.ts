@@ -13,7 +13,7 @@ import { basicOf, type Callers, textOf } from './callers.js';
 export interface AuditEntry {
   /** Undefined for an anonymous caller. */
   readonly user: string | undefined;
-  /** The name in a Basic header whose password was not accepted. */
+  /** The name in a Basic header whose password was not accepted, if that user exists. */
   readonly claimedUser?: string | undefined;
   /** host:port of the client. */
   readonly address: string;
@@ -71,10 +71,15 @@ const WAITING_MAX = 16 * 1024 * 1024;
 
 /** Returns the audit fields that identify the caller. An unverified name is logged as `claimedUser`, because anyone can send it. */
 export function whoOf(
+  callers: Callers | undefined,
   caller: ReturnType<Callers['identify']>,
   authorization = '',
 ): Pick<AuditEntry, 'user' | 'claimedUser'> {
-  if (caller === 'unchecked') return { user: undefined, claimedUser: basicOf(authorization)?.name.slice(0, TEXT_MAX) };
+  if (caller === 'unchecked') {
+    const name = basicOf(authorization)?.name ?? '';
+    // An unknown name may be a password or token sent in the wrong field.
+    return { user: undefined, claimedUser: callers?.hasUser(name) ? name.slice(0, TEXT_MAX) : undefined };
+  }
   return { user: typeof caller === 'object' ? textOf(caller.user) : undefined };
 }
 

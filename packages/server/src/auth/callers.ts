@@ -83,6 +83,10 @@ export class Callers {
     return this.#rights().auth.isEnabled;
   }
 
+  hasUser(name: string): boolean {
+    return this.#rights().auth.users.has(nameOf(name));
+  }
+
   /**
    * Identifies the caller. Returns undefined for an anonymous caller and `invalid` for a bad token. Returns `unchecked` if the password is
    * not verified yet: call check() with the same header, then retry.

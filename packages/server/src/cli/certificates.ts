@@ -11,7 +11,7 @@ import { type CertificateRequest, type KeyPair, makeCertificate } from '@quorate
 import { hostList } from '../config/kinds.js';
 import { FOLDER_FILES } from '../tls/plan.js';
 import { CliFailure, type CliIo, EXIT } from './io.js';
-import { type Issued, issuedIn } from './issued-certificates.js';
+import { CA_NAME, type Issued, issuedIn } from './issued-certificates.js';
 
 export interface CertificatesOptions {
   readonly dir: string;
@@ -39,8 +39,13 @@ const RESERVED = /^(?:ca|members-ca|client|.*\.member)$/iu;
 
 type Names = Pick<CertificatesOptions, 'members' | 'clients'>;
 
+/** A certificate that this run wrote. */
+interface Written extends Pick<Issued, 'hosts' | 'days'> {
+  readonly name: string;
+}
+
 export async function certificates(io: CliIo, options: CertificatesOptions): Promise<void> {
-  const { dir, days = DAYS, json } = options;
+  const { dir, json } = options;
   checkNames(options);
   const hosts = [...new Set([...OWN_HOSTS, hostname(), ...options.hosts])];
   if (hostList.parse(hosts.join(',')) === undefined || hosts.includes('*')) {
@@ -51,12 +56,21 @@ export async function certificates(io: CliIo, options: CertificatesOptions): Pro
     const issued = await issuedIn(dir);
     const names = namesToIssue(options, issued);
     checkKinds(names, issued);
-    await issueAll({ ...options, ...names, hosts }, issued);
-    io.out(json ? `${JSON.stringify({ dir, ...names, hosts, days })}\n` : adviceFor(dir, names));
+    const written = await issueAll({ ...options, ...names, hosts }, issued);
+    io.out(
+      json ? `${JSON.stringify({ dir, ...names, ...summaryOf(written, hosts) })}\n` : adviceFor(dir, names, written),
+    );
   } catch (error) {
     if (error instanceof CliFailure) throw error;
     throw new CliFailure(EXIT.failed, (error as Error).message, { cause: error });
   }
+}
+
+/** Returns the JSON fields for the written certificates: the given and kept hosts, the shortest validity, and each certificate's own. */
+function summaryOf(written: readonly Written[], given: readonly string[]): object {
+  const kept = written.flatMap(({ name, hosts }) => hosts.filter((host) => host !== name));
+  const days = Math.min(...written.map((one) => one.days));
+  return { hosts: [...new Set([...given, ...kept])], days, certificates: written };
 }
 
 function checkNames({ members, clients }: Names): void {
@@ -75,8 +89,20 @@ function checkNames({ members, clients }: Names): void {
 function namesToIssue({ members, clients, hosts }: CertificatesOptions, issued: ReadonlyMap<string, Issued>): Names {
   if (members.length > 0) return { members, clients };
   const known = (kind: Issued['kind']): string[] =>
-    [...issued].filter(([name, one]) => one.kind === kind && !RESERVED.test(name)).map(([name]) => name);
-  if (known('member').length === 0) return { members: DEFAULT_MEMBERS, clients };
+    [...issued]
+      .filter(([name, one]) => one.kind === kind && one.isRenewable && !RESERVED.test(name))
+      .map(([name]) => name);
+  if (known('member').length === 0) {
+    const hasOthers =
+      DEFAULT_MEMBERS.some((name) => issued.has(name)) || [...issued.keys()].some((name) => name.endsWith('.member'));
+    if (!hasOthers) return { members: DEFAULT_MEMBERS, clients };
+    if (clients.length === 0) {
+      throw new CliFailure(
+        EXIT.usage,
+        `the folder's member certificates are incomplete or not issued by ${CA_NAME}: name the members to replace them`,
+      );
+    }
+  }
   if (clients.length === 0) return { members: known('member'), clients: known('client') };
   return { members: hosts.length > 0 ? known('member') : [], clients };
 }
@@ -91,26 +117,35 @@ function checkKinds({ members, clients }: Names, issued: ReadonlyMap<string, Iss
   }
 }
 
-async function issueAll(options: CertificatesOptions, issued: ReadonlyMap<string, Issued>): Promise<void> {
+async function issueAll(
+  options: CertificatesOptions,
+  issued: ReadonlyMap<string, Issued>,
+): Promise<readonly Written[]> {
   const { dir, members, clients } = options;
   const { client, certificate, key, memberCertificate, memberKey } = FOLDER_FILES;
-  const ca = await authority(dir, 'Quorate CA', FOLDER_FILES.ca, FOLDER_FILES.caKey);
+  const ca = await authority(dir, CA_NAME, FOLDER_FILES.ca, FOLDER_FILES.caKey);
   const memberCa = await authority(dir, 'Quorate members CA', FOLDER_FILES.memberCa, FOLDER_FILES.memberCaKey);
   const daysOf = (name: string): number => options.days ?? issued.get(name)?.days ?? DAYS;
+  const written: Written[] = [];
   for (const name of members) {
     const hosts = [...new Set([name, ...options.hosts, ...(issued.get(name)?.hosts ?? [])])];
     const request: CertificateRequest = { commonName: name, use: 'server', hosts, days: daysOf(name) };
     await store(dir, makeCertificate(request, ca), certificate(name), key(name));
     await store(dir, makeCertificate(request, memberCa), memberCertificate(name), memberKey(name));
+    written.push({ name, hosts, days: daysOf(name) });
   }
-  for (const name of members.length > 0 ? [client, ...clients] : clients) {
+  const root = issued.get(client);
+  const mayReplaceRoot = root === undefined || root.isRenewable || root.issuer === new X509Certificate(ca.cert).subject;
+  for (const name of members.length > 0 && mayReplaceRoot ? [client, ...clients] : clients) {
     const request: CertificateRequest = {
       commonName: name === client ? ROOT : name,
       use: 'client',
       days: daysOf(name),
     };
     await store(dir, makeCertificate(request, ca), certificate(name), key(name));
+    written.push({ name, hosts: [], days: daysOf(name) });
   }
+  return written;
 }
 
 /** Loads the folder's CA. Creates a CA only if both files are missing, because a new CA invalidates all existing certificates. */
@@ -151,8 +186,9 @@ async function store(dir: string, { cert, key }: KeyPair, certFile: string, keyF
   }
 }
 
-function adviceFor(dir: string, { members, clients }: Names): string {
-  if (members.length === 0) return `made certificates for ${clients.join(', ')} in ${dir}\n`;
+function adviceFor(dir: string, { members, clients }: Names, written: readonly Written[]): string {
+  const names = written.map(({ name }) => name);
+  if (!names.includes(FOLDER_FILES.client)) return `made certificates for ${names.join(', ')} in ${dir}\n`;
   const file = (name: string): string => path.join(dir, name);
   const { ca, client, certificate, key } = FOLDER_FILES;
   return `made certificates for ${[...members, ...clients].join(', ')} and a client in ${dir}

@@ -5,9 +5,15 @@ import path from 'node:path';
 import { FOLDER_FILES } from '../tls/plan.js';
 
 const DAY_MS = 86_400_000;
+/** The extended key usage of a TLS server. */
+const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
+export const CA_NAME = 'Quorate CA';
 
 export interface Issued {
   readonly kind: 'member' | 'client' | 'other';
+  readonly issuer: string;
+  /** Whether the certificate may be replaced without being named on the command line. */
+  readonly isRenewable: boolean;
   readonly hosts: readonly string[];
   readonly days: number;
 }
@@ -20,12 +26,19 @@ export async function issuedIn(dir: string): Promise<ReadonlyMap<string, Issued>
     const name = path.basename(file, '.crt');
     const certificate = parsed(await readFile(path.join(dir, file)));
     if (certificate === undefined) continue;
-    const { ca, subject, subjectAltName, validFrom, validTo } = certificate;
-    const hosts = subjectAltName?.split(', ').map(hostOf) ?? [];
+    const { ca, issuer, keyUsage, subject, subjectAltName, validFrom, validTo } = certificate;
+    const hosts =
+      subjectAltName
+        ?.split(', ')
+        .filter((one) => /^(?:DNS|IP Address):/u.test(one))
+        .map(hostOf) ?? [];
     const isOwn = !ca && (subject.replaceAll('\\', '') === `CN=${name}` || name === FOLDER_FILES.client);
-    const kind = hosts.length > 0 ? 'member' : 'client';
+    const isMember = files.includes(FOLDER_FILES.memberCertificate(name));
+    // A server certificate without its peer certificate must not be renewed as a client's.
+    const kind = isMember || keyUsage?.includes(SERVER_AUTH) ? 'member' : 'client';
+    const isRenewable = issuer === `CN=${CA_NAME}` && (isMember || kind === 'client');
     const days = Math.max(1, Math.round((Date.parse(validTo) - Date.parse(validFrom)) / DAY_MS));
-    issued.set(name, { kind: isOwn ? kind : 'other', hosts, days });
+    issued.set(name, { kind: isOwn ? kind : 'other', issuer, isRenewable, hosts, days });
   }
   return issued;
 }

@@ -53,7 +53,7 @@ export function audited(served: readonly Served[], callers: Callers, audit: Audi
       const before = callers.identify(credentials);
       return (outcome, about, result) => {
         const caller = typeof before === 'object' ? before : callers.identify(credentials);
-        const who = whoOf(caller, credentials.authorization);
+        const who = whoOf(callers, caller, credentials.authorization);
         audit.record({ ...who, address: call.address ?? '', call: name, about, outcome, ...result });
       };
     };
@@ -70,6 +70,8 @@ export function audited(served: readonly Served[], callers: Callers, audit: Audi
       direct: undefined,
       handler: (request, call, reply) => {
         const about = aboutOf(request);
+        // An unknown login name may be a password or token sent in the wrong field.
+        const hidesName = name === 'Authenticate' && !callers.hasUser((request as { readonly name: string }).name);
         const isRead = READS.has(name) || (name === 'Txn' && !changes(request as TxnRequest));
         const record = recorder(call);
         one.handler(request, call, {
@@ -79,7 +81,7 @@ export function audited(served: readonly Served[], callers: Callers, audit: Audi
           },
           list: (list) => reply.list(list),
           fail: (failure) => {
-            if (!isRead || isDenial(failure)) record(failure.message, about);
+            if (!isRead || isDenial(failure)) record(failure.message, hidesName ? undefined : about);
             reply.fail(failure);
           },
           whenRoom: (then) => reply.whenRoom(then),
@@ -113,7 +115,6 @@ function changes({ success, failure }: TxnRequest): boolean {
 
 /** Wraps a stream to audit denied streams, rejected watches and the start of each backup. */
 function watched(duplex: Duplex<unknown, unknown>, name: string, report: Recorder): Duplex<unknown, unknown> {
-  if (name === 'Snapshot') report('begun');
   // Audit fields of the latest request. One variable suffices, because each watch request is answered before the next is read.
   let about: object | undefined;
   const watches = new Map<number, object | undefined>();
@@ -128,6 +129,7 @@ function watched(duplex: Duplex<unknown, unknown>, name: string, report: Recorde
       duplex.onMessage((request) => {
         // Omit request details for lease renewals: several can be in flight, so a denial may not belong to the latest request.
         if (name !== 'LeaseKeepAlive') about = aboutOf((request as WatchRequest).createRequest ?? request);
+        if (name === 'Snapshot') report('begun');
         listener(request);
       }),
     onHalfClose: (listener) => duplex.onHalfClose(listener),

@@ -18,12 +18,14 @@ import { SortedLists } from './sorted-lists.js';
 /** Maximum number of callers whose services are cached. */
 const CALLERS_MAX = 1_000;
 const WATCH = '/etcdserverpb.Watch/Watch';
+const OBSERVE = '/v3electionpb.Election/Observe';
 
 type Unary = Extract<Served, { readonly kind: 'unary' }>;
 type Stream = Extract<Served, { readonly kind: 'stream' }>;
 
 /** A caller's services, by the path of their method. */
 interface Services {
+  readonly caller: Caller | undefined;
   readonly door: UserDoor;
   readonly served: ReadonlyMap<string, Served>;
 }
@@ -66,7 +68,7 @@ export class ServicesByCaller {
       refusalOf,
       stillMay: (demand) => door.stillMay(demand),
     });
-    return { door, served: new Map(served.map((one) => [one.method.path, one])) };
+    return { caller, door, served: new Map(served.map((one) => [one.method.path, one])) };
   }
 
   /** Returns the caller's services, or the authentication error. */
@@ -85,7 +87,7 @@ export class ServicesByCaller {
   }
 
   #servicesOf(caller: Caller): Services {
-    const name = `${caller.revision ?? ''} ${caller.user}`;
+    const name = `${caller.revision ?? ''} ${caller.passwordRevision ?? ''} ${caller.user}`;
     const known = this.#services.get(name);
     if (known !== undefined) return known;
     if (this.#services.size >= CALLERS_MAX) {
@@ -167,7 +169,8 @@ export class ServicesByCaller {
       handler: (duplex: Duplex<unknown, unknown>, call: CallContext) => {
         const services = this.#callers.isNeeded ? this.#authorized(right, undefined, call) : this.#nobody;
         if ('served' in services) {
-          (services.served.get(path) as Stream).handler(duplex, call);
+          const { served } = path === WATCH || path === OBSERVE ? this.#boundToPassword(services, call) : services;
+          (served.get(path) as Stream).handler(duplex, call);
         } else if (path === WATCH) {
           // Report the error in a watch response: etcd clients then log in again, which they do not do for a stream error.
           const refusing = this.#make({ ...this.#owner, refusalOf: () => services });
@@ -175,6 +178,19 @@ export class ServicesByCaller {
         } else duplex.end(services);
       },
     };
+  }
+
+  /**
+   * Returns services that deny access after the caller's next password change, because a stream's token is verified only when it opens.
+   * Callers identified by a certificate keep their services.
+   */
+  #boundToPassword(services: Services, call: CallContext): Services {
+    const { caller, door } = services;
+    if (caller === undefined || !authorizationOf(call)) return services;
+    return this.#servicesOf({
+      ...caller,
+      passwordRevision: door.rights().auth.users.get(caller.user)?.passwordRevision,
+    });
   }
 
   /** Authorizes the request. Returns the caller's services, or the error. */

@@ -2,11 +2,16 @@
  * Decides who may join the cluster over HTTP. A newcomer proves that it belongs here with the certificate of a member, or with the join token that
  * all members share (QUORATE_JOIN_TOKEN).
  */
-import { createHash, timingSafeEqual } from 'node:crypto';
+import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
 import * as answers from '../listen/responses.js';
 import type { HttpRequest, HttpResponse } from '../listen/types.js';
 
 export const JOIN_TOKEN_HEADER = 'quorate-join-token';
+
+/** Derives a token that is valid only for `GET /cluster/status`. Status requests go to old addresses, which a stranger may now hold. */
+export function statusTokenOf(joinToken: string): string {
+  return createHmac('sha256', joinToken).update('GET /cluster/status').digest('base64url');
+}
 
 export interface AdmissionOptions {
   readonly token?: string | undefined;
@@ -18,18 +23,27 @@ export class Admission {
   /** Returns whether joining requires credentials for another reason, such as enabled authentication. */
   demands: () => boolean = () => false;
   readonly #token: Buffer | undefined;
+  readonly #statusToken: Buffer | undefined;
   readonly #haveCertificates: boolean;
 
   constructor({ token, haveCertificates = false }: AdmissionOptions = {}) {
     this.#token = token === undefined ? undefined : digest(token);
+    this.#statusToken = token === undefined ? undefined : digest(statusTokenOf(token));
     this.#haveCertificates = haveCertificates;
   }
 
-  /** Whether the request shows a member's certificate or the token. */
-  isProven({ peer, headers }: HttpRequest): boolean {
+  /** Whether the request shows a member's certificate, the join token or, for a status request, the status token. */
+  isProven(request: HttpRequest): boolean {
+    const { peer, headers } = request;
     if (peer?.isMember === true) return true;
     const given = headers[JOIN_TOKEN_HEADER];
-    return this.#token !== undefined && typeof given === 'string' && timingSafeEqual(digest(given), this.#token);
+    if (typeof given !== 'string') return false;
+    const matches = (token: Buffer | undefined): boolean =>
+      token !== undefined && timingSafeEqual(digest(given), token);
+    return (
+      matches(this.#token) ||
+      (request.method === 'GET' && request.path === '/cluster/status' && matches(this.#statusToken))
+    );
   }
 
   /** Returns a 403 response, or undefined if the caller may join. */

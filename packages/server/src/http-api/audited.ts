@@ -22,7 +22,7 @@ export async function audited(
   const [path = ''] = request.path.split('?', 1);
   const key = path.startsWith(KEYS) ? decodeKeySegment(path.slice(KEYS.length)) : undefined;
   audit.record({
-    ...whoOf(caller, authorization),
+    ...whoOf(callers, caller, authorization),
     address: peer?.address ?? '',
     call: `${method} ${key === undefined ? path : '/key'}`,
     about: key === undefined ? request.body && aboutOf(jsonOf(request.body)) : aboutOf({ key }),

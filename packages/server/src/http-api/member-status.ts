@@ -1,6 +1,6 @@
 /** Reads another member's `GET /cluster/status`. */
 import type { MemberStatus } from '@quorate/replica';
-import { JOIN_TOKEN_HEADER } from './admission.js';
+import { JOIN_TOKEN_HEADER, statusTokenOf } from './admission.js';
 import { type ClientRequest, send } from './client.js';
 
 export interface OtherStatus extends MemberStatus {
@@ -10,7 +10,7 @@ export interface OtherStatus extends MemberStatus {
 
 /** Credentials for calling other members over HTTP. */
 export interface MemberAccess extends Pick<ClientRequest, 'security'> {
-  /** The join token, accepted instead of user credentials when authentication is enabled. */
+  /** The join token. Status requests send a token derived from it instead of user credentials. */
   readonly token?: string | undefined;
 }
 
@@ -19,7 +19,7 @@ export async function statusAt({
   token,
   ...question
 }: MemberAccess & Pick<ClientRequest, 'address' | 'timeoutMs' | 'signal'>): Promise<OtherStatus | undefined> {
-  const headers = token === undefined ? {} : { [JOIN_TOKEN_HEADER]: token };
+  const headers = token === undefined ? {} : { [JOIN_TOKEN_HEADER]: statusTokenOf(token) };
   try {
     const { status, body } = await send({ ...question, headers, method: 'GET', path: '/cluster/status' });
     const content = status === 200 ? (JSON.parse(body) as Partial<OtherStatus> | null) : undefined;

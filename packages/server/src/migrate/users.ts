@@ -26,6 +26,8 @@ export async function copyUsers(
   keep: (user: string, password: string) => void,
 ): Promise<CopiedUsers> {
   const isEnabled = await asksForUsers(source);
+  // Quorate does not reveal passwordless users, and probing would trigger its login throttle.
+  const mayProbe = isEnabled && !(await isQuorate(source));
   const roles = await source.auth.roles();
   for (const role of roles) {
     await unless('RoleAlreadyExists', target.auth.addRole(role));
@@ -36,7 +38,7 @@ export async function copyUsers(
   const withoutPassword: string[] = [];
   for (const user of await source.auth.users()) {
     if (!known.has(user)) {
-      const hasNone = isEnabled && (await loginRefusal(source, user)).includes('no password user');
+      const hasNone = mayProbe && (await loginRefusal(source, user)).includes('no password user');
       const password = hasNone ? undefined : randomBytes(PASSWORD_BYTES).toString('base64url');
       if (password === undefined) withoutPassword.push(user);
       else keep(user, password);
@@ -55,6 +57,18 @@ async function asksForUsers(source: Client): Promise<boolean> {
   } catch (error) {
     if (!(error instanceof ClientError) || error.grpcName !== 'UNIMPLEMENTED') throw error;
     return !(await loginRefusal(source, '')).includes('authentication is not enabled');
+  }
+}
+
+/** Sends an invalid put, which both etcd and Quorate reject. Only Quorate's error mentions its extension `ttl_ms`. */
+async function isQuorate(source: Client): Promise<boolean> {
+  const request = { key: Buffer.from('quorate/probe'), lease: 1n, ignoreLease: true, ignoreValue: true, ttlMs: 1 };
+  try {
+    await source.call(SERVICES['etcdserverpb.KV'].Put, request);
+    return false;
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    return error.message.includes('ttl_ms');
   }
 }
 
