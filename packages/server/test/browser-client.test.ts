@@ -10,11 +10,11 @@ async function setUp(t: TestContext, auth?: { user: string; password: string }) 
   const network = {
     /** For each open watch request, a function that breaks it. */
     watches: new Set<() => void>(),
-    intercept: (_url: string): Response | undefined => undefined,
+    intercept: (_url: string): Response | Promise<Response> | undefined => undefined,
   };
   t.mock.method(globalThis, 'fetch', async (url: string, init: RequestInit) => {
     if (url.endsWith('/authenticate')) return Response.json({ token: '' });
-    const response = network.intercept(url) ?? (await real(url.replace('/second', ''), { ...init, headers: {} }));
+    const response = await (network.intercept(url) ?? real(url.replace('/second', ''), { ...init, headers: {} }));
     if (!url.endsWith('/watch')) return response;
     const link = new TransformStream({
       start(controller) {
@@ -117,4 +117,35 @@ test('a slow reader delays no other watch and misses nothing', async (t) => {
     assert.deepEqual(await quick(), written.slice(-1));
   }
   assert.deepEqual(await slow(6), written);
+});
+
+test('idle watches survive many compactions, and a failed compaction check', async (t) => {
+  const { network, store, watch, put } = await setUp(t);
+  const readers = [];
+  for (let count = 0; count < 4; count += 1) {
+    readers.push(await watch('idle', await put('a')));
+    await store.kv.compact(await put('a'));
+  }
+  network.intercept = (url) => (url.endsWith('/range') ? new Response('', { status: 503 }) : undefined);
+  await watch('a', await put('a'));
+  const written = [await put('idle')];
+  for (const read of readers) assert.deepEqual(await read(), written);
+});
+
+test('a watch that waits for another request misses no write', async (t) => {
+  const { network, store, watch, put } = await setUp(t);
+  const held = new Promise<(response: Response) => void>((resolve) => {
+    network.intercept = () => new Promise(resolve);
+  });
+  const first = watch('a');
+  const answer = await held;
+  network.intercept = () => undefined;
+  const second = watch('b');
+  await put('a');
+  await store.kv.get('b');
+  const revision = await put('b');
+  answer(new Response(''));
+  const [read] = await Promise.all([second, first]);
+  await put('b');
+  assert.equal((await read())[0], revision);
 });

@@ -127,6 +127,10 @@ class Inbox implements Subscriber {
     return { ...this.#range, startRevision: this.#nextRevision, prevKv: previous, filters, progressNotify: true };
   }
 
+  startAt(revision: number): void {
+    this.#nextRevision = revision;
+  }
+
   receive({ header, created, events }: WatchResponse): void {
     // Use the header's revision only if the response has no events, because the header can be ahead of the events.
     const revision = events.at(-1)?.kv?.modRevision ?? header?.revision ?? 0;

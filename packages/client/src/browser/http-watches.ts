@@ -20,15 +20,12 @@ import type { HttpCalls } from './http-calls.js';
 /** Pause in milliseconds before reconnecting. It doubles up to PAUSE_MS_MAX. */
 const PAUSE_MS = 50;
 const PAUSE_MS_MAX = 2_000;
-/**
- * Maximum number of old streams kept open for watches that cannot resume after a compaction.
- * Watches on further streams fail with `compacted`, which leaves connections free for other calls.
- */
-const KEPT_MAX = 2;
 
 export interface Subscriber {
   /** Returns the message that creates the watch at the first revision it has not received. */
   request(): MessageInit<WatchCreateRequest> & { readonly startRevision: number };
+  /** Sets the start revision of a watch that has none. */
+  startAt(revision: number): void;
   receive(response: WatchResponse): void;
   fail(error: unknown): void;
 }
@@ -44,6 +41,8 @@ interface Stream {
 export class HttpWatches {
   readonly #calls: HttpCalls;
   readonly #streams = new Set<Stream>();
+  /** Watches whose start revision is being read. */
+  readonly #starting = new Set<Subscriber>();
   /** Watches waiting to be assigned to a stream. */
   readonly #waiting = new Set<Subscriber>();
   /** Watches that a server has accepted at least once. */
@@ -58,11 +57,29 @@ export class HttpWatches {
   }
 
   add(subscriber: Subscriber): void {
+    const mustWait = this.#isUpdating || this.#cancelRetry !== undefined;
+    if (mustWait && subscriber.request().startRevision === 0) void this.#pinStart(subscriber);
+    else this.#enqueue(subscriber);
+  }
+
+  /** Starts the watch after the current revision, so that it misses no write while it waits for a stream. */
+  async #pinStart(subscriber: Subscriber): Promise<void> {
+    this.#starting.add(subscriber);
+    const request = { key: subscriber.request().key, countOnly: true, serializable: true };
+    // If the read fails, the server picks the start revision, and the watch request reports any permanent error.
+    const response = await this.#calls.call(SERVICES['etcdserverpb.KV'].Range, request).catch(() => undefined);
+    if (!this.#starting.delete(subscriber)) return;
+    if (response?.header !== undefined) subscriber.startAt(response.header.revision + 1);
+    this.#enqueue(subscriber);
+  }
+
+  #enqueue(subscriber: Subscriber): void {
     this.#waiting.add(subscriber);
     void this.#update();
   }
 
   remove(subscriber: Subscriber): void {
+    this.#starting.delete(subscriber);
     this.#waiting.delete(subscriber);
     if (this.#waiting.size === 0) this.#stopPause();
     for (const stream of this.#streams) {
@@ -73,22 +90,21 @@ export class HttpWatches {
   /** Merges the watches onto one stream. Watches added during a merge are batched into the next merge. */
   async #update(): Promise<void> {
     this.#hasChanged = true;
-    if (this.#isUpdating) return;
-    this.#isUpdating = true;
     // Collect the watches that start in the same tick.
     await Promise.resolve();
+    if (this.#isUpdating) return;
+    this.#isUpdating = true;
     while (this.#hasChanged && this.#cancelRetry === undefined) {
       this.#hasChanged = false;
       // A watch without a start revision begins when the server creates it, so it must not wait for the compaction checks.
       if ([...this.#waiting].some((one) => one.request().startRevision === 0)) await this.#open();
       const streams = [...this.#streams];
       const compacted = await Promise.all(
-        this.#needsMerge(streams) ? streams.map((one) => this.#isCompacted(one)) : [],
+        this.#needsMerge(streams) ? streams.map((one) => this.#mayBeCompacted(one)) : [],
       );
       if (this.#cancelRetry !== undefined) break;
       if (compacted.length > 0) {
-        const kept = streams.filter((_, index) => compacted[index]).slice(0, KEPT_MAX);
-        const movable = streams.filter((stream) => !kept.includes(stream));
+        const movable = streams.filter((_, index) => !compacted[index]);
         if (this.#needsMerge(movable)) for (const stream of movable) this.#close(stream);
       }
       if (this.#waiting.size > 0) await this.#open();
@@ -100,8 +116,8 @@ export class HttpWatches {
     return this.#waiting.size > 0 || streams.length > 1 || streams.some(({ isStale }) => isStale);
   }
 
-  /** Returns whether a watch of the stream would have to resume from a compacted revision. */
-  async #isCompacted({ subscribers, ended: { signal } }: Stream): Promise<boolean> {
+  /** Returns whether a watch of the stream would have to resume from a compacted revision, or the server could not say. */
+  async #mayBeCompacted({ subscribers, ended: { signal } }: Stream): Promise<boolean> {
     const [oldest] = Array.from(subscribers, (one) => one.request()).toSorted(
       (a, b) => a.startRevision - b.startRevision,
     );
@@ -115,7 +131,9 @@ export class HttpWatches {
         )
         .then(
           () => false,
-          (error: unknown) => error instanceof StoreError && error.code === 'compacted',
+          (error: unknown) =>
+            (error instanceof StoreError && ['compacted', 'timeout', 'busy'].includes(error.code)) ||
+            (error instanceof ClientError && isPassing(error)),
         );
     // Try the preceding revision first: the start revision may not exist yet, and browsers log every failed request.
     return (await isGone(Math.max(1, oldest.startRevision - 1))) && (await isGone(oldest.startRevision));
