@@ -7,9 +7,15 @@ const found = {
   outOfReach: 'the clients of these runs are no users; runs with users are in that test',
 } as const;
 
+const foundInStore = {
+  kind: 'safety',
+  test: 'packages/replica/dist/test/store/auth.property.test.js',
+  outOfReach: 'the clients of these runs are no users',
+} as const;
+
 export const rights: readonly Mutant[] = [
   {
-    ...found,
+    ...foundInStore,
     bug: 'B78',
     name: 'users-sleep-after-a-snapshot',
     planted: 'store: after a restart or a snapshot, rights count only from the next change of users or roles on',

@@ -251,6 +251,7 @@ describe('users and roles', () => {
     assert.equal(serialise(full.freeze())[4], 4);
     const copy = load(serialise(full.freeze()));
     assert.deepEqual(copy.auth, full.auth);
+    assert.equal(copy.refusalOf(asAnna(copy), putOf('b', Uint8Array.of(1))), 'permission-denied');
     assert.equal(copy.stateHash(), full.stateHash());
   });
 });
