@@ -91,7 +91,7 @@ export class Calls {
     );
   }
 
-  /** Opens a stream within `openingMs`. Later failures appear when the stream is read. */
+  /** Opens a stream, with a timeout of `openingMs`. Errors that occur after opening are thrown when the stream is read. */
   async stream<Request, Response>(
     method: Method<Request, Response>,
     options: CallOptions = {},
@@ -184,7 +184,7 @@ export class Calls {
     }
   }
 
-  /** Returns whether another endpoint may succeed. */
+  /** Returns whether the failed call may succeed at a different endpoint. */
   #mayWorkElsewhere({ grpcCode, etcdName }: ClientError, { endpoint }: CallOptions): boolean {
     if (grpcCode === GRPC_CODES.UNAVAILABLE) return true;
     return etcdName === 'NotSupportedForLearner' && endpoint === undefined && this.origins.length > 1;
@@ -206,7 +206,7 @@ export class Calls {
     } catch (error) {
       if (!(error instanceof AttemptFailure)) throw error;
       const { failure } = error;
-      // The call itself was not sent, only the request for its token.
+      // Only the auth token request was sent, so the original call cannot have been applied.
       throw new AttemptFailure({ ...failure, stage: failure.stage === 'answered' ? 'answered' : 'unsent' }, connection);
     }
   }

@@ -26,12 +26,12 @@ function memberOf({ ID, name, peerURLs, clientURLs, isLearner }: Member): Member
 const METHODS = SERVICES['etcdserverpb.Cluster'];
 
 export interface MembersOptions extends CallOptions {
-  /** Whether the list has every change that was acknowledged before the call. Default: true. etcd 3.4 ignores it. */
+  /** Whether the member list must include every change acknowledged before the call. Default: true. etcd 3.4 ignores this option. */
   readonly linearizable?: boolean;
 }
 
 export interface AddOptions extends CallOptions {
-  /** Whether the member gets the data but does not vote until you promote it. Default: false. */
+  /** Whether to add the member as a learner, which replicates data but does not vote until promoted. Default: false. */
   readonly isLearner?: boolean;
 }
 

@@ -39,10 +39,10 @@ export interface HashOptions extends CallOptions {
   readonly revision?: number;
 }
 
-/** A part of a backup. The backup's last 32 bytes are the SHA-256 of all bytes before. */
+/** One chunk of a backup. The backup's last 32 bytes are the SHA-256 of all preceding bytes. */
 export interface SnapshotPiece {
   readonly bytes: Buffer;
-  /** Approximate number of bytes after this part. */
+  /** Approximate number of bytes remaining after this chunk. */
   readonly remainingBytes: number;
 }
 
@@ -88,7 +88,7 @@ export class Maintenance {
     return readSnapshot(this.#calls, optionsOf('snapshotPieces', options, CALL));
   }
 
-  /** Returns a backup as bytes: like snapshotPieces(), without the remaining sizes. */
+  /** Like snapshotPieces(), but yields only the bytes of each chunk. */
   snapshot(options?: CallOptions): AsyncGenerator<Buffer, void, undefined> {
     return bytesOf(readSnapshot(this.#calls, optionsOf('snapshot', options, CALL)));
   }
@@ -105,7 +105,7 @@ export class Maintenance {
     return await this.#alarms(optionsOf('alarms', options, CALL));
   }
 
-  /** Clears one alarm, or all of them. */
+  /** Clears the given alarm, or all alarms if `alarm` is omitted. */
   async disarm(alarm?: MemberAlarm, options?: CallOptions): Promise<void> {
     const taken = optionsOf('disarm', options, CALL);
     const standing = alarm === undefined ? await this.#alarms(taken) : [alarmOf(alarm)];
@@ -114,7 +114,7 @@ export class Maintenance {
     }
   }
 
-  /** Defragments the store of the member at `options.endpoint`, which only etcd needs. */
+  /** Defragments the store of the member at `options.endpoint`. Only etcd servers need defragmentation. */
   async defragment(options?: CallOptions): Promise<void> {
     await this.#calls.call(METHODS.Defragment, {}, optionsOf('defragment', options, CALL));
   }

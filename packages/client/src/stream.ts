@@ -52,8 +52,8 @@ export class ClientStream<Request, Response> implements AsyncIterableIterator<Re
   }
 
   /**
-   * Sends a message. Resolves when there is room for another one. Rejects for an invalid message and after end(). After the call has ended,
-   * messages are dropped: read the stream to get the error.
+   * Sends a message. Resolves when the send buffer has room again. Rejects if the message is invalid or end() was called. Once the call has
+   * ended, messages are dropped: read the stream to get the error.
    */
   send(request: MessageInit<Request>): Promise<void> {
     let frame: Uint8Array;
@@ -76,7 +76,7 @@ export class ClientStream<Request, Response> implements AsyncIterableIterator<Re
     this.#call.halfClose();
   }
 
-  /** Cancels the call: reading it throws CANCELED. Idempotent. */
+  /** Cancels the call. Later reads from the stream throw CANCELED. Idempotent. */
   cancel(reason?: unknown): void {
     this.#call.cancel(GRPC_CODES.CANCELED, canceledBy(reason), reason);
   }

@@ -1,11 +1,12 @@
 /**
- * Watches. Each has its own stream, so a slow reader delays only itself: its events wait in a limited buffer here, then at the server.
+ * Watches. Each watch has its own stream, so a slow reader does not delay other watches. Unread events fill a bounded buffer in the client,
+ * which then applies backpressure to the server.
  *
- * If the stream is lost, the watch continues at another endpoint, after the last complete revision. So it neither misses nor repeats events.
- * If that revision is compacted by then, the watch ends with an error.
+ * If the stream is lost, the watch resumes at another endpoint after the last complete revision, without missing or repeating events. If
+ * that revision has been compacted, the watch fails.
  *
- * A server may split a large response within a revision. A revision is complete when an event of a later one has arrived, when the last
- * fragment has arrived, or when a progress notification names it.
+ * A server may split one revision's events across several response fragments. A revision counts as complete once the client receives the
+ * last fragment, an event from a later revision, or a progress notification for that revision.
  */
 import {
   ETCD_ERRORS,

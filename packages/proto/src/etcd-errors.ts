@@ -82,7 +82,7 @@ const TABLE = {
   // etcd declares these as RESOURCE_EXHAUSTED and FAILED_PRECONDITION, but sends UNKNOWN because wrapping loses the code.
   TooManyRequests: ['UNKNOWN', 'etcdserver: too many requests'],
   MemberNotEnoughStarted: ['UNKNOWN', 'etcdserver: re-configuration failed due to not enough started members'],
-  // etcd has no code for these.
+  // etcd assigns no gRPC code to the following errors.
   LeaderTransferTimeout: ['UNKNOWN', 'etcdserver: request timed out, leader transfer took too long'],
   NoPasswordUser: ['UNKNOWN', 'auth: authentication failed, password was given for no password user'],
   SessionExpired: ['UNKNOWN', 'mutex: session is expired'],

@@ -102,8 +102,8 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   }
 
   /**
-   * Resolves when `count` processes have called this. Release the result when this process leaves the barrier. The barrier stays open
-   * for latecomers, so give each round of a loop its own name: with one name, a fast process would pass again before the others.
+   * Resolves when `count` processes have reached the barrier. To leave, call release() on the result. The barrier stays open for
+   * latecomers, so use a new name in each loop iteration. Otherwise a fast process could pass again without waiting.
    */
   async barrier(name: string, options: BarrierOptions): Promise<Lock> {
     return kept(this, await barrier(this, name, options));

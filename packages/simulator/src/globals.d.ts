@@ -1,4 +1,4 @@
-/** Globals that exist on every platform that runs JavaScript: nothing here may use more than these. */
+/** Declares the globals available on every JavaScript platform. The simulator must not use platform-specific globals. */
 
 declare class TextEncoder {
   encode(text: string): Uint8Array<ArrayBuffer>;

@@ -1,4 +1,4 @@
-/** @quorate/simulator: a whole cluster, or a state machine of your own, under virtual time, with faults, from one seed. */
+/** @quorate/simulator: deterministic, seeded simulation of a cluster or your own state machine, with virtual time and fault injection. */
 export {
   checkRevisions,
   describeOperation,

@@ -60,7 +60,7 @@ export const TLS: Table<TlsOptions> = {
 
 type Verify = NonNullable<TlsOptions['checkServerIdentity']>;
 
-/** Wraps the caller's certificate check, so that an exception fails the connection instead of crashing the process. */
+/** Wraps the caller's `checkServerIdentity`, so that an exception fails the connection instead of crashing the process. */
 function guarded(verify: Verify): Verify {
   return (host, certificate) => {
     try {

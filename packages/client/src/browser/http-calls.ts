@@ -14,8 +14,8 @@ import { isRead } from '../reads.js';
 
 export interface HttpOptions {
   /**
-   * Addresses of members: `https://store.example.org`, or '' for the server of this page. After a failure the next address is tried, unless
-   * a repeated call could write twice.
+   * Member URLs, such as `https://store.example.org`, or '' for this page's origin. A failed call is retried at the next URL, unless the
+   * retry could apply a write twice.
    */
   readonly endpoints: readonly string[];
   readonly auth?: { readonly user: string; readonly password: string };

@@ -22,7 +22,7 @@ const PAUSE_MS = 50;
 const PAUSE_MS_MAX = 2_000;
 
 export interface Subscriber {
-  /** Returns the message that creates the watch at the first revision it has not received. */
+  /** Returns the watch's create request, which starts at the first revision not yet received. */
   request(): MessageInit<WatchCreateRequest> & { readonly startRevision: number };
   /** Sets the start revision of a watch that has none. */
   startAt(revision: number): void;
@@ -96,7 +96,7 @@ export class HttpWatches {
     this.#isUpdating = true;
     while (this.#hasChanged && this.#cancelRetry === undefined) {
       this.#hasChanged = false;
-      // A watch without a start revision begins when the server creates it, so it must not wait for the compaction checks.
+      // Open a stream now, before the slow compaction checks: a watch without a start revision misses writes until it is created.
       if ([...this.#waiting].some((one) => one.request().startRevision === 0)) await this.#open();
       const streams = [...this.#streams];
       const compacted = await Promise.all(
@@ -116,7 +116,7 @@ export class HttpWatches {
     return this.#waiting.size > 0 || streams.length > 1 || streams.some(({ isStale }) => isStale);
   }
 
-  /** Returns whether a watch of the stream would have to resume from a compacted revision, or the server could not say. */
+  /** Returns true if any of the stream's watches would resume from a compacted revision, or on a transient error. */
   async #mayBeCompacted({ subscribers, ended: { signal } }: Stream): Promise<boolean> {
     const [oldest] = Array.from(subscribers, (one) => one.request()).toSorted(
       (a, b) => a.startRevision - b.startRevision,
@@ -214,7 +214,7 @@ export class HttpWatches {
 
   #isTransient(subscriber: Subscriber, error: unknown): boolean {
     if (!(error instanceof StoreError)) return false;
-    // The server may still count the watches of the replaced stream against its limit.
+    // `busy` may be transient: the replaced stream's watches may still count toward the server's watch limit.
     if (error.code === 'busy') return this.#established.has(subscriber);
     return (
       error.code === 'timeout' || (error instanceof ClientError && isPassing(error)) || this.#calls.renewsToken(error)

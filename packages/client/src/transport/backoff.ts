@@ -30,7 +30,7 @@ export class Backoff {
   }
 }
 
-/** Resolves after the pause, or earlier if it is canceled. */
+/** Resolves after the delay, or earlier on cancellation. */
 export async function pause(pauseMs: number, cancellation: Cancellation): Promise<void> {
   if (pauseMs <= 0 || cancellation.isCanceled) return;
   await new Promise<void>((resolve) => {

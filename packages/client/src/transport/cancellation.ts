@@ -1,6 +1,5 @@
 /**
- * Combines several signals. AbortSignal.any would leak memory: each call would leave an entry at the client's own signal, which lives as long
- * as the program.
+ * Combines abort signals. AbortSignal.any() would leak memory, because each call would stay registered on the client's long-lived signal.
  */
 import { setMaxListeners } from 'node:events';
 import { inspect } from 'node:util';

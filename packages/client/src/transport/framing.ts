@@ -55,7 +55,7 @@ export class FrameReader {
     return length;
   }
 
-  /** Returns the next bytes. Copies them only if they are in several chunks. */
+  /** Returns the next bytes, copying only if they span several chunks. */
   #cut(length: number): Uint8Array {
     this.#bytes -= length;
     const [first] = this.#chunks;

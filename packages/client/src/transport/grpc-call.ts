@@ -79,7 +79,7 @@ export class GrpcCall {
     else this.#stream.end(frame);
   }
 
-  /** Cancels the call here and at the server. Drops messages that the owner has not received yet. */
+  /** Cancels the call locally and on the server. Drops received messages that have not been delivered yet. */
   cancel(grpcCode: number, message: string, cause?: unknown): void {
     if (this.#isOver) return;
     // Call close() before #stage(): closing flushes buffered data, which affects whether the request counts as sent.
@@ -188,7 +188,7 @@ function grpcTimeout(timeoutMs: number): string {
   return wholeMs < 100_000_000 ? `${wholeMs}m` : `${Math.ceil(wholeMs / 1000)}S`;
 }
 
-/** Decodes percent-encoded UTF-8. Returns other texts unchanged. */
+/** Decodes percent-encoded UTF-8. Returns malformed input unchanged. */
 function decodeMessage(text: string): string {
   try {
     return decodeURIComponent(text);

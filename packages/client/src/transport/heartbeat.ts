@@ -36,7 +36,7 @@ export class Heartbeat {
     this.#answerChecksMax = Math.ceil(keepAliveTimeoutMs / this.#checkMs);
   }
 
-  /** Starts monitoring when the connection becomes active. Pings immediately after a long idle period, in case a router dropped it. */
+  /** Starts monitoring when the connection becomes active. After a long idle period, pings immediately to detect a dropped connection. */
   start(): void {
     this.#bytesRead = this.#owner.bytesRead();
     this.#silentChecks = 0;

@@ -1,8 +1,8 @@
 /**
  * An HTTP/2 session with an endpoint.
  *
- * The session sends no request before the server's settings have arrived. So if the endpoint is not an HTTP/2 server, every request can
- * be repeated elsewhere.
+ * No request is sent until the server's SETTINGS frame arrives. If the endpoint turns out not to speak HTTP/2, every request can therefore
+ * be retried safely at another endpoint.
  */
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, type OutgoingHttpHeaders } from 'node:http2';
 import { connect as connectPlainly, isIP, type Socket } from 'node:net';
@@ -139,7 +139,7 @@ export class Session {
     return request;
   }
 
-  /** Takes no new requests, and closes after the last one has ended. */
+  /** Stops accepting requests, and closes the session once all in-flight requests have ended. */
   retire(): void {
     this.#http2?.close();
   }
@@ -232,7 +232,7 @@ function addressOf(origin: string, { servername }: ConnectionOptions): Address {
 }
 
 function dialSecurely(host: string, port: number, security: ConnectionOptions): TLSSocket {
-  // SNI allows only names, no addresses.
+  // SNI allows only host names, not IP addresses.
   const name = isIP(host) === 0 ? { servername: host } : {};
   return connectSecurely({ ALPNProtocols: ['h2'], ...name, ...security, host, port });
 }

@@ -10,12 +10,12 @@ export class EnumNames<Name extends string> {
     }
   }
 
-  /** Returns the name of a number, or the number if it has none. */
+  /** Returns the name of an enum value, or the number itself if the value is unknown. */
   name(number: number): Name | number {
     return this.#names[number] ?? number;
   }
 
-  /** Returns the number of a name. Throws RangeError for an unknown name. */
+  /** Returns the numeric value of an enum name. Throws RangeError for an unknown name. */
   number(value: Name | number): number {
     if (typeof value === 'number') return value;
     const number = this.#numbers.get(value);

@@ -8,7 +8,7 @@ export class MessageTooLargeError extends RangeError {
   override readonly name = 'MessageTooLargeError';
   /** Lower bound on the message's length: bytes in the wire format, characters in JSON. */
   readonly length: number;
-  /** Largest allowed length, in the same unit. */
+  /** Maximum allowed length: bytes in the wire format, characters in JSON. */
   readonly lengthMax: number;
 
   constructor(length: number, lengthMax: number) {

@@ -1,4 +1,4 @@
-/** Base64 for bytes in JSON: written in the standard alphabet with padding, read in either alphabet, with or without padding. */
+/** Base64 for bytes in JSON. Encoding uses the standard alphabet with padding. Decoding also accepts URL-safe and unpadded input. */
 import { UTF8_DECODER } from '../common/platform.js';
 
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/';

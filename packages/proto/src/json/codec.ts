@@ -1,8 +1,8 @@
 /**
- * Converts messages to the JSON of etcd's gateway and back.
+ * Converts messages to and from the JSON format of etcd's gateway.
  *
- * Written JSON has proto names, no defaults, bytes in base64, 64-bit integers as strings and enumerations by name. Read JSON may also have
- * camelCase names, integers as numbers, base64 of either alphabet and enumerations by number. Unknown fields and null are ignored.
+ * The encoder uses proto field names, omits default values, and writes bytes as base64, 64-bit integers as strings and enums by name. The
+ * decoder also accepts camelCase names, URL-safe base64, and JSON numbers for integers and enums. It ignores unknown fields and nulls.
  */
 
 import {

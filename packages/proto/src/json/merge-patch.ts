@@ -27,7 +27,7 @@ interface Member {
 /** A value in a valid JSON text. */
 class JsonPlace {
   readonly #text: string;
-  /** For each bracket that opens an array or an object, the index of the one that closes it. */
+  /** Maps the index of each opening bracket or brace to the index of its closing counterpart. */
   readonly #ends: Int32Array;
   readonly #start: number;
   readonly end: number;

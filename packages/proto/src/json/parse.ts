@@ -5,7 +5,7 @@
 import { ProtoError } from '../common/error.js';
 import { endOfString, isNestedTooDeep, JSON_DEPTH_MAX } from './depth.js';
 
-/** Prefix of an integer that parseJson quoted, which distinguishes it from a string. */
+/** Prefix that marks an integer quoted by parseJson, so that it is not mistaken for an ordinary string. */
 export const QUOTED_INTEGER = '\u0000int:';
 
 /** An integer needs at least 16 digits to exceed 2^53. */

@@ -29,7 +29,7 @@ export interface WireCodec<T> {
   write(writer: Writer, message: MessageInit<T>): void;
 }
 
-/** Reads a nested message. A message that comes twice is merged into `existing`, as protobuf requires. */
+/** Reads a nested message. If the field occurs again, the new data is merged into `existing`, as protobuf requires. */
 export function readMessage<T>(reader: Reader, codec: WireCodec<T>, existing: T | undefined): T {
   const message = existing ?? codec.create();
   const outer = reader.enter();
@@ -51,7 +51,7 @@ export function writeMessage<T>(
   writer.close(start, hintBytes);
 }
 
-/** The error for a oneof with more than one member, which the wire format cannot express. */
+/** The error for a oneof with more than one field set, which the wire format cannot express. */
 export function ambiguous(message: string, oneof: string): RangeError {
   return new RangeError(`${message} has more than one member of its oneof ${oneof} set`);
 }

@@ -65,7 +65,7 @@ export class Writer {
     return this.#references.length > 0;
   }
 
-  /** Returns the written bytes in parts and clears the writer. The memory belongs to the caller. */
+  /** Returns the written bytes in parts and clears the writer. The caller takes ownership of the buffer. */
   takeParts(): readonly Uint8Array[] {
     const parts: Uint8Array[] = [];
     let from = 0;
@@ -100,7 +100,7 @@ export class Writer {
     return this.#memory.slice(start, this.#position);
   }
 
-  /** Returns the written bytes and clears the writer. The memory belongs to the caller. */
+  /** Returns the written bytes and clears the writer. The caller takes ownership of the buffer. */
   take(): Uint8Array {
     const taken = this.view();
     this.#memory = new Uint8Array(Math.max(this.#position, INITIAL_BYTES));
@@ -305,7 +305,7 @@ export class Writer {
     }
   }
 
-  /** Makes room for `count` more bytes. No other method grows the memory. */
+  /** Reserves space for `count` more bytes. This is the only method that grows the buffer. */
   #reserve(count: number): void {
     const needed = this.#position + count;
     if (needed <= this.#memory.length) return;

@@ -11,7 +11,7 @@ export type Bytes = string | Uint8Array;
 
 export type Check<Value> = (name: string, value: unknown) => Value;
 
-/** A check for every option of a type. An option without a check does not compile. */
+/** Maps every option to its validator. A missing validator is a compile error. */
 export type Table<Options> = { readonly [Name in keyof Options]-?: Check<Exclude<Options[Name], undefined>> };
 
 /** Strings quoted in error messages are truncated to this many characters. */

@@ -1,8 +1,8 @@
 /**
- * Selections of keys: `key`, `prefix`, or `from` and `to`.
+ * Key selections: `key`, `prefix`, or `from` and `to`.
  *
- * Reads and watches without any of these fields select every key. Deletes and conditions need one: `{ prefix: '' }` selects every key.
- * A field that is undefined is refused, because a misspelt property would select too much.
+ * Reads and watches default to all keys. Deletes and conditions require an explicit selection; use `{ prefix: '' }` for all keys. A field
+ * set to undefined is rejected, because a typo such as `{ prefix: config.prefx }` would otherwise select too many keys.
  */
 import { invalid } from '../common/errors.js';
 import { type Bytes, bytes, isBytes, key as keyOf, optionsOf, type Table, wrong } from './kinds.js';

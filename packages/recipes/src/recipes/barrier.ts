@@ -1,10 +1,11 @@
 /**
  * Barriers: processes wait for each other.
  *
- * Each process writes a leased key, and all processes see the same changes in the same order. So every process sees the last arrival, even
- * if others have already left.
+ * Each arriving process writes a leased key. All processes see these writes in the same order, so none misses the moment when the barrier
+ * fills, even if some processes have left since.
  *
- * A barrier is open while `count` processes hold it, so a restarted process can pass again. Each round of a loop needs its own name.
+ * The barrier stays open while `count` processes are at it, so a restarted process can pass again. In a loop, use a new barrier name for
+ * each iteration.
  */
 import { name as nameOf, optionsOf, type Table, wholeNumber } from '../arguments/kinds.js';
 import { StoreError } from '../common/errors.js';
@@ -20,7 +21,7 @@ export interface BarrierOptions extends TurnOptions {
 const BARRIER: Table<BarrierOptions> = { ...TURN, count: wholeNumber(1) };
 const MISSING = 'others have not arrived';
 
-/** Resolves when `count` processes are at the barrier. Release the result when this process leaves it. */
+/** Resolves when `count` processes are at the barrier. To leave the barrier, call release() on the result. */
 export async function barrier(store: BasicStore, name: string, options: BarrierOptions): Promise<Turn> {
   const { count, ...turn } = optionsOf('barrier', options, BARRIER);
   const round = {

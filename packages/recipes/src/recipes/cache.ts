@@ -13,7 +13,7 @@ export interface CacheOptions {
   readonly prefix: Bytes;
   /** Timeout in milliseconds for the initial read. `Infinity` waits until the store is reachable. Default: 10,000. */
   readonly deadlineMs?: number;
-  /** Ends the cache when aborted. */
+  /** Stops updating the cache when aborted. */
   readonly signal?: AbortSignal;
 }
 
@@ -43,7 +43,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     this.#codec = codec;
   }
 
-  /** Resolves when the cache has every key. */
+  /** Resolves when the initial read has filled the cache. */
   static async open<Value>(
     store: BasicStore,
     options: CacheOptions,

@@ -12,7 +12,7 @@ export interface Codec<Input, Output> {
   absent?(): Promise<Output | undefined>;
   /** Validates an already decoded value, where possible. Rejects if decode() could never return `value`. */
   checkOutput?(value: unknown): Promise<void>;
-  /** Rejects if `next`, the encoded result of an update, would change a field that the update has copied from `old`. */
+  /** Rejects if an update copied a field from `old` that the schema would transform a second time. `next` is the encoded new value. */
   checkUpdate?(old: unknown, next: Bytes): Promise<void>;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Detects a mistake in update(). The callback gets a schema's output and must return its input. If it copies a field that the schema
- * transforms, such as seconds to milliseconds, the field would grow with every update.
+ * Detects fields that update() would transform twice. The update callback receives the schema's output type but must return the input type.
+ * If the callback copies a transformed field unchanged (say, seconds converted to milliseconds), every update converts the field again.
  */
 
 type Path = readonly string[];
@@ -15,11 +15,11 @@ export async function transformedTwice(
   const suspects = [...copiedAndChanged(old, JSON.parse(json), output, [])];
   if (suspects.length === 0) return undefined;
   try {
-    // Random fields differ between two parses of one text. Derived and normalized fields are stable after one pass.
+    // Rule out random fields, which differ between parses, and derived or normalized fields, which stop changing after one parse.
     const [again, further] = [await parse(json), await parse(JSON.stringify(output))];
     return suspects.find((path) => at(again, path) === at(output, path) && at(further, path) !== at(output, path));
   } catch {
-    // The output is no valid input, so the schema itself refuses a copy.
+    // The schema rejects its own output as input, so normal validation already catches copied fields.
     return undefined;
   }
 }

@@ -117,7 +117,7 @@ export class Claims {
     await this.#endClaim(claim, op.put(this.#key('jobs', claim.id), JSON.stringify(claim.job)));
   }
 
-  /** Records a failed attempt. Schedules a retry, or marks the job as failed if it has no attempts left. */
+  /** Records a failed attempt. Schedules a retry, or marks the job as failed if no attempts remain. */
   async fail(claim: Claim, error: unknown): Promise<void> {
     const { id, job } = claim;
     const { attempts, retryAfterMs: ttlMs } = this.#queue;

@@ -20,18 +20,18 @@ export interface Job<Type> {
   readonly attempt: number;
   /** Key of this worker's claim on the job. */
   readonly key: string;
-  /** Revision at which the job was claimed. Each attempt has a higher one, so it is a fencing token. */
+  /** Revision at which the job was claimed. Increases with each attempt, so it can serve as a fencing token. */
   readonly revision: number;
 }
 
 export interface WorkOptions {
   /** Number of jobs that this process works on at the same time. Default: 1. */
   readonly parallel?: number;
-  /** Time after which others take the jobs of this process if it dies, in milliseconds. Default: 10,000. */
+  /** Milliseconds after this process dies until other workers take over its jobs. Default: 10,000. */
   readonly ttlMs?: number;
   /** Timeout in milliseconds for first reaching the store. Later outages are waited out. Default: no limit. */
   readonly deadlineMs?: number;
-  /** Ends the work when aborted. Jobs that then throw go back to the queue, and the attempt does not count. */
+  /** Stops the worker when aborted. If a handler throws after the abort, its job is requeued without using up an attempt. */
   readonly signal?: AbortSignal;
 }
 
@@ -139,7 +139,7 @@ class Worker<Type> {
       this.#state.get(idOf(octets(`${this.#queue.name}/${kind}/${id}`)));
     const [job, claim] = [find('jobs'), find('claims')];
     if (job === undefined) this.#claimed.delete(id);
-    // A claim request that timed out may still be applied. Treat that job as ready, because the claim blocks all other workers.
+    // A claim request from this worker may succeed after timing out. The job still counts as ready, as no other worker can claim it.
     const isFree =
       claim === undefined || (claim.lease === this.#leaseId && claim.createRevision > (this.#claimed.get(id) ?? 0));
     if (job !== undefined && isFree && find('delays') === undefined) this.#waiting.add(id);
@@ -220,7 +220,7 @@ class Worker<Type> {
     await this.#claims.done(claim, begun);
   }
 
-  /** Returns the lease that all claims of this worker share. Asks for a new one after it has ended. */
+  /** Returns the lease shared by all of this worker's claims. Requests a new lease if the previous lease has ended. */
   async #leased(): Promise<Lease | undefined> {
     const present = await this.#lease;
     if (present !== undefined && !this.#hasEnded(present)) return present;

@@ -27,7 +27,7 @@ import { certain } from './retry.js';
 import { standardSchema } from './schemas.js';
 
 export interface QueueOptions<Type> {
-  /** Checks each value when it is added and before it is worked on. Default: any JSON. */
+  /** Schema that validates each job's value, both when the job is added and before it runs. Default: any JSON. */
   readonly schema?: Schema<Type>;
   /** Pause before a job that has failed is tried again, in milliseconds. Default: 10,000. */
   readonly retryAfterMs?: number;

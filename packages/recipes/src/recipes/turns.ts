@@ -21,7 +21,7 @@ import { persist } from './retry.js';
 export interface TurnOptions {
   /** Lease TTL in milliseconds: if this process dies, others can take over after this time. Default: 10,000. */
   readonly ttlMs?: number;
-  /** Longest time to wait for others, in milliseconds. Then the call rejects with `conflict`. Default: no limit. */
+  /** Maximum milliseconds to wait for other processes before rejecting with `conflict`. Default: no limit. */
   readonly waitMs?: number;
   /**
    * Timeout in milliseconds for acquiring, not for holding. The call rejects with `conflict` if it was waiting for others, and with
@@ -40,7 +40,7 @@ const TTL_MS = 10_000;
 export interface Turn extends AsyncDisposable {
   readonly name: string;
   readonly key: string;
-  /** Revision at which the key was created. Each holder has a higher one than those before, so it is a fencing token. */
+  /** Revision at which the key was created. Increases with each new holder, so it can serve as a fencing token. */
   readonly revision: number;
   /**
    * Aborted when this process stops being the holder: on release, or on lease expiry before another process can take over. If the key is

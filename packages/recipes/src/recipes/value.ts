@@ -26,8 +26,8 @@ import { warn } from './retry.js';
 
 export interface Initial<Output> {
   /**
-   * Value to use when the key does not exist; each read gets a deep copy, except of class instances. The read rejects if the value fails
-   * the schema, provided that the schema has no transforms and supports Standard JSON Schema.
+   * Value to use when the key does not exist. Each read returns a deep copy, although class instances are shared. If the schema supports
+   * Standard JSON Schema and has no transforms, reads also validate this value and reject if it is invalid.
    */
   readonly initial: Output;
 }

@@ -52,7 +52,7 @@ export interface TxnResult {
 }
 
 export interface RangeResult {
-  /** Revision of the store when it was read. */
+  /** The store's revision at the time of the read. */
   readonly revision: number;
   readonly keyValues: readonly KeyValue[];
   /** Whether the range has more keys than the limit. */

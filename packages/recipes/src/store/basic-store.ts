@@ -18,7 +18,7 @@ export class BasicStore {
   readonly leases: Leases;
   /** The clock that recipes use. In a `testStore`, the test advances it. */
   readonly clock: Clock;
-  /** Name of this process, as others see it: host and process ID. */
+  /** Name that identifies this process to other processes: host name and process ID. */
   readonly processName: string;
   readonly #backend: Backend;
   readonly #writes: Writes;

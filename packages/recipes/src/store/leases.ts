@@ -28,7 +28,7 @@ export interface Lease extends AsyncDisposable {
   timeToLive(options?: TimeToLiveOptions): Promise<TimeToLive>;
   /** Ends the lease, which deletes its keys. If the call fails, the lease ends after its time to live. */
   revoke(options?: CallOptions): Promise<void>;
-  /** Stops renewing the lease, so that it ends. */
+  /** Stops renewing the lease, so that it expires. */
   stopKeepAlive(): void;
 }
 

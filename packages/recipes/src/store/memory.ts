@@ -15,7 +15,7 @@ export class Memory {
   readonly #leastMs: number;
   #period: Period | undefined;
 
-  /** A key that is attached to the lease stays for at least `leastMs` and at most twice as long. */
+  /** Keys attached to a shared lease live for between `leastMs` and 2 * `leastMs`. */
   constructor(leases: Leases, clock: Clock, leastMs: number) {
     this.#leases = leases;
     this.#clock = clock;

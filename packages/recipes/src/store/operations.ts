@@ -161,7 +161,7 @@ export function putOf(
   return { requestPut: { key: name, value, prevKv: previous, ttlMs: Math.ceil(ttlMs), ...REFUSED_ELSEWHERE } };
 }
 
-/** etcd rejects this field combination. Setting it ensures that a server without `ttlMs` or `change` support fails the put. */
+/** Deliberately invalid for etcd, so that a server without `ttlMs` or `change` support rejects the put instead of ignoring those fields. */
 const REFUSED_ELSEWHERE = { lease: 1n, ignoreLease: true } as const;
 
 const anyNumber = wholeNumber(Number.MIN_SAFE_INTEGER);

@@ -31,7 +31,7 @@ const ASK_AGAIN_MS = 60_000;
 /** Maximum backoff in milliseconds after a write conflict. */
 const PAUSE_MS_MAX = 50;
 
-/** Saves a computed value under a second key in the same transaction. `of` computes the value, and `in` is the put to append it to. */
+/** Saves a computed value under a second key in the same transaction: the result of operation `of` is appended to the value of put `in`. */
 export interface Note {
   readonly in: Operation;
   readonly of: Operation;
@@ -131,7 +131,8 @@ export class Updates {
         const isUnknown =
           error instanceof StoreError && error.outcome !== 'unknown' && UNKNOWN_TO_SERVER.test(error.message);
         if (!isUnknown) throw error;
-        // Cache the lack of support, unless the cluster version is the cause. A new cluster upgrades quickly, and retrying is harmless.
+        // Remember that the server lacks the extensions. Do not cache cluster version errors: new clusters upgrade quickly, and retrying is
+        // harmless.
         if (!error.message.includes('cluster version')) this.#askAgainMs = this.#backend.clock.nowMs() + ASK_AGAIN_MS;
       }
     }
@@ -194,7 +195,7 @@ export class Updates {
 }
 
 interface Attempt {
-  /** Leases of the puts with a time to live. */
+  /** The lease granted for each put that has a TTL. */
   readonly leases: ReadonlyMap<Operation, bigint>;
   readonly ran: Set<Operation>;
   readonly left: () => Bounds;

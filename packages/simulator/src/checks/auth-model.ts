@@ -116,7 +116,7 @@ export class AuthModel {
     );
   }
 
-  /** Applies an auth change, ignoring no-ops. Simulated administrators send no other invalid changes, so nothing else is validated. */
+  /** Applies an auth change, ignoring no-ops. No further validation is needed, because simulated changes are otherwise always valid. */
   #change(operation: AuthOperation): void {
     if (this.#changed(operation)) this.#authRevision += 1;
   }

@@ -39,7 +39,7 @@ import { require, violated } from './violation.js';
 interface Decided {
   readonly term: number;
   readonly checksum: number;
-  /** Term of the member that applied the entry; at least the term in which it was committed. */
+  /** The member's term when it applied the entry. This is an upper bound on the term in which the entry was committed. */
   readonly knownInTerm: number;
 }
 
@@ -125,7 +125,7 @@ export class ClusterRules {
     for (const entry of entries) {
       if (entry.index > applied.index) break;
       this.#compare(id, entry);
-      // Record the entry as committed: the member may have crashed in the step that applied it, before the checker saw it.
+      // Record the entry as committed. The checker may have missed it if the member crashed in the step that applied the entry.
       this.#decide(entry, hardState.term);
     }
   }

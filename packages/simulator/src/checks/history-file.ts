@@ -26,7 +26,7 @@ import { checkKey } from './linearizability.js';
 const KINDS: readonly OperationKind[] = ['get', 'put', 'delete', 'swap'];
 const OUTCOMES: readonly OperationOutcome[] = ['ok', 'rejected', 'unknown'];
 
-/** The file is not a history. The message names the line. */
+/** Thrown for a malformed history file. The message includes the line number. */
 export class HistoryFormatError extends Error {
   override readonly name = 'HistoryFormatError';
 }

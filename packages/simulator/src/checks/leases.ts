@@ -24,7 +24,7 @@ export interface LeaseRulesOptions {
   readonly heartbeatTicks: number;
 }
 
-/** A command of the store, with the model's answer. */
+/** An applied store command, with the reference model's response. */
 export interface AppliedCommand {
   readonly command: Command;
   readonly question: Question | undefined;

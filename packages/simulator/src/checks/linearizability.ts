@@ -1,22 +1,20 @@
 /**
- * Searches for an order of the operations on one key that explains all answers, where each operation takes effect at one moment between its
- * beginning and its end (Herlihy and Wing, 1990). Keys are independent, so each key is checked alone.
+ * Checks linearizability (Herlihy and Wing, 1990): searches for an order of operations that explains all responses, with each operation
+ * taking effect at one instant between its start and end. Keys are independent, so each key is checked separately.
  *
- * The search is that of Wing and Gong (1993) in the just-in-time form of Lowe (2017), with memoisation. It goes through the history in
- * time and keeps the set of all possible configurations: the key's value, and the pending operations that have taken effect. When an
- * operation ends, it must have taken effect. Configurations in which it has not are extended by pending operations until it has, or
- * dropped. If no configuration is left, no order explains the answers.
+ * The algorithm is Lowe's just-in-time variant (2017) of Wing and Gong (1993), with memoisation. It scans the history chronologically and
+ * tracks all possible configurations. A configuration is the key's value plus the pending operations that have taken effect. When operation
+ * X ends, each configuration without X is extended with pending operations until it includes X, or is dropped if that is impossible. If no
+ * configuration remains, the history is not linearizable.
  *
- * Three rules keep the sets small, however many operations are pending:
+ * Three rules keep the number of configurations small, however many operations are pending:
  *
- * - An operation that changes nothing (a read, a refused swap) takes effect as soon as it fits. That rules out no other order.
- * - An operation with an unknown outcome stays pending and never has to take effect. If the next operation does not find its value, the
- *   order without it is equally good. So it is only tried right before an operation that found its value, and it is forgotten when the last
- *   such operation has ended.
- * - If two configurations differ only in the unknown operations that have taken effect, the one with fewer can do everything that the
- *   other can. The other is dropped.
+ * - A read or a failed swap is applied as soon as it matches the key's value. It changes nothing, so no valid order is lost.
+ * - A write with an unknown outcome need never take effect, so it matters only if its value was observed. The search tries the write only
+ *   just before an operation that observed its value, and discards the write once all those observers have ended.
+ * - If two configurations differ only in that one has applied additional writes of unknown outcome, that one is redundant and is dropped.
  *
- * A refused operation had no effect and is left out. If its value is found, no order explains that.
+ * Rejected operations have no effect and are ignored. Observing the value of a rejected write is therefore a violation.
  */
 import type { Operation } from './history.js';
 
@@ -33,7 +31,7 @@ export type KeyVerdict =
 const ABSENT = 0;
 /** Value of Step.leaves for an operation that does not change the key. */
 const KEEPS = -1;
-/** Matches no value. Used for answers that contradict themselves. */
+/** Sentinel that matches no value, so that a self-contradictory response fails the check. */
 const NOTHING = -2;
 
 /** An operation in the form that the search uses. */
@@ -79,7 +77,7 @@ function inTime(a: Moment, b: Moment): number {
 class Search {
   readonly #steps: readonly Step[];
   readonly #moments: readonly Moment[];
-  /** Positions of pending steps in the order of their beginnings. */
+  /** Positions of the pending steps, ordered by start time. */
   readonly #known: number[] = [];
   readonly #unknown: number[] = [];
   #configurations: readonly Configuration[] = [{ value: ABSENT, known: [], unknown: [] }];
@@ -122,7 +120,7 @@ class Search {
     return this.#steps[position] as Step;
   }
 
-  /** Returns the configurations in which the ending step has taken effect; undefined if there are too many. */
+  /** Handles the completion of step `ending`. Returns the configurations that include the step, or undefined if the search is too large. */
   #finish(ending: number): readonly Configuration[] | undefined {
     const seen = new Antichains();
     const survivors = new Antichains();
@@ -331,7 +329,7 @@ function inserted(positions: readonly number[], position: number): readonly numb
   return positions.toSpliced(place, 0, position);
 }
 
-/** Both lists are ascending. */
+/** Both lists must be sorted in ascending order. */
 function isSubset(some: readonly number[], others: readonly number[]): boolean {
   if (some.length > others.length) return false;
   let place = 0;

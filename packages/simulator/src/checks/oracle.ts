@@ -30,7 +30,7 @@ import { require } from './violation.js';
 
 const RULE = 'model';
 
-/** A summary of the state after an entry that is cheap to compare. */
+/** A cheaply comparable summary of the state after a log entry is applied. */
 interface Mark {
   readonly revision: number;
   readonly compactRevision: number;

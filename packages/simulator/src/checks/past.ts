@@ -1,7 +1,9 @@
 /**
- * Checks serializable and historical reads of a member's local state. Results may be stale, but three rules apply. A key has the same value
- * at a given revision on every member until it is compacted. Some client wrote that value. Repeated reads from one member never go back in
- * time.
+ * Checks serializable and historical reads of a member's local state. Results may be stale, but must obey three rules:
+ *
+ * - All members return the same value for a given key and revision, until that revision is compacted.
+ * - Every value read was written by some client.
+ * - Repeated reads from one member never go back in time.
  */
 import type { KeyValue, RangeResponse, Store, StoreErrorCode } from '@quorate/replica/internal';
 import { brief, type Operation } from './history.js';

@@ -49,7 +49,7 @@ export class Questions {
   readonly #byLease = new Map<string, Question[]>();
   readonly all: Question[] = [];
 
-  /** Returns the command to send. */
+  /** Records a request and returns the command to send for it. */
   add(question: Question): Command {
     const { operation } = question;
     this.all.push(question);
@@ -64,7 +64,7 @@ export class Questions {
     return { operation, limits };
   }
 
-  /** The request was refused. Finding its command in the log is a violation. */
+  /** Records that the request was refused, so its command must never appear in the log. */
   refused(question: Question): void {
     const { operation } = question;
     if (!isOfLease(operation)) return;
@@ -73,7 +73,7 @@ export class Questions {
     this.#byLease.set(key, left);
   }
 
-  /** Returns the request that a command belongs to; undefined if it is from another client. */
+  /** Returns the request that produced a command, or undefined if the command did not come from a StoreClient. */
   find({ operation, limits }: Command, index: number): Question | undefined {
     if (isOfLease(operation)) {
       const question = this.#byLease.get(leaseKey(operation))?.shift();

@@ -14,7 +14,7 @@ const NUMBERS_MAX = 10 ** DIGITS_MAX;
 interface Known {
   readonly text: string;
   readonly length: number;
-  /** The value itself; undefined before the first bytesOf(). */
+  /** The full value, computed lazily by bytesOf(). */
   bytes: Uint8Array | undefined;
 }
 
@@ -22,7 +22,7 @@ export class Values {
   readonly #byName = new Map<number, Known>();
   readonly #byText = new Map<string, Known>();
 
-  /** Makes a value of `length` bytes, or a few more if `client.number.` is longer, and returns its text. */
+  /** Creates a value by padding `client.number.` to at least `length` bytes. Returns the value's short form. */
   make(client: number, number: number, length: number): string {
     const beginning = `${client}.${number}.`;
     const padding = length - beginning.length;

@@ -17,7 +17,7 @@ const RULE = 'watch';
 /** One batch of events delivered to the watcher. */
 interface Told {
   readonly events: readonly { readonly revision: number; readonly text: string }[];
-  /** Revision up to which everything was sent. */
+  /** Revision up to which the member has sent all events. */
   readonly revision: number;
   /** Compact revision of the member that sent the batch. */
   readonly compactRevision: number;
@@ -30,7 +30,7 @@ export class WatchRecord {
   readonly #oracle: Oracle;
   /** Revision up to which all events were received. Initially the start revision minus 1. */
   #through: number;
-  /** Everything up to this revision was checked. */
+  /** Revision up to which events have been checked. */
   #checked: number;
   readonly #told: Told[] = [];
 
@@ -60,7 +60,7 @@ export class WatchRecord {
     for (const told of this.#told.splice(0)) this.#check(told);
   }
 
-  /** A member has reported progress up to `revision`. Called between steps. */
+  /** Checks a progress notification: the watcher must have received all events up to `revision`. Call it between steps. */
   promised(via: string, revision: number): void {
     this.check();
     if (revision <= this.#through) return;
@@ -72,7 +72,7 @@ export class WatchRecord {
     this.#checked = revision;
   }
 
-  /** A member has reported that the next revision was compacted. */
+  /** Checks a compaction error: the watcher's next revision must really have been compacted. */
   compacted(via: string, compactRevision: number): void {
     require(this.next < compactRevision, RULE, () => {
       return `${this.#name} needs ${this.next} next, and is told by ${via} that it is compacted at ${compactRevision}`;

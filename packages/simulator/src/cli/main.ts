@@ -1,6 +1,6 @@
 /**
- * Runs seeds one after the other and reports. This is the only part of the simulator that reads real time. `quorate simulate` runs it
- * too.
+ * The simulator's command line, also used by `quorate simulate`. Runs seeds in sequence and reports the results. This is the only part of
+ * the simulator that reads real time.
  */
 import { readFileSync } from 'node:fs';
 import { type ParseArgsConfig, parseArgs } from 'node:util';

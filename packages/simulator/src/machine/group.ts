@@ -75,7 +75,7 @@ export class Group implements HostOwner {
 
   // ---- the network -----------------------------------------------------------------------------------------------
 
-  /** Sends the messages that the host's core has produced. A snapshot holds the machine's present state. */
+  /** Sends the messages that the host's core has produced. Snapshot messages carry the machine's current state. */
   flush(host: Host): void {
     const { cluster } = this;
     const sent = cluster.network;

@@ -139,7 +139,7 @@ export class Host {
     if (this.member.raft.hasReady()) this.#requestTurn();
   }
 
-  /** Returns false if the member is down. `done` is called at most once. */
+  /** Proposes a command, or returns false if the member is down. `done` is called at most once. */
   propose(command: Uint8Array, done: (answer: Answer) => void): boolean {
     if (!this.isRunning) return false;
     this.enter(() => {

@@ -47,7 +47,7 @@ export class MachineClient {
       outcome: 'pending',
       response: undefined,
     };
-    // Empty entries are reserved: a new leader begins its term with one.
+    // Empty commands are reserved for the no-op entry that begins a leader's term.
     if (call.command.length === 0) throw new RangeError('the workload gives an empty command');
     calls.push(call);
     this.isIdle = false;
@@ -84,7 +84,7 @@ export class MachineClient {
     });
   }
 
-  /** Carries a message from the client to a member or back, unless it is lost. */
+  /** Simulates one network hop between client and member: calls `arrive` after a delay, unless the message is dropped. */
   #travel(arrive: () => void): void {
     const { schedule, scenario, isStorm } = this.#group;
     if (isStorm && this.#random.chance(scenario.dropChance)) return;
@@ -111,6 +111,6 @@ export class MachineClient {
 
 interface Attempt {
   isOver: boolean;
-  /** Sent, but neither answered nor refused. */
+  /** True while the request is in flight: sent, but not yet answered or refused. */
   isUnderWay: boolean;
 }

@@ -15,7 +15,7 @@ export interface Machine {
   restore(snapshot: Uint8Array): void;
 }
 
-/** One call of a client and its result; `pending` until it has ended. */
+/** One client call and its result. The outcome is `pending` until the call ends. */
 export interface Call {
   readonly client: number;
   readonly command: Uint8Array;

@@ -22,7 +22,7 @@ const ROLES = ['one', 'two'] as const;
 const TYPES = ['read', 'write', 'readwrite'] as const;
 const ENDS = [undefined, ...AUTH_KEYS.slice(1), '\0'] as const;
 
-/** Probability of proposing a request that fails the local permission check. Another member may just have granted the permission. */
+/** Probability of proposing a request despite a failed local permission check. The log may contain a grant not yet applied locally. */
 const UNJUDGED_CHANCE = 0.3;
 /** Probability that an auth change is made as the root user, instead of internally by the member. */
 const ROOT_CHANCE = 0.3;
@@ -171,7 +171,7 @@ function refuses(store: Store, author: Author, operation: Operation): boolean {
   return store.refusalOf(author, operation) !== undefined;
 }
 
-/** A range that is not empty. */
+/** Draws a random non-empty key range. */
 function drawRange(random: Stream): { readonly key: string; readonly rangeEnd: string | undefined } {
   const key = random.pick(AUTH_KEYS);
   const rangeEnd = random.pick(ENDS);

@@ -1,7 +1,7 @@
 /**
- * A member loses power during the first write to a log segment, so possibly only the segment's header survives. After restarting, it gets
- * heartbeats but no appends, and takes an overdue snapshot. It may then delete earlier segments, but not the only copy of its hard state. A
- * second crash tests this.
+ * Fault plan: a member loses power during the first write to a log segment, which may leave only the segment's header on disk. After
+ * restarting, the member receives heartbeats but no appends, and takes an overdue snapshot. The snapshot lets the member delete older
+ * segments, which may contain the only copy of its hard state. A second crash checks that the hard state survived.
  */
 import type { Member } from '../world/member.js';
 import type { Plan, Stage } from './stage.js';
@@ -10,7 +10,7 @@ export function* bareHeader(stage: Stage): Plan {
   const before = yield* stage.scene(2);
   if (before === undefined) return;
   const { world, random } = stage;
-  // Force an election, so that the victim has a vote to lose. It has not voted in its first term.
+  // Force an election, so that the victim has a persisted vote that a bug could lose. The victim cast no vote in its first term.
   const [victim, next] = before.others as [Member, Member];
   before.leader.administer({ kind: 'transfer', target: next.memberId }, () => {});
   yield* stage.until(() => stage.isSucceeded(before.term), 2);

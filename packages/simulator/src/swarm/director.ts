@@ -21,7 +21,7 @@ export class Director {
     if (plan !== 'none') this.#later(this.#stage.electionMs);
   }
 
-  /** Ends the plan at any point, and undoes its effects. */
+  /** Aborts the running plan and undoes its effects. */
   end(): void {
     this.#plan?.return();
     this.#plan = undefined;

@@ -9,7 +9,7 @@ import type { Stream } from '../world/random.js';
 import type { World } from '../world/world.js';
 
 const KEPT: LeaseId = 999n;
-/** Time to live of the renewed lease in seconds. This lease does not end. */
+/** TTL in seconds of the one lease that is kept alive throughout the check. */
 const KEPT_SECONDS = 60;
 /** Client number reserved for these requests. */
 const NUMBER = 200;
@@ -52,7 +52,7 @@ export class LeaseFinale {
     this.#stopped = true;
   }
 
-  /** Lists the leases that are left, except the renewed one. */
+  /** Describes the leases that have not expired yet, ignoring the lease that is kept alive. */
   complaint(): string | undefined {
     const left = [...this.#oracle.model.leases.keys()].filter((lease) => lease !== KEPT);
     return left.length === 0

@@ -37,7 +37,7 @@ export class Membership {
     member.wipe();
   }
 
-  /** Forces the member into a cluster of its own. This counts as a disk loss, because the others can no longer use its data. */
+  /** Forces the member into a single-member cluster. This counts as a disk loss, because the original cluster loses the member's data. */
   force(member: Member): void {
     if (!this.mayLose(member)) return;
     this.#change = { member, isLoss: true };

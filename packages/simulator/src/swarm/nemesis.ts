@@ -280,7 +280,7 @@ export class Nemesis {
     this.#during(() => network.setLatency(scenario.latencyMinMs, scenario.latencyMaxMs));
   }
 
-  /** Delivers the frames that the victim receives now a second time, much later. */
+  /** Records the victim's incoming frames and replays them much later. */
   #repeatLater(victim: Member): void {
     const { inbox } = victim;
     inbox?.remember();

@@ -11,7 +11,7 @@ const BACK_CHANCE = 0.3;
 export function* rollingUpgrade(stage: Stage): Plan {
   const { world, random } = stage;
   const scene = yield* stage.scene(1);
-  // Operators wait until all members are up.
+  // Like a real operator, proceed only when all members are up.
   if (scene === undefined || scene.others.length + 1 < world.members.length) return;
   const { leader } = scene;
   const { releases } = world;

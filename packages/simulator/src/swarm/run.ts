@@ -258,7 +258,7 @@ class Run {
       (member, i) => new Client(world, 100 + i, this.#history, this.#past, { member, timeoutMs }),
     );
     for (const client of clients) client.start();
-    // A removal that began during the storm may still be completed.
+    // Ignore removed members: a removal requested while faults were active may only complete now.
     const idle = (): readonly string[] =>
       members.filter((member, i) => !member.removed && (clients[i]?.served ?? 0) < SERVED_MIN).map(({ name }) => name);
     const served = (): boolean => {
@@ -272,7 +272,7 @@ class Run {
     yield* this.#awaitQuiet(() => (clients.every((client) => client.isIdle) ? undefined : 'requests wait'));
   }
 
-  /** Waits until the cluster is healthy and `other` reports no problem. */
+  /** Waits until the cluster is healthy and the additional check `other` passes. */
   *#awaitQuiet(other: () => string | undefined): Steps {
     const complaint = (): string | undefined => this.#complaint() ?? this.#work?.complaint() ?? other();
     yield* this.#until(this.#world.schedule.nowMs + this.#recoveryMs, () => complaint() === undefined);

@@ -1,6 +1,6 @@
 /**
- * Makes a failing run smaller: removes one part of its scenario after the other, and keeps each change with which the run still breaks
- * the same rule. The result is not the smallest possible failure, but it shows which faults are needed.
+ * Shrinks a failing run by removing parts of its scenario one at a time. A removal is kept if the run still violates the same rule. The
+ * result may not be minimal, but it shows which faults are needed.
  */
 import type { FaultName, Scenario } from '../world/scenario.js';
 import { type RunResult, run } from './run.js';

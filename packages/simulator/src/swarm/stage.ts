@@ -38,7 +38,7 @@ export class Stage {
     return electionTicks * tickMs;
   }
 
-  /** Undoes all effects so far, the last one first. */
+  /** Undoes all of the plan's effects in reverse order. */
   clear(): void {
     for (const undo of this.#undo.splice(0).toReversed()) undo();
   }
@@ -52,7 +52,7 @@ export class Stage {
     while (this.world.schedule.nowMs < untilMs) yield;
   }
 
-  /** Waits until `condition` is true, for at most this many election timeouts. */
+  /** Waits until `condition` is true, for at most `elections` election timeouts. */
   *until(condition: () => boolean, elections: number): Wait {
     const untilMs = this.world.schedule.nowMs + elections * this.electionMs;
     while (!condition()) {
@@ -191,7 +191,7 @@ export class Stage {
 
   // ---- queries -----------------------------------------------------------------------------------------------------
 
-  /** Whether a member leads a later term and has committed an entry in it. */
+  /** Whether any member is the leader of a term after `term` and has committed an entry in its own term. */
   isSucceeded(term: number): boolean {
     return this.world.members.some(({ replica }) => {
       const raft = replica?.raft;

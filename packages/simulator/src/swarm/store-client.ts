@@ -1,6 +1,6 @@
 /**
- * A client of the whole store, with one request at a time: puts with leases, deletes of ranges, transactions, leases, compactions, and
- * linearizable reads of ranges. The model (checks/oracle.ts) judges the answers.
+ * A client that exercises the full store API, one request at a time: puts with leases, range deletes, transactions, leases, compactions and
+ * linearizable range reads. The reference model (checks/oracle.ts) verifies the responses.
  */
 import { comparable, encodeCommand, type Response, type Result } from '@quorate/replica/internal';
 import type { Oracle } from '../checks/oracle.js';

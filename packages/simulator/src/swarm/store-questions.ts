@@ -36,7 +36,7 @@ export interface Known {
   readonly keys: number;
   /** Highest revision seen in a response. */
   readonly revision: number;
-  /** Leases that probably exist, and some that do not. */
+  /** Lease ids to use in requests, deliberately including some that no longer exist. */
   readonly leases: readonly LeaseId[];
   /** Returns a value that no client has written. */
   fresh(): string;

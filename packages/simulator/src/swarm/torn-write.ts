@@ -1,7 +1,7 @@
 /**
- * Two of five voters are partitioned away. One of them is demoted, and then a third voter. The other partitioned voter, the victim,
- * reconnects and gets all entries in one write that spans several log frames and ends with the commit index. Power fails during this write.
- * The victim then campaigns among the demoted members, while the rest of the cluster continues.
+ * Fault plan for five voters. Two voters, A and the victim, are partitioned away. The leader demotes A and then a third voter. The victim
+ * reconnects and persists all missing entries in one write, which spans several log frames and ends with the commit index. Power fails
+ * during this write. The victim then campaigns among the demoted members, while the rest of the cluster continues.
  */
 import { encodeCommand, nodePlatform, putOf } from '@quorate/replica/internal';
 import type { Member } from '../world/member.js';
@@ -59,7 +59,7 @@ export function* tornWrite(stage: Stage): Plan {
   }
 }
 
-/** Adds long entries to the log, all of them different. */
+/** Pads the log with large, distinct entries. */
 function fill({ random }: Stage, leader: Member, entries: number): void {
   for (let entry = 0; entry < entries; entry += 1) {
     const value = new Uint8Array(ENTRY_BYTES);

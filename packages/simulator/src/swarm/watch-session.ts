@@ -13,7 +13,7 @@ import { QuestionDrawer } from './store-questions.js';
 
 /** Maximum distance between a watch's start revision and the current revision. */
 const REVISIONS_AWAY = 20;
-/** Probability that a watch is replaced by another one at each check. */
+/** Probability, at each periodic check, of replacing the watch with a new random watch. */
 const ANEW_CHANCE = 0.02;
 /** One of the keys written by the single-key clients (client.ts). */
 const REGISTER_KEY = 'k0';

@@ -19,13 +19,13 @@ export interface Damage {
 const IDENTITY_FILE = 'identity.json';
 /** Probability that bit rot zeroes a whole sector instead of flipping a bit. */
 const SECTOR_CHANCE = 0.3;
-/** Probability that the damage hits the last END_BYTES of the log. This is the hardest case, as no later frame proves that they existed. */
+/** Probability of damaging the last END_BYTES of the log. This is the hardest case, as no later frame proves that the data was written. */
 const END_CHANCE = 0.4;
 const END_BYTES = 64;
 /** Number of attempts to pick a nonzero byte, since most of a file may be unwritten. */
 const TRIES = 20;
 
-/** Returns undefined if there is nothing to damage. */
+/** Corrupts the disk and describes the damage. Returns undefined if there is nothing to corrupt. */
 export function damageDisk(disk: MemoryDisk, kind: DamageKind, random: Stream): Damage | undefined {
   const segments = filesOf(disk, 'wal').filter((path) => isBegun(disk, path));
   if (segments.length === 0) return undefined;

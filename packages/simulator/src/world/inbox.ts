@@ -26,7 +26,7 @@ export class Inbox {
     this.#deliver = deliver;
   }
 
-  /** The bytes are valid only during the call. */
+  /** Handles an incoming frame. `bytes` is valid only during this call. */
   frame(from: MemberId, channel: Channel, bytes: Uint8Array): void {
     if (this.#remembered !== undefined && this.#remembered.length < REMEMBERED_MAX) {
       this.#remembered.push({ from, channel, bytes: bytes.slice() });

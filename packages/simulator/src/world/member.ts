@@ -42,11 +42,11 @@ import { Stall } from './stall.js';
 import { Start } from './start.js';
 import { findMoved } from './whereabouts.js';
 
-/** Time that a process needs to start. */
+/** Simulated process startup time in milliseconds. */
 const START_MS = 5;
 /** Probability of a crash at each trace event. These events are rare and mark error-prone transitions. */
 const TRACE_CRASH_CHANCE = 0.03;
-/** Ticks after which a member that cannot finish its stop is killed. */
+/** Timeout in ticks for a graceful stop, after which the member is killed. */
 const STOP_TICKS = 100;
 
 export type TraceListener = (name: TraceEventName, data: Readonly<Record<string, unknown>>) => void;
@@ -89,7 +89,7 @@ export class Member implements Resident {
   #isStray = false;
   /** Whether the member starts with `forceNewCluster`, as a single-member cluster. */
   #isForced = false;
-  /** The member must not start. */
+  /** While true, the member is prevented from starting. */
   #isDown = false;
 
   constructor(world: Surroundings, name: string) {
@@ -380,7 +380,7 @@ export class Member implements Resident {
     return index;
   }
 
-  /** Returns false if the member is down. */
+  /** Runs `question` in the member's process. Returns false if the member is down. */
   #ask(question: (life: Life, replica: Replica) => void): boolean {
     const life = this.#life;
     const { replica } = this;
@@ -410,7 +410,7 @@ export class Member implements Resident {
       isForced: this.#isForced,
       halted: (error) => this.#halted(life, error),
       refuse: (error) => this.#refuse(error),
-      // Clear the flag on a join: a member that was about to form a separate cluster may have crashed before doing so.
+      // A joining member is not in a separate cluster. The flag may still be set if the member crashed just before forming one.
       joining: () => {
         this.#isStray = false;
       },

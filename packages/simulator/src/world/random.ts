@@ -7,7 +7,7 @@
 import type { Random, RandomStream } from '@quorate/replica/internal';
 
 const WORD = 2 ** 32;
-/** The high part of a 53-bit draw. */
+/** Exclusive upper bound for the high 21 bits of a 53-bit random number. */
 const HIGH_BOUND = 2 ** 21;
 
 export class Stream implements RandomStream {

@@ -1,7 +1,6 @@
 /**
- * Restores a cluster from a saved state, with one command for each member. Operators make mistakes: some members get other options than
- * the rest. Operators also compare the cluster ids before they start the members, and restore a member again if its cluster id differs
- * from the first one.
+ * Simulates operators who restore a cluster from a backup, running one restore command per member. They sometimes pass inconsistent options
+ * by mistake. Before starting the cluster, they repeat the restore for any member whose cluster id differs from the first member's.
  */
 import {
   idsOf,

@@ -1,7 +1,8 @@
 /**
- * Draws the scenario of a run from its seed: faults and their strength, sizes, times, workload (swarm testing: Groce et al., 2012). Most
- * runs have few kinds of fault, because each kind hides others. A scenario is plain data: it can be printed, and replacing a part of it
- * shows whether a failure needs that part.
+ * Generates a run's scenario from its seed: fault kinds and rates, sizes, timings and workload. Most runs enable only a few kinds of fault,
+ * because one kind can mask the bugs that another would expose (swarm testing: Groce et al., 2012).
+ *
+ * A scenario is plain data, so it can be printed, and individual settings can be overridden to find out which ones a failure depends on.
  */
 import type { ReplicaLimits } from '@quorate/replica/internal';
 import type { Stream } from './random.js';
@@ -221,7 +222,7 @@ const MiB = 1024 * KiB;
 const SECOND_MS = 1_000;
 /** Share of runs that exercise the full store API. */
 const STORE_CHANCE = 0.35;
-/** Shortest election timeout for runs with leases. With a shorter one, the run ends before a lease does. */
+/** Minimum election timeout for runs with leases. A shorter timeout would end the run before any lease expires. */
 const LEASE_ELECTION_MS_MIN = 100;
 const NO_STORE_WORK = {
   storeClients: 0,

@@ -15,7 +15,7 @@ export class Schedule {
     return this.#nowMs;
   }
 
-  /** Number of events so far. */
+  /** Number of events executed so far. */
   happened = 0;
 
   get pending(): number {

@@ -83,7 +83,7 @@ class Claims implements ForeignClaims {
     this.#renewals.set(claim, 0);
   }
 
-  /** Returns false if the claim was taken away. */
+  /** Renews a claim. Returns false if another process has taken over the folder. */
   renew(claim: string): boolean {
     const renewals = this.#renewals.get(claim);
     if (renewals !== undefined) this.#renewals.set(claim, renewals + 1);
