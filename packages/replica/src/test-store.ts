@@ -74,7 +74,7 @@ const LEAVING_MS = 100;
 const START_DATE_MS = Date.UTC(2030, 0, 1);
 
 export function testStore({ seed = 1, startDate, ...network }: TestStoreOptions = {}): TestStore {
-  // Schedules import this module lazily. Keep the clock from advancing until it has loaded.
+  // The schedule recipes import this module lazily. Keep the clock from advancing until the module has loaded.
   const loaded = import('@quorate/recipes/times');
   const clock: TestClock = new TestClock(startDate?.getTime() ?? START_DATE_MS, loaded, {
     nextMs: () => member.store().nextLeaseDeadline() ?? Infinity,

@@ -2,8 +2,8 @@
  * The real disk: one data folder. Reads are synchronous and happen at the start of a member; writes use Node's thread pool, so that a hanging
  * disk does not stop the main thread.
  *
- * The exception are short synced writes while the disk is quick and allowWaiting() permits them. The main thread does them itself, which is
- * faster than handing them to another thread.
+ * The exception is a short synced write while the disk is fast and allowWaiting() permits blocking. Such a write runs on the main thread,
+ * which saves a thread switch.
  */
 import {
   close,
@@ -321,7 +321,7 @@ export class FileDisk implements Disk {
     });
   }
 
-  /** Writes to a descriptor with O_DSYNC, in the main thread if that is quicker. */
+  /** Writes to a descriptor opened with O_DSYNC. A short write to a fast disk may run synchronously on the main thread. */
   #writeThrough(fd: number, offset: number, chunks: readonly Uint8Array[], finished: FileCallback): void {
     const [only] = chunks;
     if (only === undefined || chunks.length > 1 || only.length > BRIEF_WRITE_BYTES_MAX) {

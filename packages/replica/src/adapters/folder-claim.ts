@@ -5,7 +5,7 @@
  *   lock-<process id>-<random digits>.held   the claim's lock in the kernel (kernel-lock.ts)
  *   lock-<process id>-<random digits>.taken  a claim that another process has taken away
  *
- * Version 0.1.0 uses the same names and the first three fields. So it respects these claims, but only within its own container.
+ * Version 0.1.0 uses the same file names and the first three JSON fields, so it respects claims made within its own container.
  */
 import { existsSync, readdirSync, readFileSync, statfsSync, unlinkSync } from 'node:fs';
 import { hostname } from 'node:os';

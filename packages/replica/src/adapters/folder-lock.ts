@@ -5,8 +5,9 @@
  * start at the same time, at least the later one sees the other's claim, and gives up. Any process may remove the claim of a process that has
  * ended, because names of claims are never reused.
  *
- * All processes and containers of one machine see the kernel's locks. Other machines that share the folder do not. For them the holder renews
- * its claim (replica/tenure/tenure.ts), and they take only a claim that was not renewed for `stillMs` (replica/tenure/vigil.ts).
+ * Kernel locks are visible to all processes and containers on one machine, but not to other machines that share the folder. The holder
+ * therefore also renews its claim (replica/tenure/tenure.ts). Another machine may revoke the claim only after `stillMs` without a renewal
+ * (replica/tenure/vigil.ts).
  */
 import { randomInt } from 'node:crypto';
 import { type FSWatcher, realpathSync, utimes, watch, writeFileSync } from 'node:fs';
@@ -28,7 +29,7 @@ export interface FolderLock extends Tenure {
 }
 
 export interface LockOptions {
-  /** Called once if another process has taken the folder: its holder must stop. */
+  /** Called once if another process takes over the folder. The caller must then stop using the folder. */
   readonly lost?: (error: DiskError) => void;
   /** Milliseconds after which an unrenewed claim may be revoked, if its owner's liveness cannot be checked. Default: 10 s. */
   readonly stillMs?: number;

@@ -1,8 +1,8 @@
 /**
  * Locks that the kernel frees when their process or thread ends, however it ends.
  *
- * Node.js has no file locks. On Linux a listening Unix socket replaces them: connecting to its file fails once no process listens, also from
- * other containers that see the folder. On other systems open() locks the file.
+ * Node.js has no file locks. On Linux a listening Unix socket serves as the lock, which is held as long as connecting to the socket file
+ * succeeds. This also works across containers that share the folder. On other systems, a flag of open() locks the file.
  */
 import { chmodSync, closeSync, constants, existsSync, openSync, unlinkSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
@@ -15,7 +15,7 @@ export interface KernelLock {
 
 /** O_EXLOCK and O_NONBLOCK on macOS and the BSDs. On Windows UV_FS_O_EXLOCK, which stops all others from opening the file. */
 const LOCK_FLAGS = process.platform === 'win32' ? 0x1000_0000 : 0x20 | 0x4;
-/** Longest path in the address of a socket. Longer ones are cut off without an error. */
+/** Maximum length of a Unix socket path. Longer paths are silently truncated. */
 const SOCKET_PATH_BYTES_MAX = 103;
 
 const hasSockets = process.platform === 'linux';
@@ -65,7 +65,7 @@ async function isSocketHeld(folder: string, name: string): Promise<boolean> {
           connection.destroy();
           resolve(true);
         });
-        // Any other error, such as a full backlog or a denied permission, counts as locked.
+        // Errors that are not in FREE, such as a full backlog or a denied permission, mean that the lock may be held.
         connection.once('error', ({ code }: NodeJS.ErrnoException) => resolve(!FREE.has(code ?? '')));
       }),
   );

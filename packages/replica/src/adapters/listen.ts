@@ -1,6 +1,6 @@
 /**
- * Listens on all addresses of a host name, with one port. Node.js alone takes only the first address: a server at `localhost` would listen on
- * ::1 and refuse connections to 127.0.0.1, or the reverse.
+ * Listens on the same port at every address of a host name. By default Node.js binds only the first address: a server at `localhost` would
+ * listen on ::1 and refuse connections to 127.0.0.1, or the reverse.
  */
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
@@ -53,7 +53,7 @@ export async function listenAtHost<AnyListener extends Listener>(
   }
 }
 
-/** Returns the address, with port 0 replaced by a free port. Other members need the port before this one listens. */
+/** Returns the address, with port 0 replaced by a free port. Peers must be given the port before this member starts listening. */
 export async function withPort(address: string): Promise<string> {
   const host = /^(.+):0$/.exec(address)?.[1];
   if (host === undefined) return address;
@@ -70,7 +70,7 @@ async function addressesOf(name: string): Promise<readonly string[]> {
   return [...new Set(found.map(({ address }) => address))];
 }
 
-/** Adds each server that listens to `servers`, so that the caller can close them after an error. */
+/** Appends each started server to `servers`, so that the caller can close them all after an error. */
 async function listenAtAll<AnyListener extends Listener>(
   create: () => AnyListener,
   addresses: readonly string[],

@@ -41,8 +41,8 @@ async function makeOne(folder: string): Promise<void> {
 }
 
 /**
- * Syncs the parent, which makes the folder's name durable. Windows does not need that. Errors other than EIO are ignored, since some systems
- * forbid or cannot do it.
+ * Syncs the parent directory to make the new folder durable (not needed on Windows). Ignores errors other than EIO, because some systems do
+ * not allow syncing a directory.
  */
 async function syncNameOf(folder: string): Promise<void> {
   if (process.platform === 'win32') return;
@@ -58,7 +58,7 @@ async function syncNameOf(folder: string): Promise<void> {
   }
 }
 
-/** False if nothing exists at the path. Throws if it is not a folder. */
+/** Returns true for a folder and false for a missing path. Throws if the path exists but is not a folder. */
 async function isFolder(path: string): Promise<boolean> {
   try {
     if ((await stat(path)).isDirectory()) return true;

@@ -1,8 +1,8 @@
 /**
  * Hashes passwords, one at a time.
  *
- * A hash takes about 100 ms of a thread in Node's pool, whose four threads also sync the log. With several at once, the log would wait for
- * seconds, and a leader would lose its leadership.
+ * Each hash occupies a thread of Node's pool for about 100 ms, and the same four threads sync the log. Concurrent hashing could delay log
+ * syncs by seconds and cost a leader its leadership. Hashes are stored as:
  *
  *     scrypt$LOG2_N$R$P$SALT$HASH, with salt and hash in base64
  */

@@ -6,7 +6,7 @@ import type { Platform } from '../seams/index.js';
 const LOOP_WRITE_CHARS_MAX = 48;
 const LOOP_READ_CHARS_MAX = 6;
 
-/** Conversions of Buffer, which also work on plain Uint8Arrays. */
+/** Buffer's latin1 conversion methods, which also work on plain Uint8Arrays. */
 const { latin1Slice, latin1Write } = Buffer.prototype as unknown as {
   readonly latin1Slice: (this: Uint8Array, start: number, end: number) => string;
   readonly latin1Write: (this: Uint8Array, text: string, offset: number, length: number) => number;

@@ -81,8 +81,8 @@ export class FrameParser {
   }
 
   /**
-   * Calls `deliver` for each complete frame until it returns false, because the connection was closed. Frames are valid only during the call.
-   * After a FrameError the parser must not be used again.
+   * Calls `deliver` for each complete frame. Stops if `deliver` returns false, which means that the connection was closed. Frames are valid
+   * only during the call. After a FrameError the parser must not be used again.
    */
   push(chunk: Uint8Array, deliver: (frame: Uint8Array) => boolean): void {
     let offset = this.#continue(chunk, deliver);

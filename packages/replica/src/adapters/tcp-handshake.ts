@@ -3,9 +3,9 @@
  *
  * 4 bytes magic, u32 length, u32 CRC-32 of the body, body of at most HANDSHAKE_BYTES_MAX bytes
  *
- * The body starts with the highest protocol version of the member and, from version 2 on, the lowest. This part never changes, so any two
- * members can find their highest common version. A member of version 1 refuses a later hello, and the dialling member repeats it in version 1
- * (tcp-link.ts).
+ * The body starts with the highest protocol version of the member and, from version 2 on, the lowest. The layout of this prefix never
+ * changes, so any two members can find their highest common version. A version 1 member refuses newer hellos; the dialling member then
+ * retries with a version 1 hello (tcp-link.ts).
  *
  * A process that has not joined a cluster yet sends a query instead of a hello, and gets a view (tcp-query.ts).
  *

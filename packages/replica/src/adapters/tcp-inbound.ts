@@ -1,7 +1,8 @@
 /**
  * One accepted connection: checks the hello, answers it, and then receives frames. Only the answer and receipts (tcp-link.ts) are sent on it.
  *
- * Until the hello is complete, a connection costs at most handshakeTimeoutMs and a few hundred bytes. Wrong bytes only close the connection.
+ * The hello must arrive within handshakeTimeoutMs, and at most a few hundred bytes are buffered for it. Malformed input closes the
+ * connection and has no other effect.
  */
 import type { Socket } from 'node:net';
 import type { Platform } from '../seams/platform.js';
@@ -105,7 +106,7 @@ export class TcpInbound {
       if (this.#hello === undefined) this.#greet(handshake, chunk);
       else this.#frames(this.#hello, chunk);
     } catch (error) {
-      // Other errors are bugs in this program.
+      // A protocol error closes the connection. Any other error is a bug in this program, so rethrow it.
       if (!(error instanceof WireError || error instanceof FrameError)) throw error;
       this.#abort(error.message, true);
     }

@@ -5,15 +5,15 @@
  * The channels `control` and `append` connect immediately and always reconnect. `snapshot` dials when there is something to send, and
  * disconnects when idle.
  *
- * Frames wait in a bounded queue and go to the socket in batches, once it has sent most of the batches before. Frames in the queue can
- * still be dropped, those in the socket cannot. When a dial fails, the waiting frames are dropped: Raft resends what matters, and a command
- * must not arrive minutes after its client gave up.
+ * Frames wait in a bounded queue and are written in batches, whenever the socket's buffer has mostly drained. Frames in the queue can still
+ * be dropped, those in the socket cannot. When a dial fails, the waiting frames are dropped: Raft resends what matters, and a command must
+ * not arrive minutes after its client gave up.
  *
- * A connection that only sends cannot notice that the other end is gone, because the kernel takes small frames for hours. So the receiver
- * confirms with a receipt: one byte, at most once per sweep. Idle links send keepalives to get receipts, and a link without any for several
- * sweeps dials again.
+ * A sender cannot tell that its peer is gone, because the kernel may keep accepting small writes for hours. So the receiver sends a
+ * one-byte acknowledgement (a receipt), at most once per sweep. A sweep runs every keepaliveMs. Idle links send keepalives to prompt
+ * receipts, and a link reconnects after several sweeps without a receipt.
  *
- * Silence is counted in sweeps instead of milliseconds: a process that was stopped for a while first reads what has arrived meanwhile.
+ * The timeout is counted in sweeps, not milliseconds, so that a process resuming from a pause reads pending receipts before timing out.
  */
 import type { Socket } from 'node:net';
 import type { Channel, PeerAddress } from '../seams/network.js';
@@ -41,7 +41,7 @@ export interface TcpLinkOptions {
   readonly hello: (speaks: Versions) => Uint8Array;
   /** Called when a connection was lost or could not be made. */
   readonly onUnreachable: () => void;
-  /** `why` gives details about a refused version. */
+  /** Called when the peer refuses the connection. `why` has the details if the protocol versions are incompatible. */
   readonly onRefused: (reason: RefusalReason, why: string | undefined) => void;
   readonly trace: Tracer;
 }
@@ -131,7 +131,7 @@ export class TcpLink {
     socket.write(this.#options.hello(offer));
   }
 
-  /** Gives queued frames to the socket, up to handoverBytes. */
+  /** Writes queued frames to the socket, up to handoverBytes. */
   flush(): void {
     const { handoverBytes } = this.#options.limits;
     while (this.#state === 'open' && this.#queue.length > 0 && this.#handedOverBytes < handoverBytes) {

@@ -280,8 +280,8 @@ export class TcpNetwork implements Network {
   /**
    * Refuses members of other clusters, removed members, and connections meant for another member.
    *
-   * Unknown ids are accepted, because this member's configuration may be old. A leader that joined later must be able to send the very entries
-   * that add it, so Raft decides about its messages.
+   * Unknown ids are accepted, because this member's configuration may be old. The peer could be a recently added leader, which must be able
+   * to send the entries that record its own addition. Raft decides whether to accept that peer's messages.
    */
   #judge(hello: Hello): RefusalReason | undefined {
     if (hello.clusterId !== this.#options.clusterId) return 'other-cluster';

@@ -37,8 +37,8 @@ export function formatAddress({ host, port }: HostPort): string {
 /**
  * Connects to `address`, without Nagle's delay, since frames are already sent in batches. Throws like parseAddress().
  *
- * If nothing listens on a local port, the system may choose the same port for the new socket. That socket then connects to itself and blocks
- * the port. Such a connection is reset: after a normal close the system would keep the port for a minute.
+ * When dialling an unused local port, the kernel may pick that same port as the source, so the socket connects to itself. This function
+ * resets a self-connection, because a normal close would leave the port blocked for a minute.
  */
 export function dialSocket(address: string): Socket {
   const { host, port } = parseAddress(address);

@@ -62,7 +62,7 @@ export class TlsAcceptor {
       ...this.#material(),
       handshakeTimeout,
       requestCert: credentials.requiresCertificate || members?.requiresCertificate === true,
-      // This class refuses certificates itself, to report a reason for each.
+      // Reject bad certificates in this class rather than in Node.js, so that each rejection is reported with its reason.
       rejectUnauthorized: false,
       ...(chooseProtocol && {
         ALPNCallback: ({ protocols }: { readonly protocols: readonly string[] }) => chooseProtocol(protocols),

@@ -5,7 +5,7 @@ export interface TlsOptions {
   readonly certFile: string;
   /** PEM file with the certificate's private key. */
   readonly keyFile: string;
-  /** Certificate to present when connecting to others. Default: `certFile`. */
+  /** Certificate to present on outbound connections. Default: `certFile`. */
   readonly clientCertFile?: string;
   /** Private key of `clientCertFile`. */
   readonly clientKeyFile?: string;
@@ -15,13 +15,13 @@ export interface TlsOptions {
   readonly requireCertificate?: boolean;
   /** File with revoked certificates, in PEM or DER. */
   readonly crlFile?: string;
-  /** Common names, one of which a certificate must have. Default: any. */
+  /** Allowed common names. A certificate must have one of them. Default: any name. */
   readonly allowedNames?: readonly string[];
-  /** Host names, one of which a certificate must be valid for. Default: any. */
+  /** Allowed host names. A certificate must be valid for one of them. Default: any host. */
   readonly allowedHosts?: readonly string[];
   /** Whether a connection's source address must match its certificate's addresses or host names, if it lists any. Default: false. */
   readonly checkSource?: boolean;
-  /** Whether to check the certificates of others when connecting to them. Default: true. */
+  /** Whether to verify the server's certificate on outbound connections. Default: true. */
   readonly verifyServers?: boolean;
   /** Lowest version of TLS. Default: TLSv1.2. */
   readonly minVersion?: 'TLSv1.2' | 'TLSv1.3';

@@ -1,8 +1,8 @@
 /**
  * Notices changes of small files, such as certificates, that other programs replace.
  *
- * The folders are watched instead of the files: tools write a new file and rename it, and Kubernetes swaps a symbolic link beside it. Some file
- * systems report no changes, and links may lead to other folders, so the files are also looked at once a minute.
+ * Watches the parent folders rather than the files, because tools replace a file by renaming, and Kubernetes swaps a symbolic link. Also
+ * polls once a minute, because some file systems report no changes and links may point into other folders.
  */
 import { type FSWatcher, watch } from 'node:fs';
 import path from 'node:path';

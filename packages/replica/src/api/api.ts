@@ -225,7 +225,7 @@ export interface Cluster {
   members(options?: ReadOptions): Promise<readonly MemberInfo[]>;
   /** Adds a learner that becomes a voter once it has caught up. Idempotent, and can be called on any member. */
   join(request: JoinRequest): Promise<JoinResult>;
-  /** Adds a learner. It becomes a voter by itself only with `promoteWhenCaughtUp`. */
+  /** Adds a learner. If `promoteWhenCaughtUp` is set, the learner is promoted to voter automatically. */
   add(request: JoinRequest & { readonly promoteWhenCaughtUp?: boolean }): Promise<JoinResult>;
   /**
    * Adds a member by its URLs. Refused as `member-exists` (another member has one of the URLs), `too-many-learners`, `not-enough-started`,
@@ -367,8 +367,8 @@ export interface Member {
   /**
    * Hands over leadership, finishes the requests in progress within `timeoutMs` (default 5,000), and stops. Safe to call twice.
    *
-   * A hanging disk gets the rest of that time, but at least 2 s. Then close() resolves anyway, and the folder stays locked until the disk
-   * answers or the process ends.
+   * If the disk hangs, close() waits for the remainder of the timeout, but at least 2 s. Then close() resolves anyway, and the folder stays
+   * locked until the disk answers or the process ends.
    */
   close(options?: { readonly timeoutMs?: number }): Promise<void>;
 }
@@ -412,7 +412,7 @@ export interface MemberMetrics {
   readonly peerBytesReceived: Readonly<Record<number, number>>;
   /** Undefined for a member without Raft. */
   readonly work?: WorkMetrics | undefined;
-  /** Members that this one is connected to, or tries to reach. */
+  /** Peers that this member is connected to or is trying to reach. */
   readonly peers?: readonly PeerMetrics[] | undefined;
 }
 

@@ -1,8 +1,8 @@
 /**
  * Checks for the arguments of public functions.
  *
- * A check gets a value with its name, and returns the value to use. Lists and objects are copied, so that the caller cannot change them later.
- * A wrong value throws a QuorateError `invalid-argument` with the name, the value and what is allowed.
+ * Each check receives an argument's name and value, and returns the validated value. Lists and objects are copied, so that the caller
+ * cannot change them later. A wrong value throws a QuorateError `invalid-argument` with the name, the value and what is allowed.
  */
 import { inspect, types } from 'node:util';
 import { type Bytes, QuorateError } from '../api/api.js';
@@ -10,7 +10,7 @@ import { nearest } from './nearest.js';
 
 export type Check<T> = (name: string, value: unknown) => T;
 
-/** One check for each field of T. A new field of the type does not compile until it has a check. */
+/** One validator per field of T. Adding a field to T without a validator is a compile error. */
 export type Shape<T> = {
   readonly [Name in keyof T]-?: Check<object extends Pick<T, Name> ? T[Name] | undefined : T[Name]>;
 };

@@ -114,8 +114,8 @@ export interface OpenOptions extends Partial<Tuning> {
    */
   readonly tls?: TlsOptions;
   /**
-   * Users and roles that the cluster must have. open() waits for a quorum, adds what is missing, sets passwords that differ and enables
-   * authentication; it removes nothing.
+   * Users and roles that the cluster must have. open() waits for a quorum, creates missing users, roles and grants, updates changed
+   * passwords and enables authentication; it removes nothing.
    */
   readonly auth?: AuthOptions;
   /** host:port of the HTTP interface, published to other members. */
@@ -300,7 +300,7 @@ const OPEN: Shape<OpenOptions> = {
 
 const checked = record(OPEN);
 
-/** Checks each option by itself and returns a copy. Throws like memberSettings(). */
+/** Validates each option in isolation and returns a copy. Throws the same errors as memberSettings(). */
 export function openOptions(given: OpenOptions | undefined): OpenOptions {
   return checked('', given ?? {});
 }

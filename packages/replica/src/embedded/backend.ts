@@ -30,7 +30,7 @@ import { MemberWatch } from './watch.js';
 
 export interface MemberBackendOptions {
   readonly clock: Clock;
-  /** Name of this process, as others see it. */
+  /** Name that identifies this process to other processes. */
   readonly name?: string;
   /** Default: Math.random. */
   readonly random?: () => number;

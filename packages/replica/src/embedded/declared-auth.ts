@@ -43,7 +43,7 @@ export async function declareAuth(member: Member, options: AuthOptions, versionW
       if (!(error instanceof QuorateError)) throw error;
       if (error.code === 'configuration-refused') refusal = error;
       else if (!TRANSIENT.has(error.code)) throw error;
-      // A member that gave up first may have broken the quorum, so the deadline also applies to transient errors.
+      // Apply the version deadline to transient errors too: another member may have timed out and stopped, leaving no quorum.
       const lacksVersion = error === refusal || (member.cluster.status().clusterVersion ?? 0) < AUTH_VERSION;
       if (lacksVersion && performance.now() >= deadlineMs) throw refusal ?? error;
     }

@@ -52,7 +52,7 @@ export class MemberStore extends Store implements Member {
 
   /** Hands over leadership, finishes the requests in progress within `timeoutMs` (default 5,000), and stops. Safe to call twice. */
   override async close(options?: { readonly timeoutMs?: number }): Promise<void> {
-    // Check first: a call with wrong arguments must not stop anything.
+    // Validate the options first, so that an invalid call leaves the store running.
     const checked = closeOptions(options);
     await this.leave(STORE_CLOSED, Math.min(checked.timeoutMs ?? Infinity, LEAVING_MS));
     await this.#member.close(checked);

@@ -36,7 +36,7 @@ export class PeerFinder {
     this.#options = options;
   }
 
-  /** Looks for members whenever there is no leader, until close(). */
+  /** Starts a periodic check that looks up peer addresses whenever no leader is known. Runs until close(). */
   watch(): void {
     if (this.#isOver) return;
     this.#timer = later(() => {

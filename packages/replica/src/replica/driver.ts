@@ -1,18 +1,18 @@
 /**
- * Drives a replica: gives it turns and ticks, passes inputs to it, and halts it when an error escapes.
+ * Drives a replica: schedules its turns and ticks, delivers its inputs, and halts it on an uncaught error.
  *
  *   an input (frame, request, completion, tick) -> requestTurn() -> turn(), once for all inputs that have arrived
  *
  * Turns. A turn waits until the event loop has read everything that has arrived, and serves all of it together. While at most
  * one request is in progress, the turn runs at once (docs/decisions/0004-one-request-at-a-time.md).
  *
- * Time. The clock counts the ticks, and the timer only wakes the driver: a timer that is often a little late loses no ticks.
- * An idle member batches its ticks (upkeep/rest.ts), and runs the overdue ticks before it handles a frame.
- * After a long pause (a busy loop, a debugger) there is one tick, not many: the pause does not prove that other members were
- * silent. Leases rely on the clock, not on ticks (read-index.ts in packages/raft).
+ * Time. Ticks are derived from the clock and the timer only wakes the driver, so a slightly late timer loses no ticks. An idle member
+ * batches its ticks (upkeep/rest.ts), and runs the overdue ticks before it handles a frame. A long pause (a busy loop, a debugger) counts
+ * as a single tick, because peers may well have been sending during the pause. Leases rely on the clock, not on ticks (read-index.ts in
+ * packages/raft).
  *
- * Pauses. While a member did not run, another process may have taken over its data folder, and with it the member's identity. So it takes
- * no turn and sends nothing before it has confirmed that the folder is still its own [D2].
+ * Pauses. While a member was paused, another process may have taken over its data folder and identity. The member therefore runs no turn
+ * and sends nothing until it has confirmed that it still owns the folder [D2].
  *
  * Errors. An error that escapes from a turn, a tick, a frame or a completion halts the member: its state may be inconsistent.
  */

@@ -1,8 +1,8 @@
 /**
- * The turn loop of one member of a cluster: a state machine that reaches the machine only through the seams.
+ * The turn loop of one member of a cluster: a state machine that does all its I/O through injected interfaces (the seams).
  *
- * Inputs (requests, frames from other members, ticks, completions of the disk) only change state and request a turn. A turn runs
- * after the inputs that have arrived. It takes ONE Ready from Raft and carries it out:
+ * Inputs (requests, frames from other members, ticks, completions of the disk) only change state and request a turn. A turn handles all
+ * inputs received so far, by taking ONE Ready from Raft and processing it:
  *
  *   inputs ... -> turn:  all waiting reads share one read index
  *                        send Ready.messages                      followers write while this member writes (thesis 10.2.1)
@@ -11,8 +11,8 @@
  *                        readStates -> serve reads that are due
  *   write ended ->       send messagesAfterPersist, call raft.persisted
  *
- * Raft requires this order (see Ready). A message that promises durability leaves after the disk has confirmed the write. A
- * snapshot message leaves before the entries after its index are applied, so that the frozen state matches the index in it.
+ * Raft requires this order (see Ready). A message that promises durability is sent only after the disk has confirmed the write. A snapshot
+ * transfer starts before later entries are applied, so that the state being sent matches the snapshot's index.
  */
 import { type Entry, type MemberId, NO_MEMBER, type Ready } from '@quorate/raft';
 import { configMembers, openRaft, type Raft } from '@quorate/raft/internal';
@@ -156,7 +156,7 @@ export class Replica implements NetworkInput {
     this.#router = this.#makeRouter();
     this.#publishing = new Publishing(options, (operation, done) => this.administer(operation, done));
     this.#updatePeers();
-    // A sole voter has no leader to wait for.
+    // A sole voter campaigns immediately, because no other member can be the leader.
     if (isOnlyVoter(this.#state.config, options.memberId)) this.#raft.campaign();
     this.#owner.requestTurn();
   }
@@ -342,7 +342,7 @@ export class Replica implements NetworkInput {
       this.#halt(removed);
   }
 
-  /** Halts the member if there is a reason to; true if it has halted. */
+  /** Halts the member if it must not keep running, for example after its removal. Returns true if the member is halted. */
   #hasToStop(): boolean {
     if (this.#halted) return true;
     const reason =

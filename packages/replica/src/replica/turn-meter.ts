@@ -35,7 +35,7 @@ export class TurnMeter {
   /** End of the last turn with work. */
   #workedMs = 0;
 
-  /** `observe` gets the duration of every turn. */
+  /** `observe` is called with the duration of every turn. */
   constructor(clock: Clock, trace: Tracer, observe: (milliseconds: number) => void) {
     this.#clock = clock;
     this.#trace = trace;

@@ -113,7 +113,7 @@ export class EtcdServers {
     if (pid !== undefined) process.kill(pid, signal);
   }
 
-  /** Kills a member and waits for its end. The same as member(index).kill(). */
+  /** Kills a member and waits for its process to exit. Shorthand for member(index).kill(). */
   async kill(index: number): Promise<void> {
     await this.member(index).kill();
   }

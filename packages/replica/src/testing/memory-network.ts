@@ -149,7 +149,7 @@ export class MemoryNetwork {
     this.#options.schedule(this.#latencyMs(), () => this.#connect(from, to));
   }
 
-  /** Returns the receiver if `from` can reach it. Otherwise informs `from` of the reason. */
+  /** Returns the input handler of `to` if `from` can connect. Otherwise notifies `from` that the peer is unreachable or has refused. */
   #connect(from: MemoryEndpoint, to: number): NetworkInput | undefined {
     if (!from.started) return undefined;
     const target = this.#endpoints.get(to);
@@ -318,7 +318,7 @@ export class MemoryEndpoint implements Network {
     }
   }
 
-  /** True if this member has the current address of the other one. */
+  /** True unless this member has an outdated address for the given endpoint. */
   knows({ self }: MemoryEndpoint): boolean {
     return (this.#addresses.get(self.id) ?? self.address) === self.address;
   }

@@ -519,7 +519,7 @@ class Run {
     const hasLease = this.#model.leases.has(operation.lease);
     const lacksLease = update === undefined && operation.lease !== 0n && !hasLease;
     const lacksKey = (operation.ignoreValue || operation.ignoreLease) && !this.#model.latest.has(operation.key);
-    // If both key and lease are missing, a standalone put reports the lease and a put in a transaction reports the key.
+    // If both the key and the lease are missing, a standalone put fails on the lease, and a put in a transaction fails on the key.
     if (lacksKey && (depth > 0 || !lacksLease)) {
       throw new Refusal('key-not-found');
     }

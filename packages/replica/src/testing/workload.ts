@@ -1,8 +1,8 @@
 /**
  * Clients that write and read through HTTP while members fail, and record the results.
  *
- * They create, overwrite, delete and read the same keys, with values that are never used twice. A judge then decides whether the history is
- * linearizable. A client changes its member from time to time, and after each failure.
+ * They create, overwrite, delete and read the same keys, with values that are never used twice. A checker then decides whether the history
+ * is linearizable. Each client switches to another member periodically and after every failure.
  */
 import { writeFileSync } from 'node:fs';
 import { Agent } from 'node:http';

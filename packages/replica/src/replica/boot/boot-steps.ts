@@ -35,7 +35,7 @@ export type JoinAnswer =
   | ({ readonly kind: 'joined' } & Joined)
   /** There is no cluster: this member founds one, alone or with the members on the list. */
   | { readonly kind: 'found'; readonly list?: FoundingList }
-  /** No answer: either there is no cluster, or the answer was lost. */
+  /** The `join` callback returned nothing: either no cluster exists, or the cluster's response was lost. */
   | { readonly kind: 'nothing' };
 
 export interface Joined {

@@ -5,8 +5,8 @@
  *          |                                               |
  *          +--(yes)--------------------------> read snapshot and log -> the member may send messages
  *
- * The owner calls next() with its answer to the last step. If it cannot carry out a step, it ends the start: the next start
- * continues with the folder as it is then (bootstrap.ts).
+ * The owner passes each step's result to next(). If a step fails, the owner aborts the boot, and the next boot resumes from whatever was
+ * written to the folder (bootstrap.ts).
  */
 import type { Clock, PeerAddress, Random } from '../../seams/index.js';
 import { type Identity, readIdentity, writeIdentity } from '../../wal/identity.js';

@@ -6,9 +6,9 @@
  * The log is written before the identity gets its ids. So a folder that has ids but no log has lost the log, and is refused
  * (WalOptions.mustExist): a member that has lost its votes must not vote again [B35].
  *
- * Members that found a cluster together all write the same first entries, at any time, because the entries depend on the list of members
- * alone. So the logs agree although term 1 had no leader, and the entries need no commit: no log of this cluster can ever have others
- * there. The first election, in term 2, needs a majority of the list, like any other.
+ * The founders of a static cluster all write identical first entries, derived only from the member list. These entries count as committed
+ * although term 1 had no leader, because no member can have different entries at those indexes. The first election, in term 2, needs a
+ * majority as usual.
  */
 import { type ConfigChange, encodeConfigChange, type MemberId } from '@quorate/raft';
 import type { Disk, DiskDone, Platform } from '../../seams/index.js';
@@ -47,7 +47,7 @@ export function foundingBatch(memberId: MemberId, founder: Founder, instance: st
   };
 }
 
-/** A member of a cluster that its members found together. */
+/** One of the founding members of a static cluster. */
 export interface FoundingMember {
   readonly id: MemberId;
   readonly name: string;

@@ -4,7 +4,8 @@
  *
  * Two clusters cannot arise: all founders compute the same ids and write the same entries. The danger is a lost folder [B35]: a member that
  * had voted and acknowledged writes, lost its folder, and bootstraps again under its old id. So a member bootstraps only if a majority
- * answers, itself included, and none of them knows its id as started. Waiting for a majority costs nothing: without one there is no leader.
+ * (counting itself) responds and no response says that its id has run before. The wait costs nothing, because electing a leader needs a
+ * majority anyway.
  */
 import { type MemberId, majorityOf } from '@quorate/raft';
 import type { KnownMember, PeerView } from '../members/peer-view.js';
@@ -65,7 +66,7 @@ export function judgeJoining(plan: JoiningPlan, views: readonly PeerView[], isLa
   const found = candidates.find((candidate) => typeof candidate !== 'string');
   if (found === undefined) {
     const reason = candidates.filter((candidate) => typeof candidate === 'string').join('; ');
-    // A member that lags may not know yet that this one was added.
+    // A lagging peer may not know yet that this member was added.
     return isLastCall ? refuse(`error validating peerURLs: ${reason}`) : { kind: 'wait', reason };
   }
   const known = judgeMember(found.memberId, views);

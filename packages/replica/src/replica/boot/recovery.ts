@@ -1,8 +1,8 @@
 /**
  * Reads a member's data folder at its start: the newest snapshot, then the log after it.
  *
- * Entries that the log marks as committed can never be replaced: they are applied while the log is read, which bounds the memory
- * needed. Raft gets the other entries, and the latest applied ones, for followers that lag a little.
+ * Committed entries are final, so they are applied as the log is read, which bounds memory use. Raft is initialised with the uncommitted
+ * entries, plus the most recently applied entries for followers that lag slightly.
  */
 import type { Entry, InitialState } from '@quorate/raft';
 import type { Disk, Platform, Tracer } from '../../seams/index.js';

@@ -5,12 +5,12 @@
  * commit index that this member knew; cutting the log there, as etcd does, could lose it. Entries that were never committed may
  * be included, as after any election.
  *
- * Then follow configuration entries of the present term, committed by the same write. Each is a step that a leader could have
- * taken, so the log reads like any other: [B61] [B62]. The directory applies them as usual: it remembers the ids of removed
- * members, and refuses them if they come back.
+ * Configuration entries of the current term are then appended and committed in a single write. Each is a change that a leader could have
+ * made, so the result is an ordinary log [B61] [B62]. As usual, the directory records the ids of the removed members, which are refused if
+ * they reconnect.
  *
- * Use it only for a cluster that has lost its majority for good. If the other members live, there are then two clusters with one
- * id, which refuse each other.
+ * Use the flag only if the cluster has permanently lost its majority. If the other members are still running, the result is two clusters
+ * that share an id and refuse each other's connections.
  */
 import {
   applyConfigChange,
@@ -27,7 +27,7 @@ import {
 import type { WalBatch } from '../../wal/wal.js';
 import { SEVERED_CONTEXT } from '../members/directory.js';
 
-/** The entries to append, or `done` if this is already the only member, or `stranger` if it is not in the log's configuration. */
+/** The entries to append. `done` means that this member is already alone; `stranger` means that the configuration does not include it. */
 export type SoleMemberPlan =
   | { readonly kind: 'change'; readonly batch: WalBatch }
   | { readonly kind: 'done' | 'stranger' };

@@ -5,7 +5,7 @@
  *       |                                                                                            ^
  *       +---------------------------(no other voter can take over)-----------------------------------+
  *
- * A stopping member refuses leadership. Otherwise members that stop together, like a whole cluster, would hand it on in a circle.
+ * A stopping member refuses leadership. Otherwise members that stop at the same time would keep passing leadership to each other.
  */
 import { type MemberId, type Message, NO_MEMBER, type Raft } from '@quorate/raft';
 

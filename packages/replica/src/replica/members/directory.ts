@@ -1,10 +1,9 @@
 /**
  * The directory of members: their names and addresses, and the ids of all removed members.
  *
- * It is part of the replicated state. A member enters it through the context of a configuration change, changes its addresses by a
- * `publish` entry, and leaves it when no part of the configuration contains it any more: in a joint configuration the outgoing
- * members must still be reached. The ids of removed members are kept for good, so that one of them is refused if it returns
- * with an old folder [B12] [B35].
+ * The directory is part of the replicated state. A configuration change adds a member's record, and `publish` entries update its addresses.
+ * The record is deleted only once the member is in neither half of a joint configuration, because outgoing members must stay reachable.
+ * Removed ids are kept forever, so that a removed member is refused if it restarts from its old data folder [B12] [B35].
  */
 import { type ConfigChange, type ConfigState, configMembers, type MemberId } from '@quorate/raft';
 import {

@@ -22,7 +22,7 @@ export interface PeerView {
   readonly memberId: MemberId;
   /** All members known to the responder. */
   readonly members: readonly KnownMember[];
-  /** The id that was asked about has been removed from the cluster. */
+  /** True if the member id in the query has been removed from the cluster. */
   readonly isRemoved: boolean;
 }
 

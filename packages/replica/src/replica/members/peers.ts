@@ -43,12 +43,12 @@ export class Peers {
     this.#nowTick = nowTick;
   }
 
-  /** True if the address is new. */
+  /** Records a peer's handshake. Returns true if the handshake reports a new address. */
   introduced(peer: PeerAddress, version: number): boolean {
     this.#met.add(peer.id);
     this.#versions.set(peer.id, version);
     this.#contact(peer.id);
-    // Ignore an outdated address. The peer has not yet seen its own address change, and can only receive it at the new address.
+    // Ignore an outdated address. The peer has not yet applied its own address change, but is reachable only at the new address.
     if (this.#outdated.get(peer.id)?.has(peer.address) === true) return false;
     if (this.#introduced.get(peer.id) === peer.address) return false;
     this.#introduced.set(peer.id, peer.address);
@@ -159,7 +159,7 @@ export class Peers {
   }
 
   #moved(id: MemberId, from: string, to: string): void {
-    // Forget the address from the peer's handshake only if it equals `from`. A different one may be newer than the directory's.
+    // Forget the handshake's address only if it equals `from`. Any other address may be newer than the one in the directory.
     if (this.#introduced.get(id) === from) this.#introduced.delete(id);
     const outdated = this.#outdated.get(id) ?? new Set();
     outdated.add(from);

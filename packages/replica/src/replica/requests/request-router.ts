@@ -1,12 +1,12 @@
 /**
  * Decides where a request goes: into this member's log, to the leader, or into a queue until there is a leader.
  *
- * A request is forwarded once, over the connection to the leader. For a command, the leader answers with its log position, and
- * the member that was asked answers its client after applying that entry (forwards.ts). The leader answers other requests
- * itself; that answer waits until this member has applied the entry that it depends on.
+ * A request is forwarded once, over the connection to the leader. For a command, the leader replies with the command's log position, and
+ * the forwarding member answers its client after applying that entry (forwards.ts). For any other request, the leader replies with the
+ * result, which the forwarding member passes on once it has applied the corresponding entry.
  *
- * A request is sent again only if it surely had no effect: the leader refused it before proposing it, the proposal was
- * overwritten, or the leader reports that it never received it and will not accept it later.
+ * A request is retried only if it certainly had no effect: it was refused before being proposed, its entry was overwritten, or the leader
+ * reports that the request never arrived and will be dropped if it does.
  */
 import { type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
 import type { Platform } from '../../seams/index.js';
@@ -137,7 +137,7 @@ export class RequestRouter {
 
   // ---- at the leader, for other members --------------------------------------------------------------------------
 
-  /** Takes a forwarded request. The leader proposes or refuses it, and never forwards it again. */
+  /** Handles a forwarded request by proposing or refusing it. A request is never forwarded a second time. */
   receive(from: MemberId, forward: Forward): void {
     const { requestId } = forward;
     // Drop duplicates. Also drop requests from removed members, whose ids are no longer tracked and so cannot be deduplicated.

@@ -278,7 +278,7 @@ export class Requests {
     return id;
   }
 
-  /** Removes and returns the request that the member `from` has answered; undefined if the request has ended. */
+  /** Removes and returns the request that member `from` has answered. Returns undefined if the request is no longer pending. */
   takeForwarded(id: number, from: MemberId): Request | undefined {
     const forwarded = this.#forwarded.get(id);
     if (forwarded === undefined || forwarded.to !== from) return undefined;

@@ -1,8 +1,8 @@
 /**
  * Remembers which requests the leader has received from other members lately, and their log positions.
  *
- * A frame may arrive twice, and must not become two writes. An answer may be lost with its connection: the member then asks for
- * the request's log position, and does not send it again.
+ * This prevents a duplicated frame from causing two writes. It also lets a member whose reply was lost ask for the request's log position
+ * instead of resending the request.
  *
  * A member numbers its requests upwards from a random number at each start (see Requests), so ids may go down after a restart. Each run of
  * the member's process therefore gets its own ring buffer of recent requests.

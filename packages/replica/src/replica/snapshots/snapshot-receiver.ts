@@ -97,7 +97,7 @@ export class SnapshotReceiver {
     if (transfer === undefined || transfer.isWhole) return;
     const { from, begin } = transfer;
     transfer.leaderlessTicks = leader === from ? 0 : transfer.leaderlessTicks + 1;
-    // Raft would reject this snapshot, because the log is already past it or its term is stale.
+    // Raft would reject the snapshot if its index is already committed here or its term is stale.
     const isRefused = commit >= begin.metadata.index || term > begin.term;
     // Rate limiting can cause long gaps between chunks, so use the leader's heartbeats to judge whether the transfer is alive.
     if (!isRefused && transfer.leaderlessTicks < this.#options.giveUpTicks) return;

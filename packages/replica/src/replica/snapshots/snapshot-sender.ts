@@ -1,10 +1,10 @@
 /**
  * Sends snapshots to followers that need entries which this member no longer has.
  *
- * A transfer streams a frozen state in chunks over the snapshot channel. A window of unacknowledged chunks and a limit on bytes
- * per second keep it from delaying heartbeats and appends. The follower acknowledges what its disk has confirmed. Unacknowledged
- * chunks are kept, so that a transfer continues after a lost connection. A follower that has restarted has lost its part and
- * rejects the transfer: then Raft starts another one.
+ * A transfer streams a frozen state in chunks over the snapshot channel. A window of unacknowledged chunks and a limit on bytes per second
+ * keep the transfer from delaying heartbeats and appends. The follower acknowledges what its disk has confirmed. Unacknowledged chunks are
+ * kept, so that a transfer continues after a lost connection. A follower that restarts loses the chunks received so far and rejects the
+ * transfer, and Raft then starts a new transfer.
  */
 import type { MemberId } from '@quorate/raft';
 import type { Tracer } from '../../seams/index.js';

@@ -1,8 +1,9 @@
 /**
  * Takes snapshots of this member's own state, for its own restart.
  *
- * A snapshot is due when the log since the last snapshot has more bytes than that snapshot, or than the next one would have. So a start
- * replays about as many bytes as it loads. Snapshots write at most as many bytes as the log, or twice as many while the state grows.
+ * A snapshot is due when the log written since the last snapshot exceeds the size of that snapshot or of the current state. A restart
+ * therefore replays about one snapshot's worth of log at most. Snapshots cause no more disk writes than the log does, or up to twice as
+ * many while the state is growing.
  *
  * The state is frozen in O(1) and written in slices, with a limit per tick, while writes go on. The file is finalised only when the log
  * up to its index is durable here: otherwise a crash could leave a snapshot ahead of its log. The log is released only after the
@@ -144,7 +145,7 @@ export class SnapshotTaker {
     this.#options.failed(error);
   }
 
-  /** Ends the snapshot. A buffer that the disk may still be reading is not reused. */
+  /** Cleans up after a finished or aborted snapshot. If a write is still in flight, its buffer is dropped rather than reused. */
   #over(): void {
     if (this.#running?.writing === true) this.#slice = undefined;
     this.#running?.state.release();

@@ -27,7 +27,7 @@ export function holdsCommand(data: Uint8Array): boolean {
   return data.length > 0 && data[0] !== PUBLICATION_TAG && raisedTo(data) === undefined;
 }
 
-/** Why a program with these versions must not join the cluster; undefined if it may. */
+/** Returns a failure if the cluster's version is newer than this program supports. */
 export function outgrown(clusterVersion: number, { highest }: Versions): Failure | undefined {
   if (clusterVersion <= highest) return undefined;
   const reason = `the cluster is at version ${clusterVersion}, and this program knows ${highest} at most: start this member with a newer release`;

@@ -1,8 +1,8 @@
 /**
  * Measures the parts of a replica's work, for metrics.
  *
- * Most commands are plain puts, which take 1 to 2 µs. A run of them is measured as a whole, because reading the clock for each would
- * take a tenth of that time.
+ * Most commands are plain puts, which take 1 to 2 µs. Consecutive puts are timed together, because reading the clock for each put would add
+ * about 10% overhead.
  */
 import type { Clock } from '../../seams/index.js';
 import type { Command } from '../../store/index.js';
@@ -26,7 +26,7 @@ export type Work =
   | 'received-synced'
   | 'snapshot-received';
 
-/** Gets the measured durations. */
+/** A listener for the measured durations. */
 export interface WorkListener {
   took(work: Work, milliseconds: number): void;
   /** Reports `count` consecutive commands of one kind. `isDone` is true if they succeeded. */

@@ -1,9 +1,9 @@
 /**
  * A member's claim to its data folder on storage that several machines share, where no kernel's lock can protect it.
  *
- * The member renews its claim. Another process takes the folder only when the claim has not changed for `stillMs` (see vigil.ts), so
- * the member is safe for some time after each renewal. After a longer pause, of its machine for example, it may have lost the folder, and
- * must ask before it acts:
+ * The member renews its claim periodically. Another process may take over the folder only after `stillMs` without a renewal (vigil.ts), so
+ * each renewal guarantees ownership for a while. After a long pause, such as a suspended machine, the member must confirm that it still
+ * owns the folder before doing anything else:
  *
  *     renewed ---- safe: half of stillMs ----> doubtful -- confirm() --> renewed: goes on
  *                                                                    --> the claim is gone: halts

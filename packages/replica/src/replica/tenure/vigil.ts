@@ -2,8 +2,8 @@
  * Takes over a data folder whose owner may have died on another machine. Watches the owner's claim, and revokes it if it is not renewed in
  * time.
  *
- * The owner may resume at any moment. So the claim is first revoked atomically, which blocks further renewals, and then read again. If it
- * was renewed at the last moment, it is restored.
+ * The owner may resume at any moment. So the claim is first revoked atomically, which blocks further renewals, and then read again. If that
+ * read shows a last-moment renewal, the claim is restored.
  */
 
 /** Other processes' claims to a folder. Each claim has a `sign`: a fingerprint that changes with every renewal. */

@@ -1,14 +1,13 @@
 /**
  * The cluster's version: which commands may be in the log while members run different releases.
  *
- * Each command begins with the version that it needs. The state contains the version up to which all members know commands, and
- * refusalOf() checks each proposal against it. The leader raises it when all members, learners too, know the next version:
+ * Each command begins with the version that it requires. The replicated state records a version that all members support, and refusalOf()
+ * rejects newer commands. The leader raises the cluster version once all members, including learners, support the next version:
  *
  *     last old member upgraded -> it introduces itself -> the leader proposes the raise -> applied: newer commands may be proposed
  *
- * Members report their version when they connect, not in the log, because a member may return to its former release. A raise is an
- * entry of one byte, the new version. It is the first command of that version: a program that does not know it stops there, and can
- * read everything before it [M8].
+ * Members report their versions in the handshake rather than in the log, because a member may be downgraded. The entry that raises the
+ * version is a single byte: the new version. An older release can read the log up to that entry, and stops there [M8].
  */
 import { type ConfigState, configMembers, type MemberId, type Raft } from '@quorate/raft';
 import type { Tracer } from '../../seams/index.js';

@@ -1,9 +1,9 @@
 /**
  * Commit notices: appends without entries, which carry only a newer commit index to a follower.
  *
- * A notice waits for a moment, because the next append carries the same index. Under load a follower then gets, and answers, one
- * message per round instead of two (docs/decisions/0012-commit-notices.md). The delay only affects watchers and serializable reads
- * at the follower. Before the answer to a read index or to a forwarded request, the asking member's notice is sent first.
+ * A notice waits for a moment, because the next append carries the same index. Under load a follower then gets, and answers, one message
+ * per round instead of two (docs/decisions/0012-commit-notices.md). The delay only affects watchers and serializable reads at the follower.
+ * A follower's pending notice is flushed before any reply to its read index requests or forwarded requests.
  *
  *     waiting --(next append or snapshot to that member)--> dropped
  *     waiting --(an answer to that member)--> sent

@@ -2,9 +2,9 @@
  * The first election after a start. When members found a cluster together, or all of them restart, there is no leader to wait for: the
  * election begins as soon as a quorum has connected.
  *
- * It is an ordinary election with a pre-vote, so its timing cannot affect safety: if there is a leader, its followers refuse.
- * Members become candidates one after the other, so that votes are not split. If one cannot win because its log is too short, the
- * next one tries.
+ * It is an ordinary election with a pre-vote, so its timing cannot affect safety: if a leader exists, its followers reject the pre-vote.
+ * Members become candidates one after the other, so that votes are not split. If one cannot win because its log is too short, the next one
+ * tries.
  */
 import { type ConfigState, type MemberId, majorityOf, NO_MEMBER } from '@quorate/raft';
 

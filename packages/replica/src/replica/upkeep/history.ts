@@ -1,14 +1,13 @@
 /**
  * Decides when the leader compacts history, and at which revision.
  *
- * `periodic`: a revision stays readable for at least the retention after it was superseded, and at most a tenth longer. `revision`:
- * the latest revisions stay, as many as configured. In both modes, revisions are kept while a watch needs them to catch up.
+ * `periodic`: a superseded revision stays readable for the retention period, plus at most 10%. `revision`: the configured number of recent
+ * revisions is kept. In both modes, revisions are kept while a watch needs them to catch up.
  *
  * A budget of memory limits the history in every mode, `off` included. Revisions that a watch needs are exempt until the history
  * exceeds WATCH_BUDGETS times the budget: a client that pauses for a moment must not lose its watch to a burst of writes.
  *
- * Samples record the store's revision over time and over the size of its history. All members take them, so that a new leader has
- * them too.
+ * Periodic samples map times and history sizes to revisions. Every member takes samples, in case it becomes the leader.
  */
 import type { HistoryOptions } from '../common/options.js';
 import type { NeededRevisions } from '../requests/admin.js';

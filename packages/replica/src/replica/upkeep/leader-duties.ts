@@ -237,7 +237,7 @@ export class LeaderDuties {
     };
   }
 
-  /** The leader itself is to be removed: it hands leadership over, and the next leader removes it. */
+  /** To remove itself, the leader transfers leadership and resubmits the request to its successor. */
   #handOver(request: AdminRequest): void {
     if (this.#owner.raft.transferLeadership(NO_MEMBER)) {
       this.#handOvers.push(request);
@@ -277,7 +277,7 @@ export class LeaderDuties {
     }
     const applied = (): void => {
       const urls = this.#owner.state().directory.get(publication.id)?.peerUrls.join(',');
-      // Check that the peer URLs were applied: the directory ignores them if another member took one first.
+      // Check that the update took effect: the directory ignores it if another member has taken one of the URLs in the meantime.
       const isTaken = publication.peerUrls !== undefined && publication.peerUrls.join(',') !== urls;
       if (isTaken) request.done(failure('member-exists', 'rejected', 'another member has one of the URLs'));
       else this.#succeed(request, publication.id);

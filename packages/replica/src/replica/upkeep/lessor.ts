@@ -1,13 +1,13 @@
 /**
- * Expires leases. The leader proposes the expiry, and the state machine decides by the replicated deadline and the proposal's stamp, so a
- * lease stays if its renewal was applied first.
+ * Expires leases. The leader proposes the expiry, and the state machine compares the lease's deadline with the proposal's timestamp. A
+ * lease therefore survives if its renewal is applied first.
  *
- * A leader that has paused must not end leases at once [B71]. If another member leads by then, its proposals do not commit. If it
- * still leads, renewals may be waiting in its sockets: it reads them for an election timeout first. A new leader waits as long,
- * because clients have yet to find it. The time between two ticks shows a pause.
+ * A leader that resumes from a pause, detected as a long gap between ticks, must not expire leases at once [B71]. If it was deposed, its
+ * proposals cannot commit. Otherwise renewals may be waiting in its sockets, so it allows a grace period of one election timeout. A new
+ * leader allows the same grace period, so that clients can find it.
  *
- * One proposal is in progress at a time, because two would name the same leases. The next one follows when it is applied, so that many
- * leases that expire together end quickly, in small entries that do not block other requests.
+ * Only one proposal is in flight at a time, because two would list the same leases. Each batch is proposed as soon as the previous batch is
+ * applied, so a mass expiry finishes quickly, in small entries that do not block other requests.
  *
  * Marks: while there are leases and no command carries a time, an empty proposal advances the replicated time every TIME_MARK_MS.
  * After a restart of all members, leases last longer by the time since the last stamp, about TIME_MARK_MS at most.

@@ -1,17 +1,18 @@
 /**
  * The quota of the store: how much memory keys, values and history may need before writes that add data are refused.
  *
- * The leader checks it before it proposes a put, a transaction with a put in any branch, or a new lease. While the no-space alarm is
- * active, it refuses them. The first write over the quota is proposed right after the alarm that it raises, so the state machine refuses
- * the write (except for a new lease), and the member that answers already has the alarm. Deletes, compactions, renewed and revoked leases
- * and alarms always pass. The store may exceed the quota by the writes in progress (uncommittedBytesMax in limits.ts).
+ * The leader checks the quota before proposing a put, a transaction with a put in any branch, or a new lease, and refuses these commands
+ * while the no-space alarm is active. For the first write over the quota, the leader proposes the alarm and then the write. The state
+ * machine rejects that write (unless it is a new lease), so the alarm is already visible when the client gets the error. Deletes,
+ * compactions, lease renewals, lease revocations and alarm commands are always allowed. The store may exceed the quota by the writes in
+ * progress (uncommittedBytesMax in limits.ts).
  *
  * There are two limits: one for all memory, and one for the part on the JavaScript heap, which long keys reach first. A limit grows
  * if the store is already larger when this member becomes the leader. Otherwise an update from a release with a larger limit
  * would stop all writes.
  *
- * The alarm ends by itself when the store needs less than QUOTA_CLEAR of the quota, and has room for the write that raised it. Without that
- * margin, the next put would raise the alarm again. An alarm that an operator raised while there was room stays.
+ * The alarm is cleared automatically once usage is below QUOTA_CLEAR of the quota and the write that triggered the alarm would fit. Without
+ * that margin, the next put would raise the alarm again. An alarm that an operator raised while the store had room is not cleared.
  */
 import type { Platform } from '../../seams/index.js';
 import { type Alarm, type Command, decodeCommand, type ErrorResponse, mayPut, type Store } from '../../store/index.js';

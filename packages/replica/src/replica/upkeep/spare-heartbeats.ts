@@ -8,8 +8,8 @@
  *     waiting --(two calls of sendOld(), round confirmed)--> dropped
  *     waiting --(two calls of sendOld(), round still open)--> sent
  *
- * This is safe, because to Raft a spare is a late or lost message. Heartbeats with other duties are never spares: the first one after a
- * tick, which prevents elections, and one with a new commit index.
+ * This is safe, because to Raft a spare is a late or lost message. Two kinds of heartbeat are never delayed: the first after a tick, which
+ * prevents elections, and any that carries a new commit index.
  */
 import type { HeartbeatMessage, MemberId } from '@quorate/raft';
 

@@ -1,17 +1,15 @@
 /**
- * Decides whether a member may keep running. It must stop if it was removed, or if its folder is not the one in which it voted and
- * acknowledged entries: going on under the same id would break those promises [B35]. founding.ts checks the same before a member is
- * founded.
+ * Decides whether a member may keep running. A member must stop if it was removed, or if it has lost the data folder that recorded its
+ * votes and acknowledged entries [B35]. founding.ts makes the corresponding checks before a member bootstraps.
  *
- * Reports of a removal [M7] may be wrong: a member that was made a cluster of its own has removed all others, which go on without it. So
- * reports are trusted at once only if no quorum is possible without the reporters. Otherwise they are trusted after
- * REMOVAL_PATIENCE_ELECTIONS without a leader, because a member that was removed while it was down may reach only one member that knows.
+ * A peer's report that this member was removed [M7] may be wrong: a peer started with `--force-new-cluster` considers all other members
+ * removed, although they keep running. So reports are trusted at once only if no quorum is possible without the reporters. Otherwise they
+ * are trusted after REMOVAL_PATIENCE_ELECTIONS without a leader, because a member removed while offline may reach only one informed peer.
  *
- * Strangers [M6]: a founder that has lost its folder can found the same cluster again, with the same ids (decision 0010). Its new
- * entries have the indexes and terms of other entries in the former log, and the two must never mix. So a member that is alone in its
- * configuration ignores messages of unknown members, and stops when it is certain that there should be none. It is certain as a
- * leader that has applied an entry of its term: as the only voter it took part in every configuration change, and it remembers removed
- * members. Before that it may ignore a true member for a short time, which is harmless, like a lost message.
+ * Strangers [M6]: a founder that has lost its folder can found the same cluster again, with the same ids (decision 0010). The new log
+ * reuses the old log's indexes and terms for different entries, so the two logs must never mix. A sole member therefore ignores messages
+ * from unknown members. Once it is leader and has applied an entry of its term, it knows every past and present member, so contact from an
+ * unknown member makes it stop. Until then it may briefly ignore a legitimate member, which is as harmless as a lost message.
  */
 import { type ConfigState, configMembers, type MemberId, type Raft, voteResult } from '@quorate/raft';
 import { type Failure, failure } from '../common/failure.js';

@@ -132,7 +132,7 @@ export class StoreDuties {
     return undefined;
   }
 
-  /** At the leader: records which revisions the watchers at that member need. */
+  /** Leader only. Records which revisions the watchers on `member` need. */
   keepRevisions(member: MemberId, { revision, pausedRevision }: NeededRevisions): void {
     const untilTick = this.#nowTick + REPORT_INTERVALS * this.#reportTicks;
     this.#reports.set(member, { revision, pausedRevision, untilTick });
