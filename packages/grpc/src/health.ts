@@ -109,7 +109,7 @@ function field(number: number, content: Uint8Array): Uint8Array {
   return Buffer.concat([Buffer.of((number << 3) | 2, ...length, rest), content]);
 }
 
-/** HealthCheckRequest { string service = 1; }: undefined if it is malformed or has an unknown field. */
+/** Parses `HealthCheckRequest { string service = 1; }`. Returns undefined if the message is malformed or has an unknown field. */
 function parseService(request: Uint8Array): string | undefined {
   if (request.length === 0) return '';
   let length = 0;

@@ -56,7 +56,7 @@ export interface GrpcServerOptions {
   readonly idleFramesPerSecond?: number;
   /** How long to keep the socket open after a connection error, so that the client can read the reason. Default 1 s. */
   readonly lingerMs?: number;
-  /** Receives the error that a handler threw, after its call has ended as INTERNAL. Default: it becomes an uncaught exception. */
+  /** Called when a handler throws, after the call has failed with INTERNAL. By default, the error is rethrown as an uncaught exception. */
   readonly onHandlerError?: (error: unknown) => void;
 }
 

@@ -38,7 +38,7 @@ export interface UnaryCall extends Call {
    * Starts an incrementally produced response of `bytes` bytes. Call replyPart() while `isFull` is false, and end() after the last part.
    */
   replyBegin(bytes: number): void;
-  /** Sends or queues a part. It must not change while `bytesQueued` is above 0. */
+  /** Sends or queues one part of the response. Do not modify the part until `bytesQueued` drops to 0. */
   replyPart(part: Uint8Array): void;
   readonly isFull: boolean;
   readonly bytesQueued: number;

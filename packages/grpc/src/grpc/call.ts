@@ -115,7 +115,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   private cancelHandler: ((reason: CancelReason) => void) | undefined = undefined;
   private messageHandler: ((message: Uint8Array) => void) | undefined = undefined;
   private halfCloseHandler: (() => void) | undefined = undefined;
-  /** Called when there is room to send: once for a unary call, each time for a stream. */
+  /** Callback for when backpressure eases. A unary call clears the callback after it fires; a stream keeps it registered. */
   private roomHandler: (() => void) | undefined = undefined;
 
   constructor(owner: CallOwner, id: number, head: RequestHead, nowMs: number) {

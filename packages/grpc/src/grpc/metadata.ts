@@ -1,4 +1,4 @@
-/** Reads the metadata of a request, and encodes that of a response. */
+/** Reads request metadata and encodes response metadata. */
 
 /** Metadata to send. Names are lower case. Values are bytes if the name ends in `-bin`, and printable ASCII otherwise. */
 export type MetadataFields = Iterable<readonly [name: string, value: string | Uint8Array]>;
@@ -20,7 +20,7 @@ export class Metadata {
     this.#fields = fields;
   }
 
-  /** The first value of that name, as the client sent it: base64 if the name ends in `-bin`. */
+  /** Returns the first value for `name`, undecoded. If the name ends in `-bin`, the value is base64. */
   get(name: string): string | undefined {
     for (let at = 0; at < this.#fields.length; at += 2) {
       if (this.#fields[at] === name && !isReserved(name)) return this.#fields[at + 1];
@@ -28,7 +28,7 @@ export class Metadata {
     return undefined;
   }
 
-  /** Every value of that name, in the order in which the client sent them. */
+  /** Returns all values for `name`, in the order received. */
   getAll(name: string): string[] {
     return [...this.entries()].filter(([key]) => key === name).map(([, value]) => value);
   }
@@ -60,7 +60,7 @@ export function toHeaderFields(metadata: MetadataFields): [name: string, value: 
   });
 }
 
-/** Longer messages are cut, because clients limit the size of trailers. */
+/** Status messages are truncated to this size, because clients limit the size of trailers. */
 const STATUS_MESSAGE_BYTES_MAX = 4096;
 
 /** Encodes `grpc-message`: UTF-8, percent-encoded except for printable ASCII (gRPC over HTTP/2, "Status-Message"). */

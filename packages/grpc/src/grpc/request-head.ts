@@ -158,7 +158,7 @@ function takePseudo(request: RequestFields, name: string, value: string): boolea
   }
 }
 
-/** Returns false for an invalid value, and for fields of HTTP/1.1 connections, which RFC 9113 8.2.2 forbids. */
+/** Records a header field. Returns false if its value is invalid or it is a connection-specific field (forbidden by RFC 9113 8.2.2). */
 function takeField(request: RequestFields, name: string, value: string): boolean {
   switch (name) {
     case 'content-type':

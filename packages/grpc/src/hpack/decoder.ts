@@ -12,7 +12,7 @@ export const ENTRY_OVERHEAD_BYTES = 32;
 /** The default of SETTINGS_HEADER_TABLE_SIZE (RFC 9113 6.5.2), which the server never changes. */
 export const TABLE_BYTES_DEFAULT = 4096;
 
-/** Largest buffer for decoded strings that a connection reuses. */
+/** Maximum size of the reusable scratch buffer for decoding strings. */
 const SCRATCH_BYTES_MAX = 8192;
 
 /** Larger than any valid length, index or size. */
@@ -155,7 +155,7 @@ export class HpackDecoder {
     return this.#table.name(entry);
   }
 
-  /** Call it only for an index that nameAt() has accepted. */
+  /** `index` must already have been validated by nameAt(). */
   #valueAt(index: number): string {
     return index <= STATIC_ENTRIES ? (STATIC_VALUES[index] as string) : this.#table.value(index - STATIC_ENTRIES - 1);
   }

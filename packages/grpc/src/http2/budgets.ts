@@ -37,11 +37,11 @@ export class Budget {
   }
 }
 
-/** Shortest interval of pings on a connection without calls (gRFC A8; grpc-go's EnforcementPolicy). */
+/** Minimum interval between client pings on a connection with no open calls (gRFC A8; grpc-go's EnforcementPolicy). */
 const IDLE_PING_INTERVAL_MS = 7_200_000;
 const STRIKES_MAX = 2;
 
-/** grpc-go's rule against frequent pings, with etcd's interval. */
+/** Limits how often a client may ping. Follows grpc-go's policy, with etcd's minimum interval. */
 export class PingRule {
   readonly #intervalMs: number;
   #lastMs = -Infinity;

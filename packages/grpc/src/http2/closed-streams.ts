@@ -1,7 +1,4 @@
-/**
- * Remembers how the last streams of a connection ended, because that decides which frames may still arrive for them (RFC 9113 5.1,
- * "closed").
- */
+/** Remembers how recently closed streams ended, which determines the frames that may still arrive for them (RFC 9113 5.1, "closed"). */
 
 const REMEMBERED = 128;
 

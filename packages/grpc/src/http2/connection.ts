@@ -1,8 +1,8 @@
 /**
- * The server's side of one HTTP/2 connection (RFC 9113): its socket, its calls, its budgets, and its life from the preface to the end.
+ * The server side of one HTTP/2 connection (RFC 9113). Manages the socket, the calls and the rate limits, from preface to close.
  *
- * Code that finds an error of the whole connection throws a ConnectionError. received() catches it, sends GOAWAY, stops reading, and gives
- * the client `lingerMs` to read the reason.
+ * Connection-level errors are thrown as ConnectionError. received() catches the error, sends GOAWAY, stops reading, and gives the client
+ * `lingerMs` to read the reason.
  */
 import type { Socket } from 'node:net';
 import type { Limits } from '../common/options.js';
@@ -70,7 +70,7 @@ const PING_DRAIN = Buffer.from('goodbye?');
 /** Ticks to wait, after the response is complete, for the client to half-close before the stream is reset. */
 const LINGER_TICKS = 2;
 
-/** Metadata up to this size does not count towards `heldBytesMax`: every call has some. */
+/** Every call has some metadata, so metadata up to this size does not count towards `heldBytesMax`. */
 const FREE_HEAD_BYTES = 1024;
 
 /** Control frames added to the client's budget per DATA frame sent: a WINDOW_UPDATE each for the stream and the connection. */
@@ -82,7 +82,7 @@ const CANCEL_FREE_MS = 10;
 /** A client cancellation within this many milliseconds of the deadline is treated as a timeout. */
 const DEADLINE_SLACK_MS = 20;
 
-/** Applying a SETTINGS frame may iterate over many calls. Each group of this many calls is charged as one extra idle frame. */
+/** Rate-limit cost of a SETTINGS frame that has to update calls: one extra frame is charged per CALLS_PER_IDLE_FRAME calls. */
 const CALLS_PER_IDLE_FRAME = 8;
 
 const TOO_MUCH_HELD: Refusal = {
@@ -166,7 +166,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     socket.on('data', (chunk: Buffer) => this.#received(chunk));
     socket.on('drain', () => this.#drained());
     socket.on('end', () => this.#finish());
-    // Node.js emits `close` after every error, and #gone() handles both.
+    // Ignore errors: Node.js always emits `close` afterwards, and #gone() cleans up then.
     socket.on('error', () => undefined);
     socket.on('close', () => this.#gone());
     this.control.settings(serverSettings(this.limits));
@@ -279,7 +279,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     throw new ConnectionError(ErrorCode.enhanceYourCalm, 'too many cancelled calls');
   }
 
-  // Functions for calls and their Sender.
+  // Methods called by ServerCall and Sender.
 
   reserve(bytes: number): boolean {
     if (bytes > 0 && this.#heldBytes + bytes > this.limits.heldBytesMax) return false;
@@ -463,7 +463,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     if (this.calls.size === 0) this.#finish();
   }
 
-  /** Ends open calls as UNAVAILABLE, and the connection with them. */
+  /** Fails all open calls with UNAVAILABLE and closes the connection. */
   stop(): void {
     this.#isPatient = false;
     if (this.#state === 'closing' || this.#state === 'gone') return;

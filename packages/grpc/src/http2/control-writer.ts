@@ -3,7 +3,7 @@
 import { Flag, FRAME_HEADER_BYTES, FrameType, writeFrameHeader, writeU32 } from '../common/protocol.js';
 import type { Output } from './output.js';
 
-/** Longest text of a GOAWAY, which clients write to their logs. */
+/** Maximum size of the debug message in a GOAWAY frame. Clients log this message. */
 const DEBUG_BYTES_MAX = 256;
 export const PING_BYTES = 8;
 

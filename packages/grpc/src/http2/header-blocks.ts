@@ -33,7 +33,7 @@ export class OpenBlock {
     this.#pieces.push(Buffer.from(bytes.subarray(start, end)));
     const isCutUp = this.#pieces.length > PIECES_MAX && this.#pieces.length * PIECE_BYTES_MIN > this.#bytes;
     if (this.#bytes <= this.#bytesMax && !isCutUp) return;
-    // The whole connection must end: without this block the dynamic table would differ from the client's.
+    // Close the whole connection: skipping this block would leave the HPACK dynamic table out of sync with the client's.
     throw new ConnectionError(
       ErrorCode.enhanceYourCalm,
       `header block above ${this.#bytesMax} bytes or in too many pieces`,

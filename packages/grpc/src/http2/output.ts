@@ -7,7 +7,7 @@
  */
 import type { Socket } from 'node:net';
 
-/** Room for two of the largest DATA frames, and for small frames after them. */
+/** Large enough for two maximum-size DATA frames plus some small frames. */
 const BLOCK_BYTES = 33_792;
 const BLOCKS_POOLED_MAX = 64;
 

@@ -154,7 +154,7 @@ export class Sender implements CallSender {
     this.#enqueue(call, [beginning, ...parts]);
   }
 
-  /** Sends the response's head with the handler's metadata. */
+  /** Sends the response headers, including the handler's metadata. */
   sendHead(call: ServerCall, metadata: MetadataFields | undefined): void {
     const extra = metadata === undefined ? undefined : literalFields(toHeaderFields(metadata));
     const head = this.#encoder.head();

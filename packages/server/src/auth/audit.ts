@@ -77,7 +77,7 @@ export function whoOf(
 ): Pick<AuditEntry, 'user' | 'claimedUser'> {
   if (caller === 'unchecked') {
     const name = basicOf(authorization)?.name ?? '';
-    // An unknown name may be a password or token sent in the wrong field.
+    // Do not log an unknown user name: it may be a password or token sent in the wrong field.
     return { user: undefined, claimedUser: callers?.hasUser(name) ? name.slice(0, TEXT_MAX) : undefined };
   }
   return { user: typeof caller === 'object' ? textOf(caller.user) : undefined };

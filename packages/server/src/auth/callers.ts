@@ -12,11 +12,11 @@ import { Jwt, type JwtOptions } from './jwt.js';
 import { SignedTokens } from './signed-tokens.js';
 
 export interface CallerOptions {
-  /** Token lifetime in milliseconds. Each use restarts it. */
+  /** Token lifetime in milliseconds, counted from the token's last use. */
   readonly tokenTtlMs: number;
   /** JWT configuration. If undefined, tokens are signed with the cluster's own key. */
   readonly jwt?: JwtOptions | undefined;
-  /** Shortest password that a user may get, in bytes. */
+  /** Minimum length of a new password, in bytes. */
   readonly passwordBytesMin: number;
 }
 
@@ -161,7 +161,7 @@ export class Callers {
         return false;
       });
       if (isThrottled()) return { outcome: 'wait', waitMs };
-      // The password may have changed while it was checked.
+      // Retry if the password was changed during verification.
       if (this.#rights().auth.users.get(user)?.passwordHash !== hash) continue;
       if (isRight) this.#failures.succeeded(user, host);
       else this.#failures.failed(user, host);

@@ -48,7 +48,7 @@ export class Jwt {
   readonly #signer: Signer;
   readonly #known = new Map<string, JwtClaims>();
 
-  /** Throws for an unknown method, or a key that does not fit it. */
+  /** Throws if the signing method is unknown or a key does not match the method. */
   constructor({ method, publicKey, privateKey, ttlMs }: JwtOptions) {
     if (!METHOD.test(method)) {
       throw new Error(`the method ${method} is unknown: take one of RS, PS, ES, HS with 256, 384 or 512, or EdDSA`);
@@ -77,7 +77,7 @@ export class Jwt {
     return signature && `${text}.${signature.toString('base64url')}`;
   }
 
-  /** Returns the claims of a valid token; undefined for any other. */
+  /** Returns the token's claims, or undefined if the token is invalid or expired. */
   read(token: string): JwtClaims | undefined {
     const claims = this.#known.get(token) ?? this.#check(token);
     if (claims === undefined || claims.exp * 1000 > Date.now()) return claims;
@@ -114,7 +114,7 @@ function objectIn(base64url: string): Record<string, unknown> | undefined {
 }
 
 function sharedSecret(method: string, secret: Uint8Array | undefined): Signer {
-  // With an empty secret, everybody could make tokens.
+  // Reject an empty secret, which would let anyone forge tokens.
   if (secret === undefined || secret.length === 0) throw new Error(`${method} needs a secret`);
   const signed = (text: string): Buffer =>
     createHmac(`sha${method.slice(2)}`, secret)

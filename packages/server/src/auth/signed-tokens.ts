@@ -1,6 +1,6 @@
 /**
- * Tokens that this cluster signs with a key in its replicated state. So every member accepts them, also after a restart, and a login writes
- * nothing to the log.
+ * Auth tokens signed with a key from the cluster's replicated state. Any member can verify a token, even after a restart, so a login
+ * needs no log entry.
  *
  *     TOKEN = CLAIMS.SIGNATURE, both in base64url; opaque to clients
  *

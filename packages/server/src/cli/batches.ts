@@ -21,7 +21,7 @@ export interface Entry {
 export class Batches {
   readonly #store: ClientStore;
   readonly #sent = new Set<Promise<void>>();
-  /** Keys that are queued or in flight. A duplicate key waits until all of them are written, so that its last value wins. */
+  /** Keys that are queued or in flight. A repeated key waits for all pending writes to finish, so that its last value wins. */
   readonly #keys = new Set<string>();
   #waiting: Entry[] = [];
   #bytes = 0;

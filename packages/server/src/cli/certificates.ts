@@ -17,7 +17,7 @@ export interface CertificatesOptions {
   readonly dir: string;
   /** Names of the members. */
   readonly members: readonly string[];
-  /** Host names and addresses besides this machine's own. */
+  /** Extra host names and addresses for the certificates, in addition to those of this machine. */
   readonly hosts: readonly string[];
   /** Names of users. */
   readonly clients: readonly string[];
@@ -66,7 +66,7 @@ export async function certificates(io: CliIo, options: CertificatesOptions): Pro
   }
 }
 
-/** Returns the JSON fields for the written certificates: the given and kept hosts, the shortest validity, and each certificate's own. */
+/** Builds the JSON summary: all hosts (requested or carried over), the shortest validity period, and the list of certificates. */
 function summaryOf(written: readonly Written[], given: readonly string[]): object {
   const kept = written.flatMap(({ name, hosts }) => hosts.filter((host) => host !== name));
   const days = Math.min(...written.map((one) => one.days));

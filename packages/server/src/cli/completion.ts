@@ -6,7 +6,7 @@ export const SHELLS = ['bash', 'zsh', 'fish'] as const;
 export type Shell = (typeof SHELLS)[number];
 
 interface Entry {
-  /** Words before the one to complete, such as `member add`. Empty for the program itself. */
+  /** The subcommand typed so far, such as `member add`. Empty at the top level. */
   readonly path: string;
   readonly words: readonly { readonly word: string; readonly about: string }[];
 }

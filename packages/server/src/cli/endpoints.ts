@@ -1,6 +1,6 @@
 /**
- * Sends requests to a cluster through a list of endpoints. The next endpoint is tried only when that is safe: the request only reads, was
- * not received, or was refused without effect (503). A change whose answer was lost is never sent again.
+ * Sends requests to a cluster, failing over between endpoints. A request is retried only if it is read-only, was never received, or was
+ * rejected without effect (503). A write whose response was lost is never retried.
  */
 
 import { printable } from '../common/printable.js';
@@ -14,7 +14,7 @@ import { type CommandTls, callSecurity } from './tls-options.js';
 
 export const DEFAULT_ENDPOINT = 'localhost:8888';
 export const DEFAULT_TIMEOUT_MS = 30_000;
-/** Addresses of the other two members of `make cluster`. */
+/** Addresses of the second and third members that `make cluster` starts. */
 const NEIGHBOURS: readonly string[] = ['localhost:8889', 'localhost:8890'];
 
 /**
@@ -39,7 +39,10 @@ export interface Call {
 /** How to treat a response: accept it (`final`), try the next endpoint (`elsewhere`), or report an uncertain outcome (`unknown`). */
 export type Verdict = 'final' | 'elsewhere' | 'unknown';
 
-/** Endpoints from flags, else from QUORATE_ENDPOINTS, else the default. Removes the scheme and a slash at the end: see commandTls(). */
+/**
+ * Returns the endpoints from the flags, falling back to QUORATE_ENDPOINTS and then to the default. Strips trailing slashes and the scheme,
+ * which commandTls() handles.
+ */
 export function endpointsFrom(flags: readonly string[], variable: string | undefined): readonly string[] {
   const texts = flags.length > 0 ? flags : [meaningOf(variable ?? '')];
   const endpoints = texts

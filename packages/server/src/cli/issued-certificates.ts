@@ -34,7 +34,7 @@ export async function issuedIn(dir: string): Promise<ReadonlyMap<string, Issued>
         .map(hostOf) ?? [];
     const isOwn = !ca && (subject.replaceAll('\\', '') === `CN=${name}` || name === FOLDER_FILES.client);
     const isMember = files.includes(FOLDER_FILES.memberCertificate(name));
-    // A server certificate without its peer certificate must not be renewed as a client's.
+    // Check the key usage too, so that a server certificate is not mistaken for a client's when the member's peer certificate is missing.
     const kind = isMember || keyUsage?.includes(SERVER_AUTH) ? 'member' : 'client';
     const isRenewable = issuer === `CN=${CA_NAME}` && (isMember || kind === 'client');
     const days = Math.max(1, Math.round((Date.parse(validTo) - Date.parse(validFrom)) / DAY_MS));

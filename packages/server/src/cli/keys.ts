@@ -56,7 +56,7 @@ interface PutAnswer {
   readonly responses?: readonly { readonly response_range?: { readonly count?: string } }[];
 }
 
-/** Writes the key and returns whether it is new, by counting it first in the same transaction. */
+/** Writes the key and returns true if it did not exist before. The existence check and the write run in one transaction. */
 async function overwrite(context: Context, key: Buffer, change: unknown): Promise<boolean> {
   const count = { request_range: { key: base64(key), count_only: true } };
   const { responses = [] } = await write<PutAnswer>(context, 'txn', { success: [count, change] });
@@ -126,7 +126,7 @@ export function valueOfFile(path: string): Buffer {
   }
 }
 
-/** Reads all of standard input. Refuses an empty one, because the value was probably forgotten. */
+/** Reads the value from standard input. Empty input is an error, because the user probably forgot the value. */
 export async function valueFrom(io: CliIo, input: AsyncIterable<Uint8Array>): Promise<Buffer> {
   const hint = setTimeout(() => io.err('quorate: waiting for the value on standard input\n'), SILENCE_MS);
   const pieces: Uint8Array[] = [];

@@ -72,7 +72,7 @@ export async function exportKeys(io: CliIo, prefix: string, options: ClientOptio
 /** Number of keys whose leases are looked up concurrently. */
 const LOOKUPS_MAX = 64;
 
-/** Adds the remaining time to keys that have a lease. Leaves out keys whose lease has ended since they were read. */
+/** Annotates each leased key with its remaining TTL. Skips keys whose lease has ended since the keys were read. */
 async function* withExpiry(store: ClientStore, found: AsyncIterable<KeyValue>): AsyncGenerator<Entry> {
   const lookUp = async (keyValues: readonly KeyValue[]): Promise<readonly Entry[]> => {
     const ids = [...new Set(keyValues.map(({ lease }) => lease))].filter((id) => id !== 0n);

@@ -105,7 +105,7 @@ function raiser(io: CliIo, target: Endpoints): (above: number) => Promise<void> 
       method: 'POST',
       path: '/cluster/raise-revision',
       body: { above },
-      // Repeating the request does no harm.
+      // The request is idempotent, so it can be retried like a read.
       isRead: true,
     } as const;
     let reason: string;

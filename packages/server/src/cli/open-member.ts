@@ -6,7 +6,7 @@ import { traceToLog } from '../run/trace-log.js';
 import { optimizeEarly } from '../runtime/early-optimization.js';
 import type { ServeModules } from './serve.js';
 
-/** Loaded only by commands that start a server, so that the others start fast. */
+/** Imports the member implementation on demand, so that commands that do not run a server start quickly. */
 export async function loadMemberModules(): Promise<ServeModules> {
   const [{ open, openStandalone }, { letSmallHeapGrow }] = await Promise.all([
     import('@quorate/replica'),
@@ -19,8 +19,8 @@ export async function loadMemberModules(): Promise<ServeModules> {
 }
 
 /**
- * Wraps open(). Without a `join` callback, open() creates a cluster in an empty folder. If that is not allowed, the wrapper passes a `join`
- * that always rejects.
+ * Wraps open(), which by default creates a new cluster if the data folder is empty and there is no `join` callback. If this member must not
+ * create a cluster, the wrapper supplies a `join` callback that always rejects.
  */
 export function openWith(open: (options: OpenOptions) => Promise<Member>): OpenMember {
   return ({ found, join: given, log, peer, place: _place, ...options }) => {

@@ -14,7 +14,7 @@ export async function runProgram(
   command: (argv: readonly string[], io: CliIo, loadServe: () => Promise<ServeModules>) => Promise<number>,
 ): Promise<void> {
   leaveClosedTerminals();
-  // Errors of standard output are reported at the end; those of standard error cannot be reported.
+  // Ignore stream errors here. Errors on stdout are reported at exit, and errors on stderr cannot be reported anywhere.
   process.stdout.on('error', () => {});
   process.stderr.on('error', () => {});
   const io: CliIo = {

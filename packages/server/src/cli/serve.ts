@@ -23,7 +23,7 @@ export interface ServeOptions {
   readonly envFile: string | undefined;
   readonly printConfig: boolean;
   readonly json: boolean;
-  /** Available only as a flag, because a setting in a file would apply at every start. */
+  /** This option is a command-line flag only. In a config file, it would take effect again at every restart. */
   readonly forceNewCluster: boolean;
 }
 
@@ -65,7 +65,7 @@ export interface RunOptions {
   readonly etcdOptions?: EtcdOptions;
   /** Called when the member serves clients. */
   readonly onReady?: (log: Log) => void;
-  /** Like `onReady`, with the host:port for clients. */
+  /** Like `onReady`, but the callback receives the host:port that serves clients. */
   readonly onServing?: (address: string) => void;
 }
 
@@ -107,7 +107,7 @@ export async function runServer(
     log.fatal(errorFields(error), 'could not start');
     throw new CliFailure(EXIT.failed, reason, { cause: error });
   } finally {
-    // After a request to stop, keep the handlers: the same signal may arrive once more.
+    // Keep the signal handlers after a shutdown request, because the signal may be delivered twice.
     if (!stop.signal.aborted) removeHandlers();
   }
 }

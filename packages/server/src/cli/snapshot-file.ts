@@ -159,7 +159,7 @@ function refuseBolt(piece: Buffer): void {
   }
 }
 
-/** Does not create a missing folder: its name may be mistyped, or a disk may not be mounted. */
+/** Fails if the folder does not exist. Creating the folder could hide a mistyped path or an unmounted disk. */
 async function requireFolder(folder: string): Promise<void> {
   let isFolder: boolean;
   try {

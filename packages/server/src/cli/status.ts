@@ -7,7 +7,7 @@ import { withAdvice } from './advice.js';
 import type { Context } from './commands.js';
 import { CliFailure, EXIT, table } from './io.js';
 
-/** Short, so that a dead member does not delay the table. Members answer from memory. */
+/** Timeout for a status request. Members answer from memory, and a short timeout keeps a dead member from delaying the output. */
 const MEMBER_TIMEOUT_MS = 2000;
 
 export interface MemberRow {
@@ -26,14 +26,14 @@ interface Report {
   readonly remarks: readonly string[];
 }
 
-/** Prints the table. `neighbours` are asked if no endpoint answers. */
+/** Prints the status table. `neighbours` are fallback addresses to query if no endpoint responds. */
 export async function status(context: Context, neighbours: readonly string[]): Promise<void> {
   const { rows, remarks } = await collect(context, neighbours);
   if (context.json) context.io.out(`${JSON.stringify({ members: rows.map(jsonRow), remarks })}\n`);
   else context.io.out(statusTable(rows) + remarks.map((remark) => `${printable(remark)}\n`).join(''));
 }
 
-/** Asks the endpoints for the members, then each member at its own address. */
+/** Fetches the member list from the endpoints, then queries each member directly for its status. */
 async function collect(context: Context, neighbours: readonly string[]): Promise<Report> {
   const { addresses } = context.endpoints;
   const asked = await askAll(context, addresses);

@@ -45,7 +45,7 @@ export function operationOf(text: string): Operation {
   throw new CliFailure(EXIT.usage, `"${printable(text)}" is no operation: ${OPERATIONS}`);
 }
 
-/** Returns the exit code: failed if a condition was false. */
+/** Runs the transaction and returns the exit code, which is EXIT.failed if a condition was false. */
 export async function txn(io: CliIo, options: TxnOptions): Promise<number> {
   const conditions = options.if.map(conditionOf);
   const [success, failure] = [options.then.map(operationOf), options.else.map(operationOf)];

@@ -43,7 +43,7 @@ function print(io: CliIo, { json }: ClientOptions, value: unknown, text: string)
   io.out(json === true ? `${JSON.stringify(value)}\n` : text);
 }
 
-/** Gives the user root the role root if it is missing, as etcdctl does. */
+/** Enables authentication. Like etcdctl, grants the `root` role to the `root` user if the user lacks that role. */
 export async function enable(io: CliIo, options: ClientOptions): Promise<void> {
   await run(io, options, async ({ auth }) => {
     try {

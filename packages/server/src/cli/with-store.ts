@@ -5,7 +5,7 @@ import { type ClientOptions, reachOf } from './client-command.js';
 import { CliFailure, type CliIo, EXIT, type ExitCode } from './io.js';
 import { clientOptions } from './tls-options.js';
 
-/** Runs `work` with a connection to the endpoints of the options, and closes it. */
+/** Connects to the endpoints in `options`, runs `work`, and closes the connection. */
 export async function withStore<Result>(
   io: CliIo,
   options: ClientOptions,

@@ -16,7 +16,7 @@ function packageVersion(): string {
 export const QUORATE_VERSION: string = packageVersion();
 /** Version of etcd whose API is served. */
 export const ETCD_VERSION = '3.7.1';
-/** Version of the cluster and of stored data: etcd's minor version, without patches. */
+/** The reported cluster and storage version: etcd's major and minor version, with the patch number set to 0. */
 export const ETCD_CLUSTER_VERSION = '3.7.0';
 
 /** Body of `/version`: etcd's three fields, which its clients read, and Quorate's own version. */

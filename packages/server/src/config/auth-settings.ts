@@ -13,7 +13,7 @@ export interface AuthConfig {
 
 const HOUR_MS = 60 * 60_000;
 const REQUESTS_MAX = 1_000_000;
-/** The form of etcd's --auth-token. */
+/** Matches the syntax of etcd's --auth-token flag. */
 const TOKENS = /^(?:simple|jwt(?:,[a-z-]+=[^,\p{Cc}]+)+)$/u;
 
 export const authSettings: { readonly [K in keyof AuthConfig]: Setting<NonNullable<AuthConfig[K]>> } = {

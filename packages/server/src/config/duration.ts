@@ -17,7 +17,7 @@ const NANOSECONDS_PER_UNIT: ReadonlyMap<string, number> = new Map([
 /** Matches one number with its unit. The sticky flag forbids gaps between matches. */
 const PART = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h)/y;
 
-/** Milliseconds, possibly with a fraction. Undefined: the text is not a duration. */
+/** Returns the duration in milliseconds (possibly fractional), or undefined if the text is invalid. */
 export function parseDurationMs(text: string): number | undefined {
   const sign = text.startsWith('-') ? -1 : 1;
   const digits = text.startsWith('-') || text.startsWith('+') ? text.slice(1) : text;

@@ -2,7 +2,7 @@
  * Every flag of etcd 3.4 to 3.7 (server/embed/config.go and server/etcdmain/config.go), and how `quorate-etcd` treats it:
  *
  *     supported  works as in etcd, apart from any difference noted in its entry
- *     ignored    causes a warning if the value is not etcd's default: it has no meaning here
+ *     ignored    causes a warning if the value is not etcd's default: the flag has no meaning in Quorate
  *     refused    ends the program if the value is not etcd's default: ignoring it would be unsafe, or create a different cluster
  *
  * Parsing, help, the ETCD_* variables and docs/in-etcds-place.md are generated from these entries.
@@ -17,7 +17,7 @@ export interface EtcdFlag {
   /** etcd's default as text; '' if there is none. */
   readonly default: string;
   readonly standing: FlagStanding;
-  /** The difference to etcd, or the reason why the flag is not supported. */
+  /** How Quorate's behaviour differs from etcd's, or why the flag is not supported. */
   readonly remark: string;
 }
 

@@ -6,7 +6,7 @@ import { execFile } from 'node:child_process';
 
 const TIMEOUT_MS = 5_000;
 
-/** Does nothing without a service manager. `failed` gets the reason if the report could not be sent. */
+/** Notifies systemd that the member is ready; a no-op without NOTIFY_SOCKET. Calls `failed` with the reason if the notification fails. */
 export function notifyReady(env: Readonly<Record<string, string | undefined>>, failed: (reason: string) => void): void {
   if ((env['NOTIFY_SOCKET'] ?? '') === '') return;
   execFile('systemd-notify', ['--ready', `--pid=${process.pid}`], { env: { ...env }, timeout: TIMEOUT_MS }, (error) => {

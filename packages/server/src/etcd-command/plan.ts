@@ -282,7 +282,7 @@ function readRetention(reader: Reader): Retention {
     reader.errors.push(`unknown auto-compaction-mode ${JSON.stringify(mode)}`);
     return {};
   }
-  // By default Quorate compacts, unlike etcd: only an explicit 0 turns that off.
+  // Unlike etcd, Quorate compacts automatically by default. Only an explicit retention of 0 disables compaction.
   if (retention === '') return { historyMode: mode };
   const count = /^\d{1,12}$/.test(retention) ? Number(retention) : undefined;
   const amount = mode === 'revision' ? count : count === undefined ? parseDurationMs(retention) : count * HOUR_MS;

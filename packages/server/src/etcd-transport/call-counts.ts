@@ -29,7 +29,7 @@ export class CallCount {
   started = 0;
   /** Number of ended calls by gRPC code. */
   readonly ended: number[] = Array.from({ length: GRPC_CODES.UNAUTHENTICATED + 1 }, () => 0);
-  /** Durations of calls that ended as OK, and of all others. */
+  /** Durations of successful and failed calls, respectively. */
   readonly succeeded: CallTimes = new CallTimes();
   readonly failed: CallTimes = new CallTimes();
   /** Message counts, kept only for streaming calls. */

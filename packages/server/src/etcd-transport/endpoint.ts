@@ -18,7 +18,7 @@ import { CallCounts, CLIENT_VERSION_HEADER, type CountedMethod } from './call-co
 import { Gateway, type GatewayOptions } from './gateway.js';
 import { grpcServer } from './grpc-binding.js';
 
-/** gRPC's limit for requests is this much above etcd's limit, so that clients get etcd's error first [E15]. */
+/** Headroom added to etcd's request size limit to get gRPC's limit, so that an oversized request hits etcd's limit first [E15]. */
 const RECEIVE_SLACK_BYTES = 512 * 1024;
 
 export interface EtcdEndpointOptions
@@ -41,7 +41,7 @@ function healthMethod(name: HealthMethod, kind: MethodKind): CountedMethod {
   return { path: `/${service}/${name}`, service, name, kind };
 }
 
-/** Counts health calls like all others. */
+/** Includes calls to the gRPC health service in the call metrics. */
 function healthCounts(counts: CallCounts): HealthObserver {
   for (const method of Object.values(HEALTH_METHODS)) counts.of(method);
   return (name, call) => {

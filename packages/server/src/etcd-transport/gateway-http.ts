@@ -13,10 +13,7 @@ import { GatheredBytes } from '../listen/gathered-bytes.js';
 import { Peer } from '../listen/peer.js';
 import { JSON_TYPE } from '../listen/types.js';
 
-/**
- * Time limit for reading the rest of a request after its answer. Closing at once would reset the connection, and the client would lose the
- * answer.
- */
+/** How long to keep draining a request after responding. Closing immediately would reset the connection and lose the response. */
 const LINGER_MS = 1000;
 
 const DEADLINE: RpcFailure = { code: GRPC_CODES.DEADLINE_EXCEEDED, message: 'context deadline exceeded' };
@@ -40,7 +37,7 @@ export class HttpCall implements CallContext {
     if (typeof timeoutMs === 'number') {
       this.#timer = setTimeout(() => {
         this.#isCancelled = true;
-        // Answer first: the handler may answer too when it is cancelled.
+        // Send the timeout error before cancelling, because the handler may react to cancellation with a response of its own.
         expired(DEADLINE);
         this.#onCancel?.();
       }, timeoutMs);
@@ -71,7 +68,7 @@ export class HttpCall implements CallContext {
     return this.#isOver || this.#isCancelled;
   }
 
-  /** Forwards the same headers as etcd's gateway: `Authorization`, and those with its prefix. */
+  /** Like etcd's gateway, exposes only the `Authorization` and `Grpc-Metadata-*` headers as metadata. */
   metadata(name: string): string | undefined {
     const { headers } = this.#incoming;
     const value = headers[`grpc-metadata-${name}`] ?? (name === 'authorization' ? headers.authorization : undefined);
@@ -126,7 +123,7 @@ function hangUp(incoming: IncomingMessage, outgoing: ServerResponse): void {
   else outgoing.once('finish', close);
 }
 
-/** Value of `Grpc-Timeout` in milliseconds. gRPC writes at most eight digits and a unit. Undefined: there is no such header. */
+/** Parses `Grpc-Timeout` (at most eight digits and a unit) into milliseconds. Returns undefined if the header is absent. */
 export function timeoutOf({ headers }: IncomingMessage): number | RpcFailure | undefined {
   const header = headers['grpc-timeout'];
   if (header === undefined || header === '') return undefined;
@@ -176,7 +173,7 @@ export function writeHead(
 
 export type Body = Buffer | 'too-large' | 'too-slow';
 
-/** Reads a body up to a limit. Calls `done` once, unless the connection closes before. */
+/** Reads a request body, subject to a size limit and a timeout. Calls `done` once, unless the connection closes first. */
 export function readBody(
   incoming: IncomingMessage,
   { bytesMax, timeoutMs }: { readonly bytesMax: number; readonly timeoutMs: number },

@@ -1,9 +1,9 @@
 /**
- * The JSON gateway [E45]: every method by POST at its path under `/v3/`, with the same handlers as over gRPC. Streams are in
- * gateway-stream.ts, and @quorate/proto reads the JSON (json/codec.ts). `/v3beta/` is an older name for the same paths.
+ * The JSON gateway [E45]. Exposes each gRPC method as a POST route under `/v3/` (or the older alias `/v3beta/`), reusing the gRPC handlers.
+ * gateway-stream.ts implements streams, and @quorate/proto parses the JSON (json/codec.ts).
  *
- * A message may have as many bytes as over gRPC. Its JSON is longer, mainly because of base64, so the body may be twice as long. Answers
- * have no limit: they are sent as fast as the client reads (json-sender.ts).
+ * Requests are subject to gRPC's message size limit. The JSON body may be twice that size, mainly to allow for base64. Responses have no
+ * size limit and are streamed as the client reads (json-sender.ts).
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import {
@@ -54,7 +54,7 @@ const JSON_EXPANSION = 2;
 const WAITING_BYTES_MAX = 256 * 1024 * 1024;
 const UNREAD_MS = 60_000;
 
-/** Limit for reading the body of a refused request. A longer body closes the connection. */
+/** Maximum body bytes to drain from a rejected request. If the body is longer, the connection is closed. */
 const REFUSED_BODY_BYTES_MAX = 64 * 1024;
 
 const NOT_FOUND: RpcFailure = { code: GRPC_CODES.NOT_FOUND, message: 'Not Found' };
@@ -308,7 +308,7 @@ class HttpReply<Response> implements Reply<Response> {
     this.#ends(GRPC_CODES.OK);
     const [only] = parts;
     if (only !== undefined && parts.length === 1) {
-      // Write a single part directly: the socket buffers it until the client reads it.
+      // A single-part response can be written directly. The socket buffers any data that the client has not read yet.
       answer(this.#outgoing, 200, only.bytes, isLast());
       this.#call.over();
       return;

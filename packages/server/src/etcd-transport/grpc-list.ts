@@ -215,7 +215,7 @@ function tailOf({ more, count }: RangeWalk): Uint8Array {
   return RangeResponse.encode({ more, count });
 }
 
-/** The beginning of a nested message of `length` bytes. */
+/** Encodes the tag and length prefix for a nested message of `length` bytes. */
 function opened(tag: number, length: number): Uint8Array {
   const bytes = new Uint8Array(1 + varintBytes(length));
   bytes[0] = tag;

@@ -70,7 +70,7 @@ export function audited(served: readonly Served[], callers: Callers, audit: Audi
       direct: undefined,
       handler: (request, call, reply) => {
         const about = aboutOf(request);
-        // An unknown login name may be a password or token sent in the wrong field.
+        // Do not log an unknown user name: it may be a password or token sent in the wrong field.
         const hidesName = name === 'Authenticate' && !callers.hasUser((request as { readonly name: string }).name);
         const isRead = READS.has(name) || (name === 'Txn' && !changes(request as TxnRequest));
         const record = recorder(call);

@@ -1,6 +1,6 @@
 /**
- * Records call durations once for several metrics. etcd's histograms have different bucket bounds, so this one uses their union, from which
- * each of them can be derived exactly.
+ * Records call durations in one histogram that backs several etcd metrics. Those metrics use different bucket bounds, so the histogram uses
+ * the union of all bounds. Each metric can then be derived exactly.
  */
 import type { HistogramSnapshot } from '@quorate/replica';
 

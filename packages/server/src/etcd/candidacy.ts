@@ -27,7 +27,7 @@ import { etcdFailure } from './errors.js';
 import type { EtcdOwner } from './owner.js';
 import type { CallContext, RpcFailure } from './service.js';
 
-/** Attempts to delete the key after failures, such as a lost leader. */
+/** Maximum number of attempts to delete the key. An attempt can fail if the leader is lost, for example. */
 const RELEASE_ATTEMPTS_MAX = 30;
 const RELEASE_PAUSE_MS = 1_000;
 
@@ -47,7 +47,7 @@ export interface Place {
   readonly createRevision: number;
   /** Revision in which this call entered the queue. */
   readonly revision: number;
-  /** Whether there were older keys when the call entered. */
+  /** Whether other candidates were ahead of this call when it joined the queue. */
   readonly hasWaited: boolean;
 }
 
@@ -112,7 +112,7 @@ export class Candidacy {
     });
   }
 
-  /** Checks that the session has not ended while it waited. */
+  /** Verifies that this call's key still exists, because the session may have expired during the wait. */
   #confirm(place: Place): void {
     this.#candidates.first(rangeOf(place.key, undefined), (outcome) => {
       if (this.#isOver) return;
@@ -147,14 +147,14 @@ export class Candidacy {
     this.#done({ ok: false, failure });
   }
 
-  /** Tries to delete the key, and reports the failure after the first attempt. Retries continue in the background. */
+  /** Tries once to delete the key, then fails the call with `failure`. A failed deletion is retried in the background. */
   #giveUp(place: Place, failure: RpcFailure): void {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#release(place, 1, () => this.#done({ ok: false, failure }));
   }
 
-  /** Tries to delete the key. If all attempts fail, the end of the lease deletes it. */
+  /** Deletes the key, with retries. If all attempts fail, the key remains until its lease ends. */
   #release(place: Place, attempt: number, tried: () => void): void {
     const { key, revision } = place;
     this.#candidates.decide(writtenAt(key, revision), [deletionOf(key)], [], (decision) => {

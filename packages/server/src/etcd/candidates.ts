@@ -1,12 +1,12 @@
 /**
- * The queue behind locks and elections, after etcd's recipe in client/v3/concurrency, which its servers use for these two services.
+ * The wait queue for locks and elections. Follows the recipe in client/v3/concurrency, which etcd's own Lock and Election services use.
  *
- * Each candidate writes the key `name/lease`, in hexadecimal, with that lease. The keys of a name queue by the revision in which they were
- * created. The oldest key wins; each other candidate waits until the key before its own is deleted, by its owner or by the end of its
- * lease. So no candidate is skipped, and one deletion wakes one candidate.
+ * Each candidate creates the key `<name>/<lease id in hex>`, attached to its lease. Keys are ordered by creation revision, and the oldest
+ * key wins. Every other candidate waits for its predecessor's key to be deleted, either explicitly or when the lease ends. So no candidate
+ * is skipped, and one deletion wakes one candidate.
  *
- * Store and cluster errors keep their message but get the code Unknown, as in etcd. There these services use an internal client, which
- * loses the code [E44].
+ * Store and cluster errors keep their message but get the gRPC code Unknown. This matches etcd, whose services call an internal client that
+ * drops the original code [E44].
  */
 import { GRPC_CODES } from '@quorate/proto';
 import type { Watcher } from '@quorate/replica';
@@ -152,7 +152,7 @@ export class Wait {
     this.#look();
   }
 
-  /** After this, `done` is not called. */
+  /** Stops waiting without calling `done`. */
   cancel(): void {
     if (this.#isOver) return;
     this.#isOver = true;

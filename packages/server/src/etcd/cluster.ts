@@ -71,7 +71,7 @@ export class ClusterService {
 
   #update(request: MemberUpdateRequest, reply: Reply<MemberUpdateResponse>): void {
     const { cluster } = this.#owner;
-    // An unknown member is reported before its URLs are checked.
+    // Look up the member first, so that "member not found" takes precedence over errors about invalid URLs.
     const changed = cluster.members({ consistency: 'serializable' }).then((members) => {
       const isThere = members.some(({ id }) => BigInt(id) === request.ID);
       if (!isThere) throw new QuorateError('member-not-found', 'invalid', 'there is no such member');
@@ -80,7 +80,7 @@ export class ClusterService {
     this.#change(changed, reply);
   }
 
-  /** Answers with the members after the change. */
+  /** Waits for the membership change, then responds with the updated member list. */
   #change(changed: Promise<unknown>, reply: Reply<MemberRemoveResponse | MemberPromoteResponse>): void {
     changed
       .then(() => this.#owner.cluster.members({ consistency: 'serializable' }))

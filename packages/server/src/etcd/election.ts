@@ -41,9 +41,7 @@ export class ElectionService {
     ];
   }
 
-  /**
-   * Rejects a candidate whose session expired while it waited. etcd elects such a candidate, and returns this error on its first Proclaim.
-   */
+  /** Fails with NOT_LEADER if the session expires during the wait. etcd instead elects the candidate and fails its first Proclaim. */
   #campaign(request: CampaignRequest, call: CallContext, reply: Reply<CampaignResponse>): void {
     const name = Uint8Array.from(request.name);
     const value = Uint8Array.from(request.value);
@@ -108,7 +106,7 @@ export class ElectionService {
   }
 }
 
-/** A key of an election with its creation revision, which distinguishes it from a later key of the same name. */
+/** A candidate's key and creation revision. The revision detects a key that was deleted and recreated. */
 interface Candidate {
   readonly key: Key;
   readonly revision: number;

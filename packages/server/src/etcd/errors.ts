@@ -59,7 +59,7 @@ export function invalidArgument(reason: string): RpcFailure {
   return { code: GRPC_CODES.INVALID_ARGUMENT, message: `etcdserver: ${reason}` };
 }
 
-/** etcd has no error for `answer-too-large`: gRPC reports it. */
+/** Maps member errors to etcd errors. Omits `answer-too-large`, which in etcd is an error of the gRPC layer. */
 const MEMBER_ERRORS: Readonly<Record<Exclude<ErrorCode, StoreErrorCode | 'answer-too-large'>, EtcdErrorName>> = {
   'no-leader': 'NoLeader',
   'not-leader': 'NotLeader',
@@ -99,12 +99,15 @@ export function memberFailure({ code, message }: { readonly code: ErrorCode; rea
     : FAILURES[ETCD_NAMES[code]];
 }
 
-/** Like memberFailure(), for a write. Also reports a cluster version too old for an extension, so that the client can emulate it. */
+/**
+ * Like memberFailure(), but for writes. Returns InvalidArgument if the cluster version is too old for a Quorate extension, so that the
+ * client can fall back to emulating the extension.
+ */
 export function writeFailure(failure: { readonly code: ErrorCode; readonly message: string }): RpcFailure {
   return failure.code === 'configuration-refused' ? invalidArgument(failure.message) : memberFailure(failure);
 }
 
-/** Like memberFailure(), for any error. */
+/** Like memberFailure(), but accepts any thrown value. Unexpected errors become INTERNAL. */
 export function errorFailure(error: unknown): RpcFailure {
   if (error instanceof QuorateError) return memberFailure(error);
   return { code: GRPC_CODES.INTERNAL, message: String(error) };

@@ -21,7 +21,7 @@ import { keyBytes } from './translate.js';
 /** Longest time to live that a client may request, in seconds [E27]. */
 const TTL_SECONDS_MAX = 9_000_000_000;
 
-/** The shortest lease in seconds: one and a half election timeouts. With less, a lease could end before a new leader can renew it [E27]. */
+/** Minimum lease TTL in seconds: 1.5 election timeouts. A shorter lease could expire before a new leader can renew it [E27]. */
 export function ttlSecondsMin(electionMs: number): number {
   return Math.ceil((1.5 * electionMs) / 1000);
 }
@@ -54,7 +54,7 @@ export class LeaseService {
     }
     const lease = request.ID === 0n ? randomLeaseId() : request.ID;
     const ttlSeconds = Math.max(request.TTL, ttlSecondsMin(settings.electionMs));
-    // The leader adds the time when it proposes the command.
+    // The leader fills in `timeMs` when it proposes the command.
     const operation = { kind: 'lease-grant', lease, ttlSeconds, timeMs: 0 } as const;
     door.execute({ operation, limits: undefined }, (result) => {
       if (!result.ok) reply.fail(memberFailure(result));
@@ -73,7 +73,7 @@ export class LeaseService {
     });
   }
 
-  /** The deadline is replicated, so every member that is up to date knows it. */
+  /** Lease deadlines are replicated, so any up-to-date member can answer this request. */
   #timeToLive(request: LeaseTimeToLiveRequest, reply: Reply<LeaseTimeToLiveResponse>): void {
     const { door, headers } = this.#owner;
     door.read('linearizable', (result) => {

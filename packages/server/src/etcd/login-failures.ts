@@ -5,7 +5,7 @@ import type { Refused } from '../auth/callers.js';
 import { errorFailure, etcdFailure } from './errors.js';
 import type { RpcFailure } from './service.js';
 
-/** Beginning of the error for a login that must wait. */
+/** Prefix of the error message for a throttled login. */
 export const THROTTLED = 'etcdserver: too many failed logins';
 
 export function loginFailure(verdict: Refused): RpcFailure {

@@ -4,7 +4,7 @@ import type { ServedStore } from '@quorate/replica';
 import { type Operation, type RangeWalk, SLICE_STEPS, type TxnOperation } from '@quorate/replica/internal';
 import type { List } from './service.js';
 
-/** Returns iterators over the results of a read-only transaction. Undefined if there are few results or the store rejects it. */
+/** Returns iterators over a read-only transaction's results, or undefined if the results are small or the transaction is rejected. */
 export function longTransaction(
   store: ServedStore,
   operation: TxnOperation,
@@ -29,7 +29,7 @@ function hasManyKeys(operation: Operation): boolean {
   return operation.kind === 'range' && operation.rangeEnd !== undefined;
 }
 
-/** Turns a range into a count at the current revision, which is cheap. */
+/** Converts a range operation into a cheap count-only query at the current revision. */
 function countedNow(operation: Operation): Operation {
   return operation.kind === 'range' ? { ...operation, revision: 0, countOnly: true } : operation;
 }

@@ -18,7 +18,7 @@ export class Observation {
   #endStop: () => void = () => {};
   #name = '';
   #watcher: Watcher | undefined;
-  /** Whether the stream's send buffer is full. `#looksLater`: whether to look up the leader once it drains. */
+  /** `#isFull`: the stream's send buffer is full. `#looksLater`: a leader lookup is deferred until the buffer drains. */
   #isFull = false;
   #looksLater = false;
   #isOver = false;
@@ -65,7 +65,7 @@ export class Observation {
     });
   }
 
-  /** Sends the leader as of that revision, and follows changes of its key. */
+  /** Sends the election's leader at `revision` to the client, then watches the leader's key for changes. */
   #follow(leader: KeyValue, revision: number): void {
     this.#watcher?.close();
     this.#tell(leader, revision);

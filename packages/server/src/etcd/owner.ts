@@ -1,4 +1,4 @@
-/** The server's interface for the etcd services. */
+/** The dependencies that the server provides to the etcd services. */
 import type { Cluster, ServedDoor } from '@quorate/replica';
 import type { Demand } from '@quorate/replica/internal';
 import type { CallTimes } from './call-times.js';
@@ -27,8 +27,8 @@ export interface EtcdOwner {
   readonly settings: EtcdSettings;
   readonly watchTimes: WatchTimes;
   /**
-   * Calls `listener` once, when the server or its member begins to stop, or at once if it has begun. Streams end then. Returns a function
-   * that removes the listener.
+   * Calls `listener` once when the server or its member starts shutting down, so that streams can end. If shutdown has already started,
+   * calls `listener` immediately. Returns a function that removes the listener.
    */
   onStop(listener: () => void): () => void;
 }

@@ -1,15 +1,15 @@
 /**
- * Renews leases, without a log entry where possible. A logged renewal extends the deadline by the TTL plus some slack (the store's
- * control.ts). Another renewal within the slack needs no entry, because a full TTL still remains.
+ * Renews leases, avoiding a Raft log entry where possible. A renewal that goes through the log extends the deadline by the TTL plus some
+ * slack (see the store's control.ts). Until the slack is used up, a full TTL still remains, so further renewals can skip the log.
  *
- * The lease may have been revoked in the meantime. The leader can check this locally, because it applies a revocation before any member
- * acknowledges it. Followers, and a leader with unapplied entries, do a linearizable read first. A just-deposed leader may miss the
- * revocation.
+ * Before skipping the log, a member must check that the lease has not been revoked. The leader can check locally, because no member
+ * acknowledges a revocation before the leader has applied it. Followers, and a leader with unapplied entries, do a linearizable read first.
+ * A leader that was just deposed may miss a revocation.
  *
  * If the lease was granted again or the caller lost its permission, the renewal goes through the log.
  *
- * The slack is measured on this member's clock, from when it requested the logged renewal. The leader timestamps that renewal later, so
- * clock skew between members does not matter.
+ * Clock skew between members does not matter. This member times the slack on its own clock, starting when it submits the renewal, which is
+ * always before the leader timestamps the log entry.
  */
 import {
   type LeaseId,
@@ -22,7 +22,7 @@ import type { EtcdOwner } from './owner.js';
 
 type Done = (result: Result<Response>) => void;
 
-/** A reading of both clocks. The monotonic clock may stop while the machine sleeps, and the wall clock may jump. */
+/** A timestamp from two clocks, because neither is reliable alone: the monotonic clock may pause in sleep, and the wall clock may jump. */
 export interface Moment {
   readonly monotonicMs: number;
   readonly wallMs: number;
@@ -42,7 +42,7 @@ function isWithin(slackMs: number, from: Moment, to: Moment): boolean {
 
 type RenewalsOwner = Pick<EtcdOwner, 'door' | 'cluster' | 'refusalOf'>;
 
-/** A logged renewal. */
+/** A renewal that went through the Raft log. */
 interface Logged {
   readonly askedAt: Moment;
   readonly ttlSeconds: number;
@@ -100,7 +100,7 @@ export class Renewals {
   }
 
   #log(lease: LeaseId, askedAt: Moment, done: Done): void {
-    // The leader adds the time when it proposes the command.
+    // The leader fills in `timeMs` when it proposes the command.
     const operation = { kind: 'lease-renew', lease, timeMs: 0 } as const;
     // Check the cluster version before proposing. It never decreases, so it is still high enough when the renewal is applied.
     const hasSlack = this.#hasSlack();

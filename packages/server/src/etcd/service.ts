@@ -69,7 +69,7 @@ export interface Reply<Response> {
 export interface DirectCall
   extends Pick<CallContext, 'metadata' | 'certificateName' | 'address'>,
     Omit<Reply<unknown>, 'list'> {
-  /** Like Reply.ok(), with an encoded message. The bytes may be reused after the call. */
+  /** Like Reply.ok(), but takes an encoded message. The caller may reuse the buffer once this method returns. */
   okEncoded(message: Uint8Array): void;
 }
 
@@ -79,9 +79,9 @@ export interface DirectCall
  */
 export type DirectHandler = (request: Uint8Array, call: DirectCall) => boolean;
 
-/** A call with streams. For a server stream, the client sends one message and closes its side. */
+/** A streaming call. In a server-streaming call, the client sends one message and then half-closes. */
 export interface Duplex<Request, Response> {
-  /** The message, and all bytes in it, are valid only during the call. */
+  /** The message and its byte fields are valid only until `listener` returns. */
   onMessage(listener: (request: Request) => void): void;
   onHalfClose(listener: () => void): void;
   /** Queues the message. Returns false if the sender should wait for onDrain() before sending more. */

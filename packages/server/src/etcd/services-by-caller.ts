@@ -181,8 +181,8 @@ export class ServicesByCaller {
   }
 
   /**
-   * Returns services that deny access after the caller's next password change, because a stream's token is verified only when it opens.
-   * Callers identified by a certificate keep their services.
+   * Ties the services to the caller's current password, so that a password change revokes access. Streams need this because their token is
+   * verified only on opening. Does not apply to callers authenticated by certificate.
    */
   #boundToPassword(services: Services, call: CallContext): Services {
     const { caller, door } = services;

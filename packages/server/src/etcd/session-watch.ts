@@ -29,7 +29,7 @@ const GATHERED_REVISIONS_MAX = 1000;
  */
 const GATHERED_BYTES_MAX = 3.5 * 1024 * 1024;
 
-/** Reused for the first fields of every message: see #head(). */
+/** Shared writer that #head() uses to encode the leading fields of each response. */
 const writer = new Writer();
 
 /** The stream that the watches share. */
@@ -51,7 +51,7 @@ interface Gathered {
   readonly batches: (readonly WatchEvent[])[];
   revisions: number;
   bytes: number;
-  /** Last revision that `batches` contains completely. */
+  /** Highest revision whose events are all in `batches`. */
   through: number;
 }
 
@@ -89,7 +89,7 @@ export class SessionWatch implements WatchSink {
     this.watcher = owner.etcd.door.watch(options, this);
   }
 
-  /** Whether the client has got all events. */
+  /** Whether the watch has caught up and has no unsent events. */
   get hasSeenAll(): boolean {
     return this.watcher.isSynced && this.#gathered === undefined;
   }

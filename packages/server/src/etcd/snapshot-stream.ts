@@ -27,7 +27,7 @@ export function streamSnapshot(
     const remainingBytes = Math.max(BLOB_BYTES, snapshot.bytesEstimate - sentBytes);
     blobs.send({ header: undefined, remainingBytes, blob, version });
   };
-  // One chunk for each round of the event loop: a fast client must not keep others waiting.
+  // Send one chunk per event loop turn, so that a fast reader does not starve other clients.
   const sendChunk = (): void => {
     next = undefined;
     if (isOver || call.isCancelled || blobs.isFull) return;

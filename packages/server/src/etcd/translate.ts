@@ -1,8 +1,8 @@
 /**
  * Translates between etcd's messages and the store's operations.
  *
- * Requests are checked here only for errors that an operation cannot express, such as an unknown sort order. The checks have etcd's order,
- * because clients get the first of several errors [E1] [E6] [E9] [E10].
+ * This file rejects only requests that cannot be represented as an operation, such as a range with an unknown sort order. The checks run in
+ * the same order as in etcd, so that a request with several errors gets the same error [E1] [E6] [E9] [E10].
  */
 import type {
   Compare as CompareMessage,
@@ -91,7 +91,7 @@ export function rangeOperation(request: RangeRequest): RangeOperation {
   };
 }
 
-/** The operation's value refers to the message's bytes. */
+/** The value is not copied: the returned operation shares the request's buffer. */
 export function putOperation(request: PutRequest): PutOperation {
   requireKey(request.key);
   if (request.change !== 'SET' || request.ttlMs !== 0) return updatingPut(request);

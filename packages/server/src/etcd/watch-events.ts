@@ -61,7 +61,7 @@ export function bytesOf(events: readonly WatchEvent[]): number {
   return bytes;
 }
 
-/** Number of revisions of the events, which are in order. */
+/** Counts the distinct revisions in `events`, which must be sorted by revision. */
 export function revisionsOf(events: readonly WatchEvent[]): number {
   let revisions = 0;
   let last = 0;

@@ -148,7 +148,7 @@ export class WatchSession implements WatchOwner {
     this.#waiting.add(watch);
   }
 
-  /** Continues waiting watches while there is room. */
+  /** Resumes a batch of blocked watches, stopping if the stream fills up again. */
   #resumeSome(): void {
     this.#resuming = undefined;
     let resumed = 0;
@@ -165,7 +165,7 @@ export class WatchSession implements WatchOwner {
     }
   }
 
-  /** Answers a progress request only if every watch has started and has got all events [E23]. */
+  /** Answers a progress request, but only if every watch on the stream has started and caught up [E23]. */
   #tellStreamProgress(): void {
     const watches = [...this.#watches.values()];
     if (watches.length === 0 || !watches.every(({ hasSeenAll }) => hasSeenAll)) return;

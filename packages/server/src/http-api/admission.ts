@@ -8,7 +8,10 @@ import type { HttpRequest, HttpResponse } from '../listen/types.js';
 
 export const JOIN_TOKEN_HEADER = 'quorate-join-token';
 
-/** Derives a token that is valid only for `GET /cluster/status`. Status requests go to old addresses, which a stranger may now hold. */
+/**
+ * Derives a token that is valid only for `GET /cluster/status`. Sending the join token itself could leak it, because a member's old address
+ * may now belong to someone else.
+ */
 export function statusTokenOf(joinToken: string): string {
   return createHmac('sha256', joinToken).update('GET /cluster/status').digest('base64url');
 }
@@ -20,7 +23,7 @@ export interface AdmissionOptions {
 }
 
 export class Admission {
-  /** Returns whether joining requires credentials for another reason, such as enabled authentication. */
+  /** Returns true to require credentials even if no token or certificates are configured, for example when authentication is on. */
   demands: () => boolean = () => false;
   readonly #token: Buffer | undefined;
   readonly #statusToken: Buffer | undefined;

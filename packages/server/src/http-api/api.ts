@@ -24,7 +24,7 @@ export interface HttpApiOptions {
   readonly version: Readonly<Record<string, string>>;
   /** Source of `/metrics`. Default: the path does not exist. */
   readonly metrics?: { readonly contentType: string; render(): Promise<string> };
-  /** Default: everybody may join. */
+  /** Decides who may join the cluster. By default, anyone may join. */
   readonly admission?: Admission;
   /** Identifies callers while authentication is enabled. Default: no checks. */
   readonly callers?: Callers;

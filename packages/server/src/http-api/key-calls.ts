@@ -1,8 +1,8 @@
 /**
  * The key API: `POST /key`, and `GET`, `PUT` and `DELETE` of `/key/{key}`.
  *
- * Checks run in this order: body, key length, value length, then those of the store (full, key exists, key missing). An empty key is
- * refused, because no path could name it. A body without a key is refused as wrong JSON, and a missing value is the empty value.
+ * Checks run in this order: body, key length, value length, then the store's own checks (store full, key exists, key missing). An empty key
+ * is rejected, because no URL could address it. A body without a key counts as invalid JSON. A missing value defaults to ''.
  */
 import {
   type Consistency,
@@ -116,7 +116,7 @@ export class KeyCalls {
     }
   }
 
-  /** The length of the key is not checked: another API may have written a longer one, so the store decides. */
+  /** Skips the key length check, so that longer keys written through another API can still be deleted. */
   async delete(segment: string): Promise<HttpResponse> {
     const key = decodeKeySegment(segment);
     if (key === undefined) return answers.BAD_KEY_ENCODING;
@@ -128,7 +128,7 @@ export class KeyCalls {
     }
   }
 
-  /** Checks limits early for a quick answer. The write carries the same limits, and the store checks them again. */
+  /** Checks the size limits up front in order to fail fast. The store checks them again when it applies the write. */
   #refusal(key: string | Uint8Array, value: string): HttpResponse | undefined {
     if (key.length === 0) return answers.KEY_EMPTY;
     if (isLongerThan(key, this.#limits.keyBytesMax)) return this.#keyTooLong;

@@ -48,7 +48,7 @@ export class Deadlines {
     this.#timer = undefined;
   }
 
-  /** The timer keeps running when the list empties: clearing it would cost each request a new timer. */
+  /** The timer is not cleared when the list becomes empty, which avoids creating a new timer for every request. */
   #arm(delayMs: number): NodeJS.Timeout {
     return setTimeout(() => this.#run(), delayMs).unref();
   }

@@ -6,7 +6,7 @@ import { Peer } from './peer.js';
 import * as answers from './responses.js';
 import type { HttpRequest, HttpResponse } from './types.js';
 
-/** Limits for reading the rest of a refused body. Closing at once would reset the connection, and the client would lose the answer. */
+/** Limits for draining the body of a rejected request. Closing immediately would reset the connection and lose the response. */
 const LINGER_MS = 1000;
 const LINGER_BYTES_MAX = 4 * 1024 * 1024;
 
@@ -68,7 +68,7 @@ export class NodeExchange implements Exchange {
     else this.#handOver(undefined);
   }
 
-  /** Closes the connection only if the body exceeds the limit. node:http discards a smaller body. */
+  /** Rejects the request. Closes the connection if the declared body exceeds the size limit; otherwise node:http discards the body. */
   refuse(response: HttpResponse): void {
     this.#send(response, this.#declaredBytes() > this.#owner.bodyBytesMax);
   }
@@ -118,7 +118,7 @@ export class NodeExchange implements Exchange {
     );
   }
 
-  /** `isCutOff`: closes the connection after the answer, because the rest of the request stays unread. */
+  /** Set `isCutOff` if the rest of the request will not be read. The connection then closes after the response. */
   #send(response: HttpResponse, isCutOff: boolean): void {
     if (this.#answered) return;
     this.#answered = true;
@@ -142,7 +142,7 @@ export class NodeExchange implements Exchange {
     this.#owner.onEnd(this, response.status);
   }
 
-  /** Sends the answer, then reads on until the request ends or a limit is reached, and closes the connection. */
+  /** Sends the response, drains the request up to LINGER_MS or LINGER_BYTES_MAX, then closes the connection. */
   #linger(body: string): void {
     const incoming = this.#incoming;
     const outgoing = this.#outgoing;

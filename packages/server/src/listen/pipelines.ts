@@ -5,7 +5,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 
-/** Maximum number of requests that wait on a connection. The next one is refused, and the connection closes after the refusal. */
+/** Maximum number of queued requests per connection. Beyond this limit, the server rejects the request and closes the connection. */
 export const PIPELINED_MAX = 128;
 
 interface Waiting {

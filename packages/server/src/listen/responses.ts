@@ -165,7 +165,7 @@ const TEXT_BY_CODE: Partial<Record<ErrorCode, HttpResponse>> = {
 /** Maps an error to a text response. Returns undefined for an unexpected error, which the caller must log. */
 export function textOfError(error: unknown): HttpResponse | undefined {
   if (!(error instanceof QuorateError)) return undefined;
-  // A write that may have been applied must not look like a refused one.
+  // If the write may have been applied, report an unknown outcome rather than a rejection.
   if (error.outcome === 'unknown') return OUTCOME_UNKNOWN;
   const status = STATUS_BY_CODE[error.code];
   return TEXT_BY_CODE[error.code] ?? textError(status, error.message, status === 503 ? RETRY_SOON : undefined);

@@ -190,7 +190,7 @@ export class HttpServer implements ConnectionsOwner {
    */
   async drain(lingerMs = 0): Promise<void> {
     this.closing = true;
-    // The close() of node:http would also close idle connections at once.
+    // Use net.Server's close(), because http.Server's close() would also drop idle connections immediately.
     const closed = Promise.all(
       [this.#connections.server, ...this.#furtherListeners].map(
         (listener) => new Promise<void>((resolve) => void NetServer.prototype.close.call(listener, () => resolve())),

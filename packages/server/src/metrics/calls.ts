@@ -167,7 +167,7 @@ export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
   ],
 ];
 
-/** Always exports both outcomes, because rate() needs a zero sample before the first failure. */
+/** Always exports both the success and failure series, because rate() needs a zero sample before the first failure. */
 function bySuccess(count: CallCount, bounds: readonly number[], labels: Labels): readonly Sample[] {
   return [
     { value: count.succeeded.within(bounds), labels: { ...labels, success: 'true' } },

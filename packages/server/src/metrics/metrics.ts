@@ -81,7 +81,7 @@ export class Metrics {
   /** Resolves when the metrics of the process have values. Undefined before the first scrape. */
   #begun: Promise<void> | undefined;
 
-  /** `process: false` omits memory, processor, garbage collection and event loop, which are measured per process. */
+  /** `process: false` omits the process-wide metrics: memory, CPU, garbage collection and event loop. */
   constructor(member: () => Member | undefined, options: { readonly process?: boolean } = {}) {
     this.contentType = this.#registry.contentType;
     this.#member = member;

@@ -151,7 +151,7 @@ const PAUSES_KEPT = 256;
 const QUANTILES = [0, 0.25, 0.5, 0.75, 1];
 
 class Pauses {
-  /** The latest pauses, in seconds. */
+  /** Durations of the most recent garbage collection pauses, in seconds. */
   readonly #recent: number[] = [];
   #count = 0;
   #sum = 0;
@@ -198,7 +198,7 @@ function threads(): number {
   return folderSize('/proc/self/task');
 }
 
-/** Without a limit the result is 2^64, as in etcd's metrics library. */
+/** Returns the address space limit in bytes, or 2^64 if it is unlimited, like etcd's metrics library. */
 function virtualMemoryMax(): number {
   const limit = /^Max address space +(\d+)/m.exec(contentOf('/proc/self/limits'))?.[1];
   return limit === undefined ? 2 ** 64 : Number(limit);

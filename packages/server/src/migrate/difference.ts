@@ -67,7 +67,7 @@ export class Difference {
   }
 }
 
-/** Keys may share a revision in the target only if they did in the source. */
+/** Whether the key is correctly ordered after `last` in the target. A tie in revision is allowed only if the source has that tie too. */
 function follows(
   key: SourceKey,
   found: TargetKey,

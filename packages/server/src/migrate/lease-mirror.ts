@@ -1,7 +1,8 @@
 /**
- * Mirrors the source's leases to the target under the same ids. Each copy starts with a full TTL and is renewed whenever the source's lease
- * would outlive it, so it never expires first. It may expire later: by one polling interval or, if never renewed, by the part of the TTL
- * that had elapsed when it was copied.
+ * Mirrors the source's leases to the target, preserving their ids.
+ *
+ * A mirrored lease starts with a full TTL and is renewed as needed, so it never expires before the original. The mirror may outlive the
+ * original by one polling interval. A lease that is never renewed instead gains the time that had already elapsed before the copy.
  *
  * When a lease expires in the source, the migration replays the deletion of its keys. The target's lease is left to expire.
  */
@@ -25,7 +26,7 @@ export class LeaseMirror {
   readonly #source: Client;
   readonly #target: Client;
   readonly #leases = new Map<bigint, Mirrored>();
-  /** Whether the target lost a lease that the source has, and with it the lease's keys. */
+  /** Whether a lease and its keys have disappeared from the target while the lease still exists in the source. */
   #hasLost = false;
 
   constructor(source: Client, target: Client) {

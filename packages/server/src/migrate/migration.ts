@@ -1,15 +1,17 @@
 /**
- * Copies the keys of a live cluster into another one and follows changes until the cut-over.
+ * Copies the keys of a live source cluster to a target cluster, then replicates changes until the cut-over.
  *
- * 1. Copy the keys as of one revision: first the list without values, then values in parts, so that the source never sorts or holds a whole
- * answer. Keys with leases come first, in order of creation and with separate revisions (batch.ts), so that queues for locks and elections
- * keep their order. The others come in order of their last change, many per revision.
- * 2. Follow: watch all changes from there on, revision by revision.
- * 3. Cut over, when clients no longer write to the source: apply the changes up to its last revision, then compare both clusters.
+ * 1. Copy the keys at a fixed revision. List the keys first, then fetch the values in batches, so that the source never has to sort or
+ * buffer the full result. Leased keys are written first, in creation order and in separate revisions (batch.ts), to preserve lock and
+ * election queues. Keys without a lease follow in modification order, many per transaction.
  *
- * A migration may fail at any moment and be started again. The progress marker (target.ts) records that the target had all changes up to
- * revision P. On the next copy, a key that last changed at or before P is copied only if the target lacks it, and keys that only the target
- * has are deleted. The same happens when the source compacts revisions before they are read, or when the target has lost a lease.
+ * 2. Watch the source and replay all later changes, revision by revision.
+ *
+ * 3. Cut over once clients have stopped writing to the source: apply the remaining changes, then compare the two clusters.
+ *
+ * A failed migration can always be restarted. A progress marker (target.ts) records the last fully copied revision. A restart skips keys
+ * that are already in the target and unchanged since that revision, and deletes keys that exist only in the target. The migration also
+ * resynchronizes this way if the source compacts unread revisions or the target loses a lease.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Client, ClientError, type KeyValue, op, type WatchBatch, type WatchEvent } from '@quorate/client';
@@ -24,7 +26,7 @@ import { type Contents, contentsOf } from './verify.js';
 export interface Progress {
   readonly phase: 'copy' | 'follow' | 'verify';
   readonly revision: number;
-  /** Revision of the source when it was last asked. */
+  /** Latest known revision of the source. */
   readonly sourceRevision: number;
   /** Number of changes applied in this run. */
   readonly changes: number;
@@ -36,8 +38,8 @@ export interface MigrationOptions {
   readonly source: Client;
   readonly target: Client;
   /**
-   * Allows a non-empty target, whose extra keys are deleted. A number sets the maximum deletions; `true` uses the source's key count as the
-   * maximum. An empty source is always rejected.
+   * Allows migrating into a non-empty target by deleting the keys that the source lacks. A number caps the deletions; `true` caps them at
+   * the source's key count. An empty source is always rejected.
    */
   readonly replaceTarget: boolean | number;
   /** Called before any key of the target is deleted. */
@@ -118,7 +120,7 @@ export class Migration {
       } catch (error) {
         if (!(error instanceof ClientError) || !isRestart(error)) throw error;
       }
-      // Revisions were compacted before they were read, or the target lost a lease: compare again.
+      // The source compacted unread revisions, or the target lost a lease. Start over by comparing the two clusters.
       restarts = this.#target.revision > before ? 0 : restarts + 1;
       if (restarts > RESTARTS_MAX) {
         throw new MigrationFailure(
@@ -271,7 +273,7 @@ export class Migration {
     return end;
   }
 
-  /** Applies a batch of the watch, up to the revision `end`. */
+  /** Applies a batch of watch events, up to and including revision `end`. */
   async #apply(batch: Batch, { events, revision }: WatchBatch, end: number = Infinity): Promise<void> {
     for (const event of events) {
       const { modRevision } = event.keyValue;

@@ -38,7 +38,7 @@ export class Target {
     this.#markRevision = markRevision;
   }
 
-  /** Opens the target. If it has keys of its own, calls `mayReplace`, which can reject to protect them. */
+  /** Opens the target cluster. If the target already has its own keys, calls `mayReplace`, which can throw to abort the migration. */
   static async open(
     client: Client,
     sourceCluster: bigint,

@@ -19,7 +19,7 @@ export interface AbsenceOptions {
 }
 
 interface Heard {
-  /** Bytes received from that member since the start. */
+  /** Total bytes received from the peer since startup. */
   readonly bytes: number | undefined;
   readonly atMs: number;
 }
@@ -41,11 +41,11 @@ export class AbsentMembers {
     this.#nowMs = options.nowMs ?? ((): number => performance.now());
   }
 
-  /** One check; call it every LOOK_EVERY_MS. */
+  /** Checks for absent members. Must be called every LOOK_EVERY_MS. */
   look(): void {
     const nowMs = this.#nowMs();
     const status = this.#member.cluster.status();
-    // If this process was paused, it could not receive anything, so the others' silence does not count.
+    // Reset the absence timers if this process was paused, since it could not hear from any member during the pause.
     const stoodStill = nowMs - this.#lookedAtMs > 3 * LOOK_EVERY_MS;
     this.#lookedAtMs = nowMs;
     if (status.role !== 'leader' || stoodStill) this.#heard.clear();

@@ -47,7 +47,7 @@ export class ExpectedMembers {
     this.#self = self;
   }
 
-  /** Takes the answers of one round in the order of the join addresses. Returns all founders once they are known. */
+  /** Processes one round of responses, ordered like the join addresses. Returns the founder list once it is complete. */
   learn(answers: readonly FounderAnswer[]): readonly Founder[] | undefined {
     const { instance } = this.#self;
     const written = answers.find(({ founders }) => founders?.some((founder) => founder.instance === instance));
@@ -70,7 +70,7 @@ export class ExpectedMembers {
   }
 }
 
-/** The cluster that all founders compute from the same list. */
+/** Derives the initial cluster configuration from the founder list. Every founder computes the same result. */
 export function together(founders: readonly Founder[]): StaticCluster {
   const members = founders.map(({ name, peerAddress }) => ({ name, peerUrls: [`http://${peerAddress}`] }));
   const instances = founders.map(({ instance }) => instance).toSorted();

@@ -1,8 +1,8 @@
 /**
- * Detects split brain: this member runs as a single-member cluster while an older cluster still lists it.
+ * Detects split brain: this member runs as a single-member cluster while it is still a member of an older cluster.
  *
- * That happens when a member lost its data folder and founded a cluster while it could reach no other member. When the others return, both
- * clusters would serve clients. The others list this member by name or address under another cluster id.
+ * This can happen if a member loses its data folder, cannot reach its peers, and creates a new cluster. When the peers return, both
+ * clusters would serve clients. The check looks for a peer that has a different cluster id but lists this member's name or address.
  *
  * Only single-member clusters run this check, so outsiders cannot take a larger, working cluster out of service.
  */
@@ -76,7 +76,7 @@ export function claimOf(own: MemberStatus, other: MemberStatus): string | undefi
   );
 }
 
-/** Status of the members at the addresses, in the same order. */
+/** Fetches the member status from each address. Results are in the order of `addresses`. */
 export function statusesAt(
   addresses: readonly string[],
   access: MemberAccess,

@@ -36,7 +36,7 @@ export interface JoinOptions {
   readonly log: Log;
   readonly signal?: AbortSignal;
   readonly security?: CallSecurity | undefined;
-  /** Proves to the others that this member may join. */
+  /** The join token, which proves to existing members that this member may join. */
   readonly token?: string | undefined;
 }
 

@@ -1,9 +1,9 @@
 /**
- * Writes the log's lines to standard error and never waits for the reader.
+ * Writes log lines to standard error without blocking on a slow reader.
  *
- * Pipes, sockets and terminals are written without blocking; lines that do not fit wait in memory. Files are written by one of Node's
- * threads. Lines beyond WAITING_BYTES_MAX, and lines that cannot be written (a full disk, a closed terminal), are lost. Their number is
- * reported as soon as lines can be written again.
+ * Pipes, sockets and terminals use non-blocking writes, and unwritten lines are buffered in memory. Files are written on Node's thread
+ * pool. Lines are dropped if the buffer would exceed WAITING_BYTES_MAX or a write fails (a full disk, a closed terminal). The number of
+ * dropped lines is reported once writes succeed again.
  */
 import { constants, fstatSync, openSync, write, writeSync } from 'node:fs';
 import { isatty } from 'node:tty';
@@ -47,7 +47,7 @@ export class LineOutput {
     return this.#linesLost;
   }
 
-  /** Takes a line with its line break. Never throws or blocks. */
+  /** Queues a line, which must include its trailing newline. Never throws or blocks. */
   write(line: string): void {
     const bytes = Buffer.from(line);
     if (this.#waitingBytes + bytes.length > WAITING_BYTES_MAX) {

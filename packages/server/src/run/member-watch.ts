@@ -45,7 +45,7 @@ interface Sight {
   readonly term: number;
 }
 
-/** When a follower was last heard. */
+/** Tracks how long a follower has been silent. */
 interface Silence {
   readonly bytes: number | undefined;
   readonly sinceMs: number;
@@ -74,7 +74,7 @@ export class MemberWatch {
     this.#ask = options.ask ?? ((address) => statusAt({ address, timeoutMs: ASK_MS, ...options.access }));
   }
 
-  /** One check; call it every LOOK_EVERY_MS. */
+  /** Runs one round of checks. Must be called every LOOK_EVERY_MS. */
   look(): void {
     const status = this.#member.cluster.status();
     const { peerBytesReceived: received, walSyncSeconds: syncs } = this.#member.metrics();
@@ -159,7 +159,7 @@ export class MemberWatch {
     this.#log.warn({ ...seen, advice }, 'no leader: nothing can be written');
   }
 
-  /** Logs why the others have a leader and this member has none. */
+  /** Logs why this member has no leader even though its peers report a leader. */
   #logLeftOut({ id: own }: MemberStatus, { members, leaderId }: MemberStatus): void {
     const { peerAddress } = this.#options;
     const leader = memberIdText(leaderId);

@@ -6,7 +6,7 @@ import type { MemberPlace } from '@quorate/replica';
 import type { MemberAccess } from '../http-api/member-status.js';
 import { statusesAt } from './former-cluster.js';
 
-/** Each member reports its own address and those of the members that it reaches. Members of other clusters are omitted. */
+/** Collects the peer addresses that each member reports for itself and its reachable peers. Ignores responses from other clusters. */
 export async function locateMembers(
   addresses: readonly string[],
   clusterId: number,

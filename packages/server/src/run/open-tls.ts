@@ -6,7 +6,7 @@ import type { ServerTls } from '../tls/server-tls.js';
 import type { EtcdOptions } from './etcd-options.js';
 import type { Log } from './log.js';
 
-/** Paths of an interface for health and metrics only, like etcd's --listen-metrics-urls. */
+/** Whether the path is a health or metrics route. Metrics-only listeners, like etcd's --listen-metrics-urls, serve only these routes. */
 export function isForOperators(path: string): boolean {
   return /^\/(?:metrics|health|livez|readyz)(?:[/?]|$)/.test(path);
 }

@@ -14,7 +14,7 @@ export interface Ending {
   readonly wasReady: boolean;
 }
 
-/** Whether the member had been removed before the run. */
+/** Whether the member discovered during startup that it had been removed from the cluster. */
 export function foundItselfRemoved({ error, wasReady }: Ending): boolean {
   return !wasReady && error !== undefined && 'code' in error && error.code === 'removed';
 }

@@ -69,7 +69,7 @@ export interface ServerModules {
 }
 
 export interface RunningServer {
-  /** host:port of the HTTP interface, with the port in use. */
+  /** The host:port that the HTTP server is actually bound to. */
   readonly address: string;
   readonly member: Member;
   /**
@@ -84,7 +84,7 @@ export interface RunningServer {
 /** Kept outside RunningServer, which is public and should not show the join token. */
 const accesses = new WeakMap<RunningServer, MemberAccess>();
 
-/** The TLS settings and join token with which a server asks other members. */
+/** Returns the TLS settings and join token that the server uses for requests to other members. */
 export function accessOf(server: RunningServer): MemberAccess {
   return accesses.get(server) ?? {};
 }

@@ -1,8 +1,8 @@
 /**
  * Lowers V8's optimization threshold to between a quarter and a third of its default.
  *
- * The default suits programs whose functions are hot only briefly. Many server functions run once per turn rather than per request, so with
- * a single client warm-up is slow, and the compiler competes with requests for CPU throughout. See
+ * The default suits programs whose functions are hot only briefly. Many server functions run only once per event loop turn, so with a
+ * single client they take a long time to reach the threshold. During that warm-up, the compiler competes with requests for CPU. See
  * docs/decisions/0011-garbage-collector.md.
  */
 import { setFlagsFromString } from 'node:v8';

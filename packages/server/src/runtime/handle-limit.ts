@@ -9,7 +9,7 @@ export function connectionsWithin(wanted: number, handlesMax: number): number {
   return Math.min(wanted, Math.max(Math.floor(handlesMax / 2), handlesMax - KEPT_HANDLES));
 }
 
-/** Limit on open handles of this process. Infinity: the system has none. */
+/** Returns this process's limit on open files, or Infinity if there is no limit. */
 export function handleLimit(): number {
   try {
     // Reading this file takes a fraction of the time of process.report.

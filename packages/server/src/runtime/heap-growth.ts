@@ -16,7 +16,7 @@ const AS_V8_THINKS_FIT = 0;
 const FLAG = '--heap-growing-percent';
 const LOOK_EVERY_MS = 2_000;
 
-/** The part of V8 that HeapGrowth uses, for tests. */
+/** The V8 functions that HeapGrowth depends on. Tests substitute a fake. */
 export interface Engine {
   /** Options that the process was started with. */
   readonly flags: readonly string[];

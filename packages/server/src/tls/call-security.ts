@@ -5,7 +5,7 @@ import { type ConnectionOptions, connect } from 'node:tls';
 export interface CallSecurity {
   /** Whether to fall back to plaintext if a server does not support TLS. */
   readonly isPlainAllowed: boolean;
-  /** Emits `secureConnect` when the other side has shown a valid certificate. */
+  /** The returned socket emits `secureConnect` once the server's certificate is verified. */
   connect(host: string, port: number): Socket;
 }
 

@@ -35,7 +35,7 @@ export const FOLDER_FILES = {
   memberCaKey: 'members-ca.key',
   /** Base name of the CLI's default client certificate. */
   client: 'client',
-  /** Certificate of a server or client by its name. */
+  /** File name of the certificate for the named server or client. */
   certificate: (name: string) => `${name}.crt`,
   key: (name: string) => `${name}.key`,
   /** A member's certificate for the peer port. */
