@@ -1,7 +1,8 @@
 /**
  * Configurations and the changes between them (Raft thesis chapter 4). Rules and error messages are those of etcd-io/raft.
  *
- * Each majority of the old configuration must share a member with each majority of the new one. Otherwise both could elect a leader.
+ * Each majority of the old configuration must share a member with each majority of the new one. Otherwise each configuration could elect
+ * its own leader.
  *
  * - Simple (thesis 4.1): one step may add or remove one voter, and any number of learners, which do not vote.
  * - Joint (thesis 4.3): larger changes pass through a configuration that needs a majority of both sets of voters.
@@ -10,7 +11,8 @@
  *     voters=(3 4 5)&&(1 2 3) learners_next=(2)          entered: new half && old half
  *     voters=(3 4 5) learners=(2)                        left
  *
- * Member 2 still votes in the old half, so it becomes a learner only when the joint configuration ends: no member is voter and learner at once.
+ * Member 2 still votes in the old half, so it becomes a learner only when the joint configuration ends: no member is voter and learner at
+ * once.
  */
 import type { ConfigChange, ConfigState, MemberId, SingleChange } from './types.js';
 
@@ -34,8 +36,8 @@ export const EMPTY_CONFIG: ConfigState = Object.freeze({
 /**
  * Applies one change: a simple step, or the entry to or exit from a joint configuration. Every member computes the same result.
  *
- * etcd-io/raft makes every `auto` change of more than one step joint. Here `auto` is simple if at most one voter changes, whatever the learners
- * do: replacing a voter by a learner needs no joint configuration.
+ * etcd-io/raft makes every `auto` change of more than one step joint. Here `auto` is simple if at most one voter changes, regardless of
+ * changes to learners: replacing a voter by a learner needs no joint configuration.
  * @throws ConfigChangeError if the change does not fit `config`.
  */
 export function applyConfigChange(config: ConfigState, change: ConfigChange): ConfigState {
@@ -100,7 +102,7 @@ export function configMembers(config: ConfigState): MemberId[] {
   return sorted(new Set([...voters, ...votersOutgoing, ...learners, ...learnersNext]));
 }
 
-/** True if the member votes in either half. */
+/** True if the member votes in either half of the configuration. */
 export function isVoter(config: ConfigState, member: MemberId): boolean {
   return config.voters.includes(member) || config.votersOutgoing.includes(member);
 }
@@ -125,7 +127,7 @@ export function describeConfig(config: ConfigState): string {
 }
 
 /**
- * Checks the rules for every configuration. The empty one, with which a cluster begins, is valid.
+ * Checks the invariants that every configuration must satisfy. The initial, empty configuration is valid.
  * @throws ConfigChangeError for the first rule that is broken.
  */
 export function checkInvariants(config: ConfigState): void {

@@ -75,7 +75,7 @@ export class Core {
   transferElapsed = 0;
   /** True if a TimeoutNow was sent in this term. The leader's lease is then void, because voters may elect the recipient at any time. */
   leaseBroken = false;
-  /** Used by a removed leader. Maps each member to the first heartbeat round that told it that the removal is committed. */
+  /** Used by a removed leader. Maps each member to the first heartbeat round that announced the committed removal to that member. */
   readonly farewellRounds: Map<MemberId, number> = new Map();
   /** Used by a removed leader. Lists the members that have durably recorded the removal as committed. */
   readonly farewellKnown: Set<MemberId> = new Set();
@@ -163,8 +163,8 @@ export class Core {
   }
 
   /**
-   * True if the oldest write has taken longer than electionTicks. Such a member must not lead: its heartbeats would keep the others from
-   * electing a leader that can write.
+   * True if the oldest write has been in flight for longer than electionTicks. Such a member must not lead: its heartbeats would keep the
+   * others from electing a leader that can write.
    */
   get diskHangs(): boolean {
     const oldest = this.log.writes.oldest;

@@ -1,5 +1,5 @@
 /**
- * One compact notation for everything that passes through the core; transcripts, logs and tools use the same.
+ * One compact notation for the core's entries, messages and state, shared by transcripts, logs and tools.
  *
  *     5@2 "put"                                  entry 5 of term 2; 5@2 alone is an empty one
  *     6@2 add-learner(4)                         a configuration entry

@@ -62,8 +62,8 @@ export function handleAppend(core: Core, message: AppendMessage): void {
 /**
  * Throws a LostEntriesError if the leader's log contradicts a committed entry of this member.
  *
- * That happens only after a disk has lost acknowledged entries: the member with that disk may then have voted for a leader without them.
- * Comparing the last common position is enough, because of log matching.
+ * That happens only after a disk has lost acknowledged entries: the member with that disk may then have voted for a leader that lacks those
+ * entries. Comparing the last common position is enough, because of log matching.
  */
 function refuseOtherHistory({ log }: Core, { previousIndex, previousTerm, entries }: AppendMessage): void {
   const index = Math.min(previousIndex + entries.length, log.commit);
@@ -127,7 +127,7 @@ export function handleTimeoutNow(core: Core): void {
   else campaign(core, 'transfer');
 }
 
-/** The leader has stepped down, and asks this member to campaign. */
+/** Handles a request to campaign from a leader that has stepped down. A member with priority 0 ignores the request. */
 export function handleResignation(core: Core): void {
   if (core.options.priority > 0) handleTimeoutNow(core);
 }

@@ -47,7 +47,7 @@ function accepted(core: Core, progress: Progress, message: AppendResponseMessage
       progress.becomeReplicate();
       break;
     case 'snapshot':
-      // Resume replication once the follower can catch up from the log, whether or not this snapshot got it there.
+      // Resume replication once the follower can catch up from the log, even if the pending snapshot has not arrived.
       if (progress.match + 1 >= core.log.firstIndex || progress.match >= progress.pendingSnapshot) {
         progress.becomeProbe();
         progress.becomeReplicate();
@@ -89,7 +89,7 @@ export function handleUnreachable(core: Core, id: MemberId): void {
 export function handleSnapshotReport(core: Core, id: MemberId, outcome: 'finished' | 'failed'): void {
   const progress = core.progress.get(id);
   if (progress === undefined || progress.state !== 'snapshot') return;
-  // After a failure, continue from where the member was before the snapshot.
+  // If the snapshot failed, resume probing from the member's match index instead of the snapshot's index.
   if (outcome === 'failed') progress.pendingSnapshot = 0;
   progress.becomeProbe();
   // Wait for the member's answer to the snapshot or to a heartbeat.
@@ -98,7 +98,7 @@ export function handleSnapshotReport(core: Core, id: MemberId, outcome: 'finishe
 
 export function tickLeader(core: Core): void {
   const { electionTicks, heartbeatTicks } = core.options;
-  // A leader that cannot write must let the others elect one that can.
+  // Step down if the disk has stalled, so that the other members can elect a working leader.
   if (core.diskHangs) {
     resign(core);
     return;

@@ -181,8 +181,8 @@ export class RaftLog {
    * Finds the last entry at or before `index` whose term is at most `term`. That is the latest point where this log can match a log that
    * has `term` at `index` (Raft paper 5.3).
    *
-   * Leader and follower both use it, so a mismatch costs one round trip per term instead of one per entry. Term 0 marks a position before the
-   * log in memory; it is committed, so the logs agree there.
+   * Leader and follower both call this method, so a mismatch costs one round trip per term instead of one per entry. A result with term 0
+   * is a compacted position. Compacted entries are committed, so the logs agree there.
    */
   lastPositionAtOrBelowTerm(index: number, term: number): LogPosition {
     let low = this.compactedIndex;

@@ -1,5 +1,5 @@
 /**
- * A queue of log entries without an object for each: numbers are in columns, and data are in slabs that are reused.
+ * A compact queue of log entries. Numeric fields are stored in typed arrays (columns), and entry data in reusable buffers (slabs).
  *
  * The log keeps tens of thousands of applied entries for followers that lag. As objects they would take 170 more bytes each, and would make
  * the garbage collector copy more and run more often (docs/decisions/0011-garbage-collector.md).
@@ -133,7 +133,7 @@ export class PackedEntries {
     }
   }
 
-  /** The slab with room for `bytes` at `#end`. */
+  /** Reserves `bytes` contiguous bytes at `#end` and returns their slab. Advances `#end` to the next slab if they do not fit. */
   #reserve(bytes: number): Uint8Array {
     const room = SLAB_BYTES - (this.#end % SLAB_BYTES);
     if (bytes > room) this.#end += room;

@@ -104,14 +104,14 @@ export class Progress {
     this.#check();
   }
 
-  /** Sends entries in a pipeline, starting after `match`. */
+  /** Switches to the `replicate` state, which pipelines entries starting after `match`. */
   becomeReplicate(): void {
     this.#reset('replicate');
     this.next = this.match + 1;
     this.#check();
   }
 
-  /** Sends a snapshot up to `index`, and no entries meanwhile. */
+  /** Switches to the `snapshot` state for a snapshot at `index`. No entries are sent in this state. */
   becomeSnapshot(index: number): void {
     assert(index > this.match, () => `snapshot at ${index} for a member that has ${this.match}`);
     this.#reset('snapshot');

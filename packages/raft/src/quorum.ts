@@ -1,17 +1,17 @@
 /**
- * Computes the decisions of quorums.
+ * Computes commit indexes and vote results.
  *
  * A majority of n voters has floor(n/2)+1 members. Any two majorities share a member, so a committed entry survives an election (Raft paper
  * 5.4.3). A joint configuration (Raft thesis 4.3) has two sets of voters, and a decision needs a majority of each.
  *
- * An index is committed if a majority has stored it. With the voters' match indexes in ascending order, that is the one at position
- * n - (floor(n/2)+1): it and all to its right are exactly one majority.
+ * An index is committed if a majority has stored it. With the voters' match indexes in ascending order, the highest committed index is at
+ * position n - (floor(n/2)+1): the voters from that position onwards form a majority.
  *
  *     match   3  5  5  8  9        n = 5, position 2: index 5 is on three voters, index 8 on two only
  *                  ^
  *
- * Other stores had many bugs here [B13] [B14] [B15] [B16] [B17]. So all quorums are computed in this file, and the tests compare it with a
- * definition that tries all majorities.
+ * Other stores had many bugs here [B13] [B14] [B15] [B16] [B17]. So all quorums are computed in this file, and the tests compare the
+ * results with a brute-force search over all majorities.
  */
 import { assert } from './assert.js';
 import type { MemberId } from './types.js';
@@ -33,8 +33,8 @@ export function majorityOf(voterCount: number): number {
 /**
  * The highest index that a majority of each half has stored; Infinity if both halves are empty.
  *
- * `matchOf` returns the last durable index of a voter, or 0 if unknown. It must not call this function, because both calls would use the same
- * memory.
+ * `matchOf` returns the last durable index of a voter, or 0 if unknown. This function is not reentrant, because it uses a shared scratch
+ * array.
  */
 export function committedIndex(config: QuorumConfig, matchOf: (id: MemberId) => number): number {
   return Math.min(majorityIndex(config.voters, matchOf), majorityIndex(config.votersOutgoing, matchOf));

@@ -419,7 +419,7 @@ export class Raft {
     }
   }
 
-  /** Handles messages from the leader of this term. They end a candidate's campaign (Raft paper 5.2). */
+  /** Handles a message from the current term's leader. A candidate that receives one reverts to follower (Raft paper 5.2). */
   #followerStep(
     message: Extract<Message, { type: 'append' | 'heartbeat' | 'install-snapshot' | 'timeout-now' }>,
   ): void {

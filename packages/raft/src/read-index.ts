@@ -28,7 +28,7 @@ import type { MemberId } from './types.js';
 /** Margin for clock drift: the leader's lease expires this many ticks before followers may vote again. */
 const LEASE_MARGIN_TICKS = 2;
 
-/** Requests a read for this leader or a follower. False if too many reads wait. */
+/** Handles a read request from the leader itself or from a follower. Returns false if the read queue is full. */
 export function requestRead(core: Core, from: MemberId, context: number): boolean {
   if (from !== core.id && core.hasCommittedInTerm && isQuorumWith(core, from)) {
     answer(core, { from, context }, core.log.commit);

@@ -23,7 +23,7 @@ export class ReadQueue {
   /** Heartbeat rounds in flight, with their reads, oldest first. */
   asked: ReadRound[] = [];
   askedCount = 0;
-  /** Number of the last round. It is never used again in the same term. */
+  /** Number of the latest heartbeat round. Round numbers are never reused within a term. */
   round = 0;
   confirmed = 0;
   /** Last round that each member has answered. */

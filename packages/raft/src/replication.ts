@@ -9,7 +9,7 @@ import type { Progress } from './progress.js';
 import { committedIndex } from './quorum.js';
 import type { Entry, EntryType, MemberId } from './types.js';
 
-/** Appends to the leader's own log. The entry counts as stored here only when it is durable. */
+/** Appends an entry to the leader's log. The leader's copy counts towards the quorum only once it is durable. */
 export function appendOwn(core: Core, type: EntryType, data: Uint8Array): Entry {
   const entry: Entry = { index: core.log.lastIndex + 1, term: core.term, type, data };
   core.log.append(entry);
@@ -103,8 +103,8 @@ export function sendAppend(core: Core, to: MemberId, progress: Progress): void {
 }
 
 /**
- * Requests a snapshot of the owner's state machine as it is now, at index `applied`. Later entries stay in memory until it has arrived (see
- * compact() in raft.ts).
+ * Requests a snapshot of the owner's state machine as it is now, at index `applied`. Later entries stay in memory until the snapshot has
+ * arrived (see compact() in raft.ts).
  */
 function sendSnapshot(core: Core, to: MemberId, progress: Progress): void {
   const { log } = core;

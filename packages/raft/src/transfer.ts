@@ -1,17 +1,17 @@
 /**
- * Hands over leadership (Raft thesis 3.10), also when the leader was removed (thesis 4.2.2).
+ * Hands over leadership (Raft thesis 3.10), including after the leader's own removal (thesis 4.2.2).
  *
  *     transferLeadership(2)   the leader refuses writes but still serves reads
  *     append ...              until member 2 has acknowledged the whole log [B67]
  *     timeout-now -> 2        member 2 campaigns at once, without pre-vote; voters ignore their lease for it
  *     electionTicks later     if this member still leads, it gives up the transfer and accepts writes again
  *
- * A removed leader must not leave at once, because the others may not know yet that the removal is committed. Of two members, the one that
- * stays would need the vote of the removed one for ever [B12].
+ * A removed leader must not leave at once, because the others may not know yet that the removal is committed. In a two-member cluster, the
+ * remaining member would wait forever for the removed leader's vote [B12].
  *
  * - The leader stays without a vote, refuses writes, and sends the commit index of the removal in heartbeats.
- * - Members answer such a heartbeat only when the commit index is durable (follower.ts). After answers from a quorum of the new configuration,
- *   no crash can undo the removal.
+ * - Members answer such a heartbeat only when the commit index is durable (follower.ts). After answers from a quorum of the new
+ *   configuration, no crash can undo the removal.
  * - The leader appends nothing after its removal. With a longer log than the others it would have to refuse them its vote.
  * - Finally it orders the voter with the longest log to campaign, and steps down.
  */

@@ -227,7 +227,7 @@ export interface Ready {
   readonly mustSync: boolean;
 }
 
-/** Result of a proposal. An accepted one has a position in the log, but may never be committed. */
+/** Result of a proposal. An accepted proposal has a position in the log, but is not guaranteed to commit. */
 export type ProposeResult =
   | { readonly accepted: true; readonly index: number; readonly term: number }
   | { readonly accepted: false; readonly reason: ProposeRefusal };

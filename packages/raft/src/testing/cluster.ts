@@ -101,7 +101,7 @@ export class Cluster {
     return [...this.members.values()].filter((member) => member.up).toSorted((a, b) => a.id - b.id);
   }
 
-  /** Cuts one direction. Messages in flight still arrive. */
+  /** Blocks messages from `from` to `to`, but not in the opposite direction. Messages already in flight still arrive. */
   cut(from: MemberId, to: MemberId): void {
     this.#cut.add(`${from}>${to}`);
   }
@@ -146,7 +146,7 @@ export class Cluster {
     if (sender?.up === true) sender.run((raft) => raft.reportSnapshot(message.to, 'finished'));
   }
 
-  /** Sends a snapshot that the core did not request, such as a late one. */
+  /** Sends a snapshot that the core did not request, for example to simulate a delayed transfer. */
   sendSnapshot(from: MemberId, to: MemberId): void {
     const state = this.member(from).machineState();
     const { term } = this.member(from).raft;

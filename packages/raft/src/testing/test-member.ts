@@ -167,7 +167,7 @@ export class TestMember {
     return entries;
   }
 
-  /** The state machine as it is now. */
+  /** Returns a snapshot of the current state machine. */
   machineState(): MachineState {
     const index = this.appliedIndex;
     const metadata = { index, term: this.raft.entryTerm(index) as number, config: this.raft.config };

@@ -1,6 +1,6 @@
 /** The Random seam: independent, named random number streams. Drawing from one stream does not affect the others. */
 export interface Random {
-  /** The stream of that name; the same name gives the same stream. */
+  /** Returns the random number stream called `name`. Repeated calls with one name return the same stream. */
   stream(name: string): RandomStream;
 }
 

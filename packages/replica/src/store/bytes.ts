@@ -22,7 +22,7 @@ export class StoreCodecError extends Error {
   override readonly name: string = 'StoreCodecError';
 }
 
-/** The bytes are of a later version of the format, which this release cannot read. */
+/** Thrown if the data uses a newer format version than this release can read. */
 export class StoreVersionError extends StoreCodecError {
   constructor(what: string, version: number) {
     super(`${what} ${version} needs a newer release of Quorate`);

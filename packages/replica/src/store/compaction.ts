@@ -42,7 +42,7 @@ export class Sweeper {
   #trimmedRevision: number;
   /** Chains that are cut off and not yet freed. */
   readonly #detached: Version[] = [];
-  /** Waiting tombstones, by ascending `freezes`. */
+  /** Batches of tombstones that cannot be freed until frozen views are released, sorted by `freezes`. */
   readonly #waiting: Waiting[] = [];
   /** Freeze number (starting at 1) of the oldest unreleased view, or Infinity if there is none. */
   #oldestView = 0;
@@ -153,7 +153,7 @@ export class Sweeper {
     return true;
   }
 
-  /** Removes a key whose newest version is a dropped tombstone. */
+  /** Removes a key whose newest version is a compacted tombstone. */
   #dropKey(key: Key, head: Version): void {
     this.#keyspace.tree.locate(key);
     this.#keyspace.tree.remove();
@@ -186,7 +186,7 @@ export class Sweeper {
     return first !== undefined && first.freezes < this.#oldestView ? first : undefined;
   }
 
-  /** Frees cut-off versions until the slice ends. */
+  /** Frees detached versions until this slice's work budget runs out. */
   #free(): void {
     for (let waiting = this.#released(); waiting !== undefined && this.#budget > 0; waiting = this.#released()) {
       this.#freeVersion(waiting.tombstones.pop() as Version);

@@ -48,7 +48,7 @@ export class EarlierCounts {
     return isComplete ? differences.count(operation) : undefined;
   }
 
-  /** Call it after each compaction. */
+  /** Evicts compacted revisions from the cache and resets the remaining cursors. Call this after each compaction. */
   compacted(compactRevision: number): void {
     for (const [revision, differences] of this.#differences) {
       if (revision < compactRevision) this.#forget(revision);
@@ -62,7 +62,7 @@ export class EarlierCounts {
   }
 }
 
-/** The keys that exist either at a revision or now, but not both. */
+/** Tracks the keys that have been created or deleted since a given revision, ignoring changes that cancel out. */
 class Differences {
   readonly #keyspace: Keyspace;
   readonly #revision: number;

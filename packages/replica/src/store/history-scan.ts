@@ -1,8 +1,8 @@
 /**
- * Reads all changes of a range of keys between two revisions, in order: for watchers that catch up.
+ * Reads the changes to a key range between two revisions, in order. Lagging watchers use this to catch up.
  *
  * A scan keeps only its current revision from one slice to the next. So the store may change and compact in between, and an abandoned scan
- * needs no cleanup. A slice consists of whole revisions, because a watcher gets the events of a revision at once [E20]; it exceeds the
+ * needs no cleanup. A slice consists of whole revisions, because a watcher gets the events of a revision at once [E20]. A slice exceeds the
  * requested size only to finish a revision.
  */
 import { isInRange } from './cursor.js';

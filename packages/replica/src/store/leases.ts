@@ -1,12 +1,12 @@
 /**
- * The leases with their keys, by id and by deadline.
+ * Stores leases and their attached keys, indexed by lease id and by deadline.
  *
  * Deadlines, in cluster time (control.ts), are in a binary heap, and each lease knows its index there. A renewal, the most frequent change,
  * is O(log n), and the leases that are due are found from the top without visiting the others. The heap's order may differ between members,
  * so results are sorted.
  *
- * A key belongs to the lease that its newest version names. So the sets of keys are not stored: keyspace.ts updates them with every change,
- * and the loader rebuilds them.
+ * A key belongs to the lease that its newest version names. Snapshots therefore omit the leases' key sets: keyspace.ts updates them with
+ * every change, and the loader rebuilds them.
  */
 import { type FrozenGrants, GrantOrder, type GrantPosition } from './grant-order.js';
 import type { Key, KeyRange, LeaseId, LeaseInfo } from './types.js';
@@ -152,7 +152,7 @@ export class Leases {
     this.#sink(lease);
   }
 
-  /** Removes a lease. Its keys must be deleted before. */
+  /** Removes a lease. The caller must delete the lease's keys first. */
   end(id: LeaseId): void {
     const lease = this.#byId.get(id);
     if (lease === undefined || lease.keys.size > 0) {

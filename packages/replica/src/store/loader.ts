@@ -46,7 +46,7 @@ export class StoreLoader<Store> {
     this.#reader = new StateReader(platform, this.#content);
   }
 
-  /** Prepares for a stream of about `bytes`. */
+  /** Preallocates memory for a snapshot stream of about `bytes` bytes. */
   expect(bytes: number): void {
     this.#keyspace.slabs.expect(bytes);
   }
@@ -61,12 +61,12 @@ export class StoreLoader<Store> {
     this.#reader.finish();
   }
 
-  /** Does a slice of the work of finish(), after the whole stream has been pushed. True while there is more. */
+  /** Does part of finish()'s work in advance. Call this after the whole stream has been pushed. Returns true if work remains. */
   prepare(): boolean {
     return this.#reader.isDone && this.#indexChanges().step();
   }
 
-  /** The store, after the whole stream has been pushed. */
+  /** Returns the loaded store. Call this after the whole stream has been pushed. */
   finish(): Store {
     this.#reader.finish();
     this.#keyspace.slabs.endExpecting();

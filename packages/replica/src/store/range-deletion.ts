@@ -116,7 +116,7 @@ export class RangeDeletion implements Mark, ManyChanges {
     node.mark = undefined;
   }
 
-  /** Adds the tombstone of a key. Returns it. */
+  /** Creates and returns a tombstone for `key`. */
   #bury(key: Key, head: Version): Version {
     const keyspace = this.#keyspace;
     this.#record.read(head);
@@ -126,7 +126,7 @@ export class RangeDeletion implements Mark, ManyChanges {
     return keyspace.versions.addTombstone(this.revision, this.order, head);
   }
 
-  /** Opens the nodes of about `keysMax` further keys. True while there are more. */
+  /** Expands the deletion into tombstones for about `keysMax` more keys. Returns true if keys remain. */
   expand(keysMax: number): boolean {
     const cursor = new Cursor(this.#keyspace.tree.root, this.#position);
     let { key } = cursor;

@@ -30,7 +30,7 @@ export class RangeWalk {
   /** As in a RangeResponse. Valid once `isDone`. */
   more = false;
   count = 0;
-  /** Whether the store has ended the walk: see giveUp(). */
+  /** Whether the store has aborted the walk: see giveUp(). */
   isGivenUp = false;
   /** Total work so far. A typical step adds 1 and takes about half a microsecond. */
   work = 0;
@@ -46,7 +46,7 @@ export class RangeWalk {
   #version: Version = NO_VERSION;
   /** Number of keys in the range; undefined until it is known. */
   #knownCount: number | undefined;
-  /** Number of visited keys in the range, and of those that pass the filters. */
+  /** #visited counts the keys visited in the range; #passed counts the keys that also passed the filters. */
   #visited = 0;
   #passed = 0;
   #isAtEnd = false;
@@ -129,7 +129,7 @@ export class RangeWalk {
     return true;
   }
 
-  /** Returns to the first result, once `isDone`. The count and a sorted order are kept. */
+  /** Restarts the walk from its first result, reusing the key count and any sorted results. Call this only once `isDone` is true. */
   rewind(): void {
     this.#isOver = false;
     this.#mayReadAhead = true;

@@ -5,8 +5,8 @@
  *     flags u8 | lease int64, if LEASE | order varint, if ORDER | modRevision - createRevision varint | version varint
  *              | length of the value varint | value
  *
- * `order` is the index of the operation in its transaction; 0 is left out. It tells the versions of one revision apart and gives events
- * their order.
+ * `order` is the index of the operation in its transaction; 0 is left out. This index distinguishes versions within a revision and
+ * determines the order of events.
  */
 import {
   INT64_BYTES,
@@ -101,7 +101,7 @@ export class RecordReader {
     this.readAt(versions.slab(version).bytes, start, modRevision);
   }
 
-  /** Reads the record at `start`, whether its version still exists or not. */
+  /** Decodes the record at offset `start`. This works even if the record's version has been freed. */
   readAt(bytes: Uint8Array, start: number, modRevision: number): void {
     this.modRevision = modRevision;
     this.#leaseOffset = -1;

@@ -37,7 +37,7 @@ export class ResultsAhead {
     return this.#at === (this.#chunks[0]?.keys.length ?? 0);
   }
 
-  /** Adds the result whose record was read last. */
+  /** Buffers a result consisting of `key` and the reader's current record. */
   push(key: Key, { slabBytes, recordOffset, recordBytes, modRevision }: RecordReader): void {
     let last = this.#chunks.at(-1);
     if (last === undefined || last.keys.length === CHUNK_RESULTS) {

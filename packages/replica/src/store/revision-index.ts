@@ -27,7 +27,7 @@ const EVERY_KEY: KeyRange = { key: '', rangeEnd: EVERY_KEY_FROM };
 export const CHANGE_BYTES = 16;
 
 const EMPTY_CHUNK: readonly undefined[] = Array.from({ length: CHUNK_CHANGES });
-/** Largest distance of a revision from the first one of its chunk. */
+/** Maximum difference between a change's revision and the first revision in its chunk. */
 const DISTANCE_MAX = 2 ** 32 - 1;
 
 /** The deletion of a large range (range-deletion.ts). */

@@ -112,7 +112,7 @@ export class Selection {
     }
   }
 
-  /** Whether a result comes before another. Equal ones stay in the order of keys (etcd does the same up to twelve results). */
+  /** Whether the result in `slot` sorts before the result in `other`. Ties keep key order, as they do in etcd for up to 12 results. */
   #isBefore(slot: number, other: number): boolean {
     let order = (this.#ranks[slot] as number) - (this.#ranks[other] as number);
     if (order === 0 && this.#target === 'value') order = this.#compareValues(slot, other);

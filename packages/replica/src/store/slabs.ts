@@ -2,8 +2,8 @@
  * Memory for records (record.ts). They are allocated one after another in slabs of up to 1 MiB, so a million values are a few hundred
  * objects to the garbage collector.
  *
- * Written bytes are never overwritten. So responses, events and frozen views may keep views into a slab, and the collector frees its memory
- * after the last of them. Copy long-lived data, because a view pins its whole slab.
+ * Written bytes are never overwritten. So responses, events and frozen views may keep views into a slab, and the collector frees the slab
+ * once no views remain. Copy long-lived data, because a view pins its whole slab.
  *
  * Each slab counts the bytes that the present state and its history still need. At 0 the slab is dropped; at half or less it is sparse. The
  * sweep (compaction.ts) moves the records of sparse slabs into fresh ones, a few at a time, so no command waits for a defragmentation.
@@ -29,7 +29,7 @@ export class Slab {
   liveBytes = 0;
   /** Index in Slabs.byNumber, by which versions refer to the slab. */
   readonly number: number;
-  /** Whether the sweep is moving the records out. No new ones are added then. */
+  /** Whether the sweep is moving records out of this slab. An evacuating slab accepts no new records. */
   evacuating = false;
 
   constructor(bytes: Uint8Array, number: number) {
@@ -76,7 +76,7 @@ export class Slabs {
     this.#spare = [];
   }
 
-  /** A slab with room for `bytesMax` from its `usedBytes` on. Call commit() after writing. */
+  /** Returns a slab with at least `bytesMax` free bytes, starting at offset `usedBytes`. Call commit() after writing. */
   reserve(bytesMax: number): Slab {
     const current = this.#current;
     if (current.usedBytes + bytesMax <= current.bytes.length) return current;
@@ -112,7 +112,7 @@ export class Slabs {
     return deadBytes >= Math.max(RECLAIM_SLABS_MIN * this.slabBytes, this.allocatedBytes / RECLAIM_SHARE);
   }
 
-  /** Marks all sparse slabs: the pass that begins now moves their records. */
+  /** Marks all sparse slabs for evacuation, so that the upcoming sweep pass moves their records out. */
   beginEvacuation(): void {
     for (const slab of this.byNumber) slab.evacuating = this.#isSparse(slab);
   }

@@ -11,13 +11,12 @@
  *               each: modRevision varint | record as in record.ts, with the flags TOMBSTONE and MORE set as they apply
  *     trailer   0 | entries varint | live keys varint | CRC-32 of all bytes before, u32
  *
- * The format is 2 while the cluster version is 1, so that release 0.1.0 can read it, 3 while it is 2, and 4 afterwards.
+ * Cluster version 1 uses format 2, which release 0.1.0 can read. Cluster version 2 uses format 3, and later versions use format 4.
  *
  * The encoding is canonical: every number has one form, and versions that compaction has dropped are left out whether the sweep has
  * removed them or not. A lease's keys are not written, because each key's newest version names its lease.
  *
- * A chunk ends between any two items (a key or a version). So neither a long history, nor a large value, nor many dropped keys make the
- * work on one chunk long.
+ * A chunk may end after any key or version. This bounds the work per chunk, even with long histories, large values or many compacted keys.
  */
 import { INT64_BYTES, VARINT_BYTES_MAX, writeU32, writeVarint } from '../codec/integers.js';
 import type { Platform } from '../seams/platform.js';
@@ -60,7 +59,7 @@ export interface FrozenState {
   readonly versions: Versions;
   readonly revision: number;
   readonly compactRevision: number;
-  /** Whether the view was released: its versions may since have been replaced, so reading them is an error. */
+  /** Whether the view has been released. Reading a released view is an error, because its version handles may have been reused. */
   readonly isReleased: () => boolean;
 }
 
@@ -290,7 +289,7 @@ export class SnapshotChunks {
     return chunk;
   }
 
-  /** Returns the next part of the entries; undefined if the next bytes are in #large instead. */
+  /** Returns the next chunk of encoded entries, or undefined if the caller must take the next bytes from #large. */
   #nextOfEntries(maxBytes: number, into: Uint8Array | undefined): Uint8Array | undefined {
     refuseReleased(this.#state);
     if (this.#entries.isDone) {
@@ -359,7 +358,7 @@ export interface StoreHash {
 export interface HashInSlices {
   /** Hashes one slice. True while there is more. */
   step(): boolean;
-  /** Call it after step() has returned false. */
+  /** Returns the hash. Call this only after step() has returned false. */
   finish(): StoreHash;
   giveUp(): void;
 }
@@ -462,12 +461,12 @@ export class FrozenStore {
     return hashState(this.#platform, this.#state());
   }
 
-  /** Hashes the data as of `revision`, which the caller has checked, in slices. Invalid after release(). */
+  /** Returns an incremental hasher for the data at `revision`, usable until release(). The caller must validate the revision. */
   hasher(revision: number): StateHasher {
     return new StateHasher(this.#platform, { ...this.#state(), revision });
   }
 
-  /** Releases the state and ends all streams of it. A second call does nothing. */
+  /** Releases the frozen state and invalidates its snapshot streams. A second call does nothing. */
   release(): void {
     if (this.#content !== undefined) {
       this.#content = undefined;

@@ -34,7 +34,7 @@ export interface VersionItem {
   readonly order: number;
 }
 
-/** Receives the items in their order. Arrays are valid during the call. */
+/** Receives a snapshot's items in stream order. Byte arrays passed to a method are valid only during that call. */
 export interface StateSink {
   /** Receives the header, encoded in source[start, end). `rights` is undefined if the snapshot has no auth section. */
   header(header: StateHeader, rights: LoadedRights | undefined, source: Uint8Array, start: number, end: number): void;
@@ -366,7 +366,7 @@ export class StateReader {
     }
   }
 
-  /** Refuses a version that compaction would have dropped: see Versions.visibleBelow(). */
+  /** Throws if compaction would have dropped this version or the next older version: see Versions.visibleBelow(). */
   #checkVisible(modRevision: number, isDelete: boolean, more: boolean): void {
     if ((isDelete && modRevision < this.#compactRevision) || (more && modRevision <= this.#compactRevision)) {
       throw new StoreCodecError(`a version that compaction at ${this.#compactRevision} has dropped`);

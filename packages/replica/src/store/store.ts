@@ -75,7 +75,8 @@ export interface StoreOptions {
   /** Size of a slab of values, in bytes; default 1 MiB. It changes no behaviour. */
   readonly slabBytes?: number;
   /**
-   * Maximum number of operations in a transaction [E10]. Only tests change the default, TXN_OPERATIONS_MAX: all members must have the same.
+   * Maximum number of operations in a transaction [E10]. Only tests change the default, TXN_OPERATIONS_MAX: all members must use the same
+   * limit.
    */
   readonly txnOperationsMax?: number;
   /**
@@ -435,7 +436,7 @@ export class Store {
     return { response, events, isPartial };
   }
 
-  /** Keeps deletions of large ranges until sweep() has expanded them. */
+  /** Tracks new lazy range deletions until sweep() has expanded them into tombstones. */
   #began(deletions: readonly RangeDeletion[]): void {
     if (deletions.length === 0) return;
     this.#deletions.push(...deletions);
@@ -468,8 +469,8 @@ export class Store {
   }
 
   /**
-   * Raises the revision by `by` and counts all earlier ones as compacted, as etcd's --bump-revision and --mark-compacted do. A store that
-   * replaces another cluster needs it: clients that watched the old one then notice the gap.
+   * Raises the revision by `by` and counts all earlier ones as compacted, as etcd's --bump-revision and --mark-compacted do. Use this when
+   * replacing a cluster, so that clients that watched the old cluster notice the gap.
    */
   raiseRevision(by: number): void {
     this.#revision += by;
@@ -572,8 +573,8 @@ export class Store {
   }
 
   /**
-   * Frees the memory of old versions, in a slice of about `keysMax` keys. True if there is more to do at once. After false, call it again
-   * after writes, a compaction or the release of a frozen view.
+   * Frees old versions of about `keysMax` keys, and returns true if more work is ready. Once sweep() returns false, only a write, a
+   * compaction or the release of a frozen view can create more work.
    */
   sweep(keysMax: number): boolean {
     if (this.#deletions[0]?.expand(keysMax) === false) this.#deletions.shift();

@@ -365,7 +365,7 @@ export class Tree {
   }
 
   /**
-   * Merges children `index` and `index + 1` of `parent` if they fit into one node. It changes neither of them, because they may be frozen.
+   * Merges children `index` and `index + 1` of `parent` into a new node if they fit. The originals may be frozen, so they are not modified.
    */
   #merge(parent: Node, index: number): void {
     const children = parent.children as Node[];

@@ -2,8 +2,8 @@
  * Validates a transaction and chooses its branch, following rules [E10] to [E12]. Both steps run before any write, so a rejected
  * transaction has no effect.
  *
- * No branch may put a key twice, or put a key that it deletes [E11]. As in etcd there are two exceptions, by which one revision may change
- * a key several times:
+ * No branch may put a key twice, or put a key that it deletes [E11]. As in etcd there are two exceptions, which allow one revision to
+ * change a key several times:
  *
  * - The deletes of a branch are checked first, then nested transactions, then its own puts. So a put in a nested transaction may come
  *   before a delete in a later one.
@@ -62,7 +62,7 @@ function validateWrites({ success, failure }: TxnOperation): StoreErrorCode | un
 }
 
 function overlaps(branch: readonly Operation[]): boolean {
-  // A single operation cannot overlap, and most branches have at most one.
+  // Skip the check in the common case: a branch with a single non-transaction operation cannot have conflicting writes.
   return (branch.length > 1 || branch[0]?.kind === 'txn') && writesOf(branch) === undefined;
 }
 

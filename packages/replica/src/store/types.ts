@@ -166,7 +166,7 @@ export interface LeaseGrantOperation {
   /** Never 0. If the client does not choose an id, the server picks a random one before proposing the operation. */
   readonly lease: LeaseId;
   readonly ttlSeconds: number;
-  /** Cluster time in milliseconds, written by the leader that proposes this: see stampTime(). */
+  /** Cluster time in milliseconds, set by the leader when it proposes the operation: see stampTime(). */
   readonly timeMs: number;
 }
 

@@ -86,7 +86,7 @@ export class Writer {
   #grantsMax = 0;
   /** Whether a put needs its key to exist, and so may be refused in the middle of the transaction. */
   #needsKey = false;
-  /** Smallest number of keys that a RangeDeletion deletes. */
+  /** Minimum number of keys for a range to be deleted lazily, with a RangeDeletion. */
   readonly #markedKeysMin: number;
   readonly #timeMs: number;
   /** The large ranges that were deleted. */
@@ -167,7 +167,7 @@ export class Writer {
     return checkRevision(operation.revision, this.#revision, this.#compactRevision);
   }
 
-  /** Checks the limits, then the preconditions in [E9]. A missing lease is reported before a missing key. */
+  /** Checks a put's size limits, then its preconditions [E9]. If both the lease and the key are missing, returns the lease error. */
   checkPut(operation: PutOperation): ErrorResponse | undefined {
     return (
       this.#checkBytes(operation) ??
@@ -177,7 +177,7 @@ export class Writer {
     );
   }
 
-  /** Like checkPut(), but inside a transaction a missing key is reported before a missing lease, as in etcd. */
+  /** Like checkPut(), for a put in a transaction. If both the key and the lease are missing, returns the key error, as etcd does. */
   #checkNestedPut(operation: PutOperation): ErrorResponse | undefined {
     return (
       this.#checkBytes(operation) ??
@@ -306,7 +306,7 @@ export class Writer {
     return { kind: 'put', revision, previous };
   }
 
-  /** The new value and lease of a put whose update was checked. */
+  /** Returns the value and lease that result from a PutUpdate. The update must already have been validated. */
   #updated(
     operation: PutOperation,
     { computation, ttlMs }: PutUpdate,
@@ -404,7 +404,7 @@ export class Writer {
     return { kind: 'delete', revision: this.revisionNow, deleted, previous: [] };
   }
 
-  /** Deletes the keys of a lease that ends, in their order [E28]. */
+  /** Deletes the keys of a revoked or expired lease, in key order [E28]. */
   deleteLeased(lease: LeaseId): void {
     const { leases, tree } = this.#keyspace;
     const size = leases.sizeOf(lease);
@@ -422,7 +422,7 @@ export class Writer {
     leases.clear(lease);
   }
 
-  /** Deletes the live keys of `own` by scanning `range`, which has few other keys. Long runs of adjacent keys are deleted as ranges. */
+  /** Deletes the live keys in `own` by scanning `range`, which must cover them all. Long runs of adjacent keys are deleted as ranges. */
   #deleteRuns(own: ReadonlySet<Key>, range: KeyRange): void {
     const runs: Key[][] = [];
     let run: Key[] = [];

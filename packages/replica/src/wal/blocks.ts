@@ -1,7 +1,7 @@
 /**
- * Checksummed blocks, of which snapshot files consist: `length 4 | checksum 4 | bytes`. Each checksum is the CRC-32 of length and bytes,
- * continued from the block before (the chain value). A block of length 0 ends the sequence. Its bytes are the total of all lengths as u64,
- * so that a missing block is noticed.
+ * The checksummed blocks that make up a snapshot file: `length 4 | checksum 4 | bytes`. Each checksum is the CRC-32 of length and bytes,
+ * continued from the block before (the chain value). A block of length 0 ends the sequence. This end block stores the sum of all block
+ * lengths as a u64, so that a missing block is detected.
  */
 
 import { readU32, readU64, writeU32, writeU64 } from '../codec/integers.js';
@@ -32,7 +32,7 @@ export function blockEnd(platform: Platform, totalBytes: number, chain: number):
   return end;
 }
 
-/** The chain value in a block's header or in the end block. */
+/** Reads the chained checksum from a block header or from the end block. */
 export function blockChain(header: Uint8Array): number {
   return readU32(header, 4);
 }

@@ -6,11 +6,11 @@
  * `chain` is the CRC-32 of the file's bytes after the header, sector markers included, continued from the frame before, across segments. So
  * a frame is valid only directly after its original predecessor.
  *
- * The header checksum covers the header, the segment's sequence and the frame's offset. So a header can be recognised on its own, but only
- * where it was written.
+ * The header checksum covers the header, the segment's sequence and the frame's offset. A header can therefore be verified without its
+ * payload, and is valid only at its original position.
  *
- * `unsynced bytes` is the number of bytes directly before this frame that may not have been durable when it was written. If anything before
- * those is damaged, the disk has lost acknowledged data.
+ * `unsynced bytes` is the number of bytes directly before this frame that may not have been durable when it was written. All earlier bytes
+ * had been synced, so damage there means that the disk has lost acknowledged data.
  */
 
 import { readU32, writeU32, writeU64 } from '../codec/integers.js';

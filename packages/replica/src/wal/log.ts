@@ -69,7 +69,7 @@ export interface SegmentInfo {
   readonly sequence: number;
   /** segmentPath(sequence), kept because each write needs it. */
   readonly path: string;
-  /** Highest index ever written to the segment. Starts at the last index before the segment. */
+  /** Highest entry index ever written to the segment. Initially the index of the entry that precedes the segment. */
   maxIndex: number;
 }
 
@@ -135,7 +135,7 @@ export class Wal {
   #acceptedHardState: HardState;
 
   #queue: Pending[] = [];
-  /** True while a write runs, and before the start. */
+  /** True while a write is in flight, and until startup has finished. */
   #busy = true;
   #failure: DiskError | undefined;
   #closing: DiskDone | undefined;
@@ -511,7 +511,7 @@ export class Wal {
     const { path } = this.#segment();
     const { rewrite, unused } = state;
     return [
-      // Write again instead of only syncing: after a failed sync the system may treat its cached bytes as durable.
+      // Rewrite the tail before syncing: after a failed sync, the OS may have marked cached pages as clean without writing them.
       (next) => this.#disk.write(path, rewrite.offset, [rewrite.bytes], next),
       (next) => this.#disk.sync(path, next),
       ...(unused === undefined ? [] : [(next: DiskDone): void => this.#disk.remove(unused, next)]),

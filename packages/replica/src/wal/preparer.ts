@@ -44,7 +44,7 @@ export class SegmentPreparer {
     );
   }
 
-  /** Hands over the prepared file; returns its size. */
+  /** Transfers ownership of the prepared segment file to the caller, and returns the file's size in bytes. */
   take(): number {
     this.#state = 'none';
     return this.#sizeBytes;

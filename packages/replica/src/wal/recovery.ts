@@ -93,7 +93,7 @@ class Recovery {
   #path = '';
   #unused: string | undefined;
   #chain = 0;
-  /** Offset of the next frame in the last segment, and the length of the prefix that frame headers prove was synced. */
+  /** For the last segment: the offset of the next frame, and the number of leading bytes known to have been synced. */
   #offset = 0;
   #syncedBytes = 0;
   #tornTail: TornTail | undefined;
@@ -302,7 +302,10 @@ class Recovery {
     };
   }
 
-  /** Checks the rest of the last segment. Nothing durable may be there; other bytes are a torn write and will be overwritten with zeros. */
+  /**
+   * Scans the last segment past the end of the log, and throws if a frame there proves that synced data was lost. Otherwise any leftover
+   * bytes come from a torn write and will be zeroed.
+   */
   *#finishLast(reader: SegmentReader): Generator<RecoveredBatch, void, ReleasedIndex> {
     const { proof, dirtyEnd } = yield* this.#search(reader, this.#offset);
     if (proof !== undefined) throw lost(reader.path, this.#offset, proof);

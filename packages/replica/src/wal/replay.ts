@@ -1,9 +1,9 @@
 /**
- * Replay: the state that the log's records lead to, read in order.
+ * Rebuilds the log's state by replaying its records in order.
  *
  * An entry whose index the log already has replaces that entry and all after it, so truncated entries never come back [B32]. An entry is
- * final when a recorded commit index covers it. Only final entries are returned, because others may still be replaced. Contradictions are
- * refused [B31] [B38] [B44] [B50].
+ * final when a recorded commit index covers it. Only final entries are returned, because uncommitted entries may still be replaced.
+ * Replay fails if a record contradicts earlier records [B31] [B38] [B44] [B50].
  */
 import type { Entry, HardState } from '@quorate/raft';
 import { EntryRun } from './entry-run.js';
@@ -37,7 +37,7 @@ export class Replay {
     return this.#hardState;
   }
 
-  /** False if the log has lost term and vote. */
+  /** False if the term and vote could not be recovered from the log. */
   get isHardStateKnown(): boolean {
     return this.#isHardStateKnown;
   }
@@ -119,7 +119,7 @@ export class Replay {
     return this.#checkSnapshot();
   }
 
-  /** Takes the next entry, whose data is payload[start, end). Returns a refusal if it contradicts earlier records. */
+  /** Replays an entry whose data is payload[start, end). Returns an error if the entry contradicts earlier records. */
   takeEntry(
     index: number,
     term: number,
@@ -140,14 +140,14 @@ export class Replay {
     }
     this.#moveTo(index, term);
     if (index <= this.#snapshot.index) return undefined;
-    // Entries that were returned are never replaced: they were committed, as checked above.
+    // This never replaces an entry that takeFinal() has returned: the check above protects committed entries.
     const entries = this.#entries;
     if (entries.length > 0 && index < entries.firstIndex + entries.length) entries.truncate(index - entries.firstIndex);
     entries.push(index, term, type, payload, start, end);
     return undefined;
   }
 
-  /** Restarts the log after a snapshot. Returns a refusal if that contradicts earlier records. */
+  /** Replays a reset record, which restarts the log after a snapshot. Returns an error if the reset contradicts earlier records. */
   takeReset(position: LogPosition): ReplayRefusal | undefined {
     const { index, term } = position;
     if (index < this.#hardState.commit)
@@ -179,7 +179,10 @@ export class Replay {
     this.#taken = 0;
   }
 
-  /** Refuses a snapshot whose term differs from that of the committed entry at its index: it is from another history [B23]. */
+  /**
+   * Returns an error if the snapshot and the committed entry at its index have different terms, which means that their histories have
+   * diverged [B23].
+   */
   #checkSnapshot(): ReplayRefusal | undefined {
     const { index, term } = this.#snapshot;
     if (this.#hardState.commit < index || this.#termAtSnapshot === undefined || this.#termAtSnapshot === term) {

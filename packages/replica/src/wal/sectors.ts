@@ -1,7 +1,7 @@
 /**
  * The sector layer of the log. It distinguishes written sectors from those that never reached the disk.
  *
- * A disk writes sectors of 512 bytes, each wholly or not at all, and the file contained zeros before. The last byte of each sector is a
+ * A disk writes sectors of 512 bytes, each atomically, and segment files start out filled with zeros. The last byte of each sector is a
  * marker that is never zero, so written zeros cannot be mistaken for an unwritten sector:
  *
  *     file offset   0 ......... 510  511   512 ......... 1022  1023
@@ -10,7 +10,7 @@
  * The data bytes of all sectors, joined, are the stream that frames are written into. A position is a file offset, but never that of a
  * marker.
  *
- * A frame's last byte is not zero either. So each portion of a frame, its part in one sector, ends with a byte that is not zero. A portion
+ * A frame's last byte is not zero either. So every portion (the part of a frame within one sector) ends with a nonzero byte. A portion
  * that ends with zero was not written, or not completely.
  */
 /** The unit that every disk writes atomically. A 4 KiB physical sector counts as eight such units. */
@@ -102,7 +102,7 @@ export class SectorWriter {
     this.#to = to + count;
   }
 
-  /** Moves all waiting pieces into sectors. */
+  /** Moves the bytes staged by put() into sectors, inserting the sector markers. */
   lay(): void {
     const { bytes } = this;
     let from = this.#from;

@@ -87,7 +87,7 @@ export class SegmentReader {
     return payload.subarray(0, length);
   }
 
-  /** Searches [from, end of file). Yields after each window. */
+  /** Scans from `from` to the end of the file for nonzero bytes and for frames that prove data loss. Yields after each read window. */
   *searchAfter(from: number): Generator<void, SearchResult> {
     let dirtyEnd = from;
     for (let offset = from; offset < this.sizeBytes; offset += READ_WINDOW_BYTES) {

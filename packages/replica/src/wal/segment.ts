@@ -39,7 +39,7 @@ export function segmentPath(sequence: number): string {
   return `${WAL_DIRECTORY}/${String(sequence).padStart(16, '0')}.log`;
 }
 
-/** The sequence in a segment's file name; undefined for other files. */
+/** Parses the sequence number from a segment's file name. Returns undefined if the name does not end in `.log`. */
 export function segmentSequence(name: string): number | undefined {
   if (!name.endsWith('.log')) return undefined;
   const sequence = NAME.test(name) ? Number(name.slice(0, 16)) : 0;
@@ -69,7 +69,7 @@ export function isWholeHeader(platform: Platform, bytes: Uint8Array): boolean {
   return platform.crc32(bytes.subarray(0, CHECKSUM_OFFSET), 0) === readU32(bytes, CHECKSUM_OFFSET);
 }
 
-/** Refuses a segment of another member, cluster or format. */
+/** Decodes a segment header. Throws a WalError if the format version is unsupported or the header does not match `expected`. */
 export function decodeSegmentHeader(
   platform: Platform,
   bytes: Uint8Array,

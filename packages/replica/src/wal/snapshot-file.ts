@@ -4,8 +4,9 @@
  * A snapshot is written under a temporary name, synced, and renamed to snapshots/<term>-<index>.snap; then the folder is synced. The log
  * may be released up to the snapshot only after finish() has called back.
  *
- * So a file with a snapshot's name was complete, and a wrong checksum means later damage. Recovery takes the newest snapshot and refuses
- * the start if it is damaged. An older one may not reach the start of the log [B65], and is removed as soon as a newer one is durable.
+ * A .snap file is therefore always fully written, and a checksum mismatch means that the file was corrupted afterwards. Startup fails if
+ * the newest snapshot is corrupt, because falling back to an older snapshot could leave a gap before the log [B65]. Older snapshots are
+ * removed as soon as a newer snapshot is durable.
  */
 import type { SnapshotMetadata } from '@quorate/raft';
 import type { Disk, DiskDone, DiskError, Platform } from '../seams/index.js';
@@ -38,7 +39,7 @@ export interface SnapshotFile {
   readonly bytes: number;
 }
 
-/** Names of temporary files in use, by disk. removeSnapshots() keeps them. */
+/** Names of the temporary files being written on each disk. removeSnapshots() does not delete these files. */
 const underWay = new WeakMap<Disk, Set<string>>();
 
 function filesUnderWay(disk: Disk): Set<string> {
@@ -155,7 +156,7 @@ export class SnapshotWriter {
     );
   }
 
-  /** Stops writing and removes the temporary file. It does nothing after finish(), unless that has failed. */
+  /** Stops writing and removes the temporary file. Does nothing once finish() has been called, unless finish() failed. */
   abort(done: DiskDone = () => {}): void {
     if (this.#state !== 'writing') {
       done(undefined);
@@ -188,7 +189,7 @@ export class SnapshotWriter {
     for (const step of waiting) step(() => {});
   }
 
-  /** Runs `step` when the file exists. After an error all later steps fail with it, so that the stream has no gap. */
+  /** Runs `step` once the file has been created. If a step fails, all later steps get the same error, so the file never has a gap. */
   #whenOpen(step: Step, done: DiskDone): void {
     const ended: DiskDone = (error) => {
       this.#failure ??= error;
@@ -205,8 +206,8 @@ export class SnapshotWriter {
 }
 
 /**
- * Yields a snapshot's verified blocks, each valid until the next, and finally returns the metadata. Do not trust the data until then.
- * Throws a WalError if the file is corrupt, has another format or belongs to another member.
+ * Yields a snapshot's verified blocks, then returns its metadata. Each block is valid only until the generator resumes. Do not trust the
+ * data until the generator returns. Throws a WalError if the file is corrupt, has an unsupported format or belongs to another member.
  */
 export function* readSnapshot(
   disk: Disk,

@@ -20,7 +20,7 @@ const MAGIC: readonly number[] = [0x51, 0x55, 0x4f, 0x52, 0x53, 0x4e, 0x50, 0x0a
 /** Length of magic, version, header length, cluster, member, index and term. */
 const FIXED_BYTES = 48;
 const CHECKSUM_BYTES = 4;
-/** Length of the part that gives the header's version and length. */
+/** Number of leading file bytes needed to read the format version and the header length. */
 export const SNAPSHOT_PREFIX_BYTES = 16;
 export const SNAPSHOT_HEADER_BYTES_MAX: number = 64 * 1024;
 
@@ -53,7 +53,7 @@ export function encodeSnapshotHeader(platform: Platform, ids: FolderIds, metadat
   return bytes;
 }
 
-/** The header's length, from the first bytes of the file. Refuses other files and versions. */
+/** Reads the header length from the file's first bytes. Throws a WalError if the file is not a snapshot or its format is unsupported. */
 export function snapshotHeaderBytes(file: string, prefix: Uint8Array): number {
   if (prefix.length < SNAPSHOT_PREFIX_BYTES || MAGIC.some((byte, i) => prefix[i] !== byte)) {
     throw new WalError('corrupt', file, 0, 'not a snapshot file');
@@ -88,7 +88,7 @@ export function decodeSnapshotHeader(
   return metadata;
 }
 
-/** Decodes the header of a snapshot of any member. */
+/** Decodes a snapshot header without checking which cluster or member it belongs to. */
 export function readSnapshotHeader(platform: Platform, file: string, bytes: Uint8Array): SnapshotHeader {
   const end = bytes.length - CHECKSUM_BYTES;
   if (platform.crc32(bytes.subarray(0, end), 0) !== readU32(bytes, end)) {

@@ -29,7 +29,7 @@ import {
 /** Longest allowed trailer after the end, such as a digest. */
 const TRAILER_BYTES_MAX = 1024;
 
-/** Encodes a state's stream. */
+/** Wraps a serialized state in the snapshot file format. */
 export class SnapshotFramer {
   readonly header: Uint8Array;
   readonly #platform: Platform;
@@ -117,7 +117,7 @@ export class SnapshotUnframer {
     return this.#header;
   }
 
-  /** The snapshot's header. `trailer`: the bytes after the end block. */
+  /** Returns the snapshot header, plus any bytes after the end block as `trailer`. Throws if the stream is incomplete. */
   finish(): SnapshotHeader & { readonly trailer: Uint8Array } {
     if (!this.#isOver || this.#header === undefined) throw this.#corrupt('the stream ends early');
     return { ...this.#header, trailer: this.#gathered.slice(0, this.#gatheredBytes) };

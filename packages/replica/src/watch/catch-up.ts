@@ -27,7 +27,7 @@ export interface CatchUpOwner {
   /** The last published revision. */
   frontier(): number;
   synced(): WatcherSet;
-  /** Calls the watcher's sink with the events that pass its filter and are new to it. */
+  /** Calls the watcher's sink with the undelivered events that pass the watcher's filter. */
   hand(watcher: HubWatcher, match: Match, through: number): void;
   /** Reports that the watcher has entered the synced set. */
   caughtUp(watcher: HubWatcher): void;
@@ -137,7 +137,7 @@ export class CatchUp {
       left -= this.#endLost(sliceSteps);
       const [cohort] = this.#cohorts;
       if (cohort !== undefined) {
-        // The cohort stays in the list until its turn is over, because sinks may open watchers that belong to it.
+        // Keep the cohort in the list during its turn, so that watchers opened by a sink can join the cohort.
         left -= 1 + this.#turn(cohort, sliceSteps);
         this.#cohorts.shift();
         if (cohort.set.size > 0) this.#cohorts.push(cohort);
@@ -174,8 +174,9 @@ export class CatchUp {
   }
 
   /**
-   * Finds a nearby cohort at or behind `position` for a watcher, or the cohort `joining`, to join. The gap must be less than
-   * max(cohortRevisions, half the distance to the frontier). A cohort in mid-delivery is measured from the end of the events it has read.
+   * Finds a nearby cohort to join, at or behind `position`. `joining` is the cohort that wants to merge, or undefined for a single watcher.
+   * The gap must be less than max(cohortRevisions, half the distance to the frontier). A cohort in mid-delivery is measured from the end of
+   * the events it has read.
    */
   #joinable(position: number, joining: Cohort | undefined): Cohort | undefined {
     const oldest = joining?.number ?? Number.POSITIVE_INFINITY;

@@ -279,7 +279,7 @@ export class WatchHub {
     assert(isPartial || first === this.#frontier + 1, () => `published ${first} after ${this.#frontier}`);
     assert(isPartial || events.at(-1)?.keyValue.modRevision === revision, () => `events end before ${revision}`);
     const late = this.#early.size === 0 ? [] : this.#takeLate(revision, isPartial);
-    // Advance the frontier before calling the sinks, so that a watcher they open at this revision catches up from history.
+    // Advance the frontier first: if a sink opens a watcher at this revision, that watcher must catch up from history.
     this.#frontier = revision;
     for (const match of this.#synced.match(events)) {
       for (const watcher of match.group.watchers) this.#hand(watcher, match, revision);
@@ -355,7 +355,7 @@ export class WatchHub {
     }
   }
 
-  /** Pauses the watcher at its current position. Does nothing if its sink has already closed it. */
+  /** Pauses the watcher at its current position. Does nothing if the watcher is already closed. */
   #pause(watcher: HubWatcher): void {
     if (watcher.set !== undefined) {
       watcher.set.remove(watcher);

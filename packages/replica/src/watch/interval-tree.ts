@@ -1,6 +1,6 @@
 /**
- * Finds all key ranges that contain a key. An AVL tree, ordered by (start, end), in which each node has the greatest end below it: subtrees
- * that end before the key are skipped. Insert and remove are O(log n), and so is a search, for each range that it finds.
+ * Finds all key ranges that contain a key. An AVL tree, ordered by (start, end), in which each node stores the greatest end in its subtree,
+ * so subtrees that end before the key are skipped. Insert and remove take O(log n); a search takes O(log n) per range found.
  */
 import type { Key } from '../store/index.js';
 import { assert } from './assert.js';

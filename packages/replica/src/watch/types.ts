@@ -38,11 +38,11 @@ export interface WatchSink {
    */
   isFull?(): boolean;
   /**
-   * A watcher that was behind or paused has received everything up to `revision`, and gets later events as they happen. May be called from
+   * Called when a lagging or paused watcher has caught up to `revision`. Later events are delivered live. May be called from
    * within resume(). Not called for a watcher that starts synced.
    */
   caughtUp?(revision: number): void;
-  /** Ends the watcher: its next revision is compacted. */
+  /** Called when the watcher is closed because the next revision that it needs has been compacted. */
   compacted(compactRevision: number): void;
 }
 

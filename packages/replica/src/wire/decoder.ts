@@ -1,6 +1,6 @@
 /**
- * Decodes frames into peer messages. Frames have checksums, so one that does not decode is from a faulty or newer program: the WireError
- * closes its connection.
+ * Decodes frames into peer messages. Frames have checksums, so a decoding failure means that the peer is faulty or newer. The resulting
+ * WireError closes the connection.
  *
  * The data of an append's entries is copied, once per frame into one block that the entries share, because entries are kept for long. All
  * other byte ranges (a forward's body, a snapshot's chunk) are views into the frame: copy with copyBytes() what you keep.

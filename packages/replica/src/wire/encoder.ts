@@ -4,9 +4,8 @@
  * An append has a table of entry headers, followed by the entries' data (docs/wire-format.md). Small data is copied after the table,
  * because a further chunk costs the socket more than the copy. Data of VIEW_BYTES_MIN or more is a chunk of its own, without a copy.
  *
- * The leader sends the same entries to every follower, in messages that differ only in other fields. So an encoder keeps its latest blocks
- * of entries and uses them again. It compares entries by identity, which takes a nanosecond each; entries never change, so a block stays
- * valid.
+ * The leader sends the same entries to every follower, so the encoder caches its most recently encoded blocks of entries. Cache lookups
+ * compare entries by identity, at about a nanosecond per entry. Entries are immutable, so cached blocks stay valid.
  */
 import type { AppendMessage, ConfigState, Entry } from '@quorate/raft';
 import type { Platform } from '../seams/platform.js';
@@ -37,8 +36,8 @@ export class PeerEncoder {
   }
 
   /**
-   * The chunks of the frame, partly views of the message's own bytes. Throws a RangeError for a message without an encoding: entries with a
-   * gap, a decreasing term, or an unsafe integer.
+   * Encodes a message as a list of chunks, some of which may share memory with the message. Throws a RangeError if entry indexes have a
+   * gap, entry terms decrease, or a number is not a safe integer.
    */
   encode(message: PeerMessage): readonly Uint8Array[] {
     this.#writer.discard();

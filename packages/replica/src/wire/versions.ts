@@ -2,7 +2,7 @@
  * Versions of the messages between members and of the commands in their log. Both share one version number.
  *
  * A release that changes either of them raises `highest` and still supports the version before, so that a cluster can be upgraded one
- * member at a time. Two members use the highest version that both know. Commands are of versions that all members know
+ * member at a time. Two members use the highest version that both know. Commands use only versions that every member supports
  * (cluster-version.ts).
  *
  *     1   release 0.1.0
@@ -29,7 +29,7 @@ export function nextOffer(offer: Versions, theirs: Versions): Versions | undefin
   return isFirst && offer.lowest <= FIRST_VERSION.highest ? FIRST_VERSION : undefined;
 }
 
-/** The highest version that both support; undefined if there is none. */
+/** Returns the highest version in both ranges, or undefined if the ranges do not overlap. */
 export function commonVersion(one: Versions, other: Versions): number | undefined {
   const highest = Math.min(one.highest, other.highest);
   return highest >= Math.max(one.lowest, other.lowest) ? highest : undefined;

@@ -72,7 +72,7 @@ export class ByteWriter {
     return taken;
   }
 
-  /** Drops the bytes written since the last take(), as after an encoding that threw. */
+  /** Discards the bytes written since the last take(), for example a partial frame left by an encoding error. */
   discard(): void {
     this.#offset = this.#start;
   }

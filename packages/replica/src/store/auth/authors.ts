@@ -1,5 +1,5 @@
 /**
- * Remembers who made the changes of each revision, from the first time that authentication is enabled.
+ * Records which user wrote each revision, starting when authentication is first enabled.
  *
  * Consecutive changes by one user share an entry. Entries are kept as bytes in blocks, the oldest of which is dropped when there are
  * BLOCKS_MAX (about 700,000 entries). Compaction drops no entries, so the last author of an old key is usually known.
@@ -33,10 +33,10 @@ export class Authors {
   /** The newest block. Its bytes are at the start of the `#room` buffer. */
   #newest: Block | undefined;
   #room: Uint8Array;
-  /** First revision and user of the last entry. */
+  /** Starting revision and user name of the newest entry. */
   #revision = 0;
   #user = NOBODY;
-  /** Numbers of the users in the newest block. */
+  /** Maps each user name to its number in the newest block. */
   #numbers = new Map<string, number>();
 
   constructor(platform: Platform) {

@@ -24,7 +24,7 @@ export function changed(state: AuthState, change: AuthChange): AuthState | AuthE
       return withUser(state, change.user, () => undefined);
     case 'change-password':
       return withUser(state, change.user, (user) =>
-        // As in etcd, a user without a password stays without one.
+        // As in etcd, ignore a password change for a user who was created without a password.
         user.passwordHash === ''
           ? user
           : { ...user, passwordHash: change.passwordHash, passwordRevision: state.revision + 1 },
@@ -115,7 +115,7 @@ function roleDeleted(state: AuthState, name: string): AuthState | AuthErrorCode 
   return next(state, { roles, users });
 }
 
-/** A second grant of the same range replaces the type of the first. */
+/** Grants a permission to a role. If the role already has a permission on exactly this range, the new permission replaces it. */
 function permissionGranted(
   state: AuthState,
   { role, type, key, rangeEnd }: Permission & { readonly role: string },

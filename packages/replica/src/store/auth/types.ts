@@ -34,7 +34,7 @@ export interface AuthState {
   readonly isEnabled: boolean;
   /** Auth revision: starts at 1 and increases with every change except enabling authentication. */
   readonly revision: number;
-  /** Token signing key, regenerated each time authentication is enabled. Empty until the first time. */
+  /** Token signing key, regenerated each time authentication is enabled. Empty if authentication has never been enabled. */
   readonly tokenKey: Uint8Array;
   readonly users: ReadonlyMap<string, User>;
   readonly roles: ReadonlyMap<string, Role>;
