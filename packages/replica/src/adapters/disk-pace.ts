@@ -1,13 +1,15 @@
 /**
- * Tracks the average write latency, to decide whether blocking writes on the main thread are acceptable (docs/decisions/0004). A failing
- * disk usually slows down before it hangs, so blocking writes have stopped by then.
+ * Average duration of recent writes, which tells whether the disk is quick enough for the main thread to wait for it (docs/decisions/0004).
+ *
+ * The average is exponentially weighted. A failing disk is usually slow before it hangs, so the main thread has stopped waiting by then.
  */
 
-/** A disk counts as quick if its average write takes less than this many milliseconds. */
-const QUICK_WRITE_MS = 1;
-/** Minimum number of measured writes before a disk can count as quick. */
-const WRITES_MIN = 3;
-const WRITES_AVERAGED = 16;
+/** A disk is quick if its average write takes less than this, in milliseconds. */
+const QUICK_WRITE_MS = 0.4;
+
+/** Average in milliseconds before the first write. */
+const UNKNOWN_MS = 10;
+const WEIGHT: number = 1 / 16;
 
 export interface Pace {
   /** Adds the duration of one write. */
@@ -16,15 +18,13 @@ export interface Pace {
 }
 
 export class DiskPace implements Pace {
-  #averageMs = 0;
-  #writes = 0;
+  #averageMs = UNKNOWN_MS;
 
   add(milliseconds: number): void {
-    this.#writes = Math.min(this.#writes + 1, WRITES_AVERAGED);
-    this.#averageMs += (milliseconds - this.#averageMs) / this.#writes;
+    this.#averageMs += (milliseconds - this.#averageMs) * WEIGHT;
   }
 
   get isQuick(): boolean {
-    return this.#writes >= WRITES_MIN && this.#averageMs < QUICK_WRITE_MS;
+    return this.#averageMs < QUICK_WRITE_MS;
   }
 }

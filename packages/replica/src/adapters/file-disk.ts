@@ -37,8 +37,6 @@ import { toDiskError } from './to-disk-error.js';
 const OPEN_FILES_MAX = 32;
 /** Maximum size of a blocking write on the main thread. */
 const BRIEF_WRITE_BYTES_MAX: number = 16 * 1024;
-/** Overhead of switching threads, in milliseconds. It is subtracted from thread-pool writes, so that the disk does not look slow. */
-const HAND_OVER_MS = 0.2;
 
 interface OpenFile {
   readonly fd: number;
@@ -331,7 +329,7 @@ export class FileDisk implements Disk {
     const begunMs = performance.now();
     if (!this.#pace.isQuick || !this.#waiting.mayWait()) {
       writeAll(fd, offset, chunks, (error) => {
-        this.#pace.add(Math.max(0, performance.now() - begunMs - HAND_OVER_MS));
+        this.#pace.add(performance.now() - begunMs);
         finished(error);
       });
       return;

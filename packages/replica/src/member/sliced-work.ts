@@ -1,12 +1,12 @@
 /**
- * Time-slices the long-running work of all members in this process. Slices get a few milliseconds per event loop iteration in total, which
+ * Time-slices the long-running work of all members in this process. Slices get about a millisecond per event loop iteration in total, which
  * bounds the delay for short requests. Scheduling is round-robin across clients, and across each client's tasks.
  */
 import { systemClock } from '../adapters/system.js';
 import { soon } from '../adapters/timers.js';
 
 /** Time budget for slices per event loop iteration, in milliseconds. A write needs about three iterations. */
-const PASS_MS = 2;
+const PASS_MS = 0.5;
 /** Maximum number of requests per event loop iteration that may run their first slice without queueing. */
 const FIRST_SLICES_MAX = 4;
 

@@ -185,14 +185,15 @@ describe('file disk', () => {
       for (; !pace.isQuick; writes += 1) pace.add(0.1);
       return writes;
     };
-    assert.equal(writesUntilQuick(), 3);
+    const atFirst = writesUntilQuick();
+    assert.ok(atFirst > 16 && atFirst < 100, `${atFirst}`);
     for (let n = 0; n < 100; n += 1) pace.add(0.1);
     pace.add(2);
     assert.equal(pace.isQuick, true);
     pace.add(100);
     const afterStall = writesUntilQuick();
     assert.ok(afterStall > 16 && afterStall < 100, `${afterStall}`);
-    for (let n = 0; n < 100; n += 1) pace.add(1.2);
+    for (let n = 0; n < 100; n += 1) pace.add(0.9);
     assert.equal(pace.isQuick, false);
   });
 
