@@ -6,7 +6,7 @@ import * as quorum from './quorum.js';
 import type { ConfigChange, ConfigState, MemberId } from './types.js';
 
 /**
- * Returns the configuration after `change`, which is a simple change or enters or leaves a joint configuration.
+ * Returns the configuration after applying `change`. Handles simple changes as well as entering and leaving a joint configuration.
  * @throws ConfigChangeError if the change does not fit `config`.
  */
 export function applyConfigChange(config: ConfigState, change: ConfigChange): ConfigState {

@@ -80,7 +80,7 @@ export class Core {
   /** Used by a removed leader. Lists the members that have durably recorded the removal as committed. */
   readonly farewellKnown: Set<MemberId> = new Set();
 
-  /** Messages that can be sent at once. */
+  /** Messages that can be sent without waiting for the disk. */
   messages: Message[] = [];
   /** Messages that may be sent only after the state that they acknowledge is durable. */
   messagesAfterPersist: Message[] = [];

@@ -246,7 +246,7 @@ export class Sender implements CallSender {
   pump(): void {
     if (this.#isPumping) return;
     this.#isPumping = true;
-    // sendQueued() puts a call with more to send at the end of `ready`.
+    // If a call still has queued data, sendQueued() appends the call to `ready` again.
     for (let call = this.#ready.first; call !== undefined; call = this.#ready.first) {
       if (this.#windowBytes <= 0 || this.#output.isBlocked) break;
       this.#unready(call);

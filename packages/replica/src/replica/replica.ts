@@ -329,7 +329,7 @@ export class Replica implements NetworkInput {
     return pending > 0 || this.#work.isSweeping || this.#snapshots.isBusy || this.#departure.isAwaited;
   }
 
-  /** Number of upcoming ticks that may be deferred and batched with the following tick. Overdue ticks must run before any frame. */
+  /** Number of ticks that the caller may postpone and run in one batch. The caller must run overdue ticks before calling frame(). */
   get ticksTogether(): number {
     return this.#halted ? 0 : this.#rest.ticksTogether(this.#raft.idleTicks);
   }

@@ -91,7 +91,7 @@ export class Workload {
     this.#throwFault();
   }
 
-  /** Resolves when `count` writes that start after this call were acknowledged. */
+  /** Resolves once `count` new writes have been acknowledged. Ignores writes that started before this call. */
   async waitWrites(count: number, evidence?: () => Promise<string>, timeoutMs?: number): Promise<void> {
     const fromMs = performance.now();
     const isDone = (): boolean => this.#fault !== undefined || this.#writesSince(fromMs) >= count;

@@ -73,7 +73,7 @@ export class SnapshotUnframer {
   /** Parser for the next part, which is #wantedBytes long. */
   #read: (part: Uint8Array) => void = (part) => this.#readPrefix(part);
   #wantedBytes: number = SNAPSHOT_PREFIX_BYTES;
-  /** Buffer for a partly received part. The first #gatheredBytes are filled. */
+  /** Buffer for an incomplete header or block, or for the trailer. The first #gatheredBytes are filled. */
   #gathered: Uint8Array = new Uint8Array(0);
   #gatheredBytes = 0;
   /** Offset of the next part in the stream. */

@@ -10,7 +10,7 @@ import { Pipelines } from './pipelines.js';
 import { PlainConnection, type PlainConnectionOwner } from './plain-connection.js';
 
 export interface ConnectionsOwner extends PlainConnectionOwner {
-  /** Called with each request that node:http reads, after all earlier ones of its connection are answered. */
+  /** Called for each request from node:http, once all earlier requests on the same connection have been answered. */
   onRequest(incoming: IncomingMessage, outgoing: ServerResponse): void;
   /** Called instead of onRequest() when too many requests wait on the connection. */
   onOverflow(incoming: IncomingMessage, outgoing: ServerResponse): void;

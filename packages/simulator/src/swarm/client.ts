@@ -16,7 +16,7 @@ import { TimeLimit } from './time-limit.js';
 /** Maximum one-way latency between client and member, in milliseconds. */
 const CALL_MS_MAX = 2;
 const SWITCH_CHANCE = 0.2;
-/** Size of the revision window for historical reads that accompany puts. The window ends at the last known revision plus 3. */
+/** Number of revisions to choose from when a put also reads its key in the past. The highest is the last known revision plus 3. */
 const LOOK_BACK = 9;
 /** Probability that a client picks a member that considers itself the leader, even if it has been deposed. */
 const LEADER_CHANCE = 0.4;

@@ -208,7 +208,7 @@ const FORGOTTEN_CHANCE = 0.15;
 /** Share of single-founder runs that follow the plan `forgetful-founder`. */
 const FORGETFUL_CHANCE = 0.04;
 
-/** Share of runs that follow a plan in which operators act. */
+/** Share of runs that simulate operator actions, such as a rolling upgrade. */
 const OPERATORS_CHANCE = 0.1;
 /** Share of the remaining runs that follow the plan `torn-write`. These runs need multi-frame writes and are slow. */
 const TORN_CHANCE = 0.05;
