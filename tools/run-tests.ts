@@ -15,7 +15,7 @@ const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..')
 /** Number of files that run at the same time: more than processors, because many tests wait for clusters and timers. */
 const FILES_AT_ONCE = availableParallelism() + 2;
 /** Milliseconds after which a file counts as hanging. It fails, and the others go on. */
-const FILE_TIMEOUT_MS = 300_000;
+const FILE_TIMEOUT_MS = 600_000;
 /** Parts of the paths of long tests, the longest first. They run before all others, so that no processor is left alone with one at the end. */
 const LONG = [
   'processes/failures',

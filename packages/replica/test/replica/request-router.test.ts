@@ -30,7 +30,7 @@ function routerAtLeader(owner: Partial<RequestRouterOwner>): RequestRouter {
     platform: nodePlatform,
     refusal: () => undefined,
     isRemoved: () => false,
-    admit: () => undefined,
+    checkQuota: () => undefined,
     stampMs: () => 0,
     nowTick: () => 0,
     deadlineTick: () => 100,
