@@ -22,6 +22,8 @@ const STATUS = '/etcdserverpb.Maintenance/Status';
 export const POLL_MS = 20;
 const GRPC_PREFIX_BYTES = 5;
 const CALL_TIMEOUT_MS = 1_000;
+const REFUSED_PAUSE_MS = 50;
+const REFUSED_TIMEOUT_MS = 30_000;
 const LEADER_TIMEOUT_MS = 60_000;
 
 /** A member's answer to Status; undefined if the member does not answer. */
@@ -47,6 +49,17 @@ export async function callOnce(origin: string, rpc: string, message: Uint8Array)
   } finally {
     clearTimeout(timer);
     connection.close();
+  }
+}
+
+/** Repeats a call until it is accepted. Both systems refuse changes of members soon after another, and a new Quorate cluster those of users. */
+export async function untilDone(origin: string, rpc: string, message: Uint8Array): Promise<Uint8Array> {
+  const giveUpAt = performance.now() + REFUSED_TIMEOUT_MS;
+  for (;;) {
+    const reply = await callOnce(origin, rpc, message);
+    if (reply !== undefined) return reply;
+    if (performance.now() > giveUpAt) throw new Error(`${rpc} is refused again and again`);
+    await new Promise((resolve) => setTimeout(resolve, REFUSED_PAUSE_MS));
   }
 }
 

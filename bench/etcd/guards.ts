@@ -11,7 +11,7 @@ import {
   AuthUserGrantRoleRequest,
 } from '@quorate/proto';
 import { makeCertificate } from '@quorate/replica/tls';
-import { callOnce } from './cluster.js';
+import { untilDone } from './cluster.js';
 
 export interface Guards {
   /** Whether clients and members connect over TLS. Members also check each other's certificates. */
@@ -55,11 +55,8 @@ const PASSWORD = 'bench';
 
 /** Adds users, enables authentication, and returns the token of a user who may read and write all keys. */
 export async function loginAsNewUser(origin: string): Promise<string> {
-  const call = async (method: string, message: Uint8Array): Promise<Uint8Array> => {
-    const reply = await callOnce(origin, `/etcdserverpb.Auth/${method}`, message);
-    if (reply === undefined) throw new Error(`${method} was refused`);
-    return reply;
-  };
+  const call = (method: string, message: Uint8Array): Promise<Uint8Array> =>
+    untilDone(origin, `/etcdserverpb.Auth/${method}`, message);
   const everything = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0), permType: 'READWRITE' } as const;
   await call('RoleAdd', AuthRoleAddRequest.encode({ name: 'loads' }));
   await call('RoleGrantPermission', AuthRoleGrantPermissionRequest.encode({ name: 'loads', perm: everything }));

@@ -19,15 +19,12 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { MemberAddRequest, MemberRemoveRequest, PutRequest, RangeRequest, RangeResponse } from '@quorate/proto';
-import { callOnce, leaderMember, machine, POLL_MS, requireTools, statusOf, versionOf } from './cluster.js';
+import { callOnce, leaderMember, machine, POLL_MS, requireTools, statusOf, untilDone, versionOf } from './cluster.js';
 import { median } from './report.js';
 import { fillStore, spreadKey } from './rows.js';
 import { SYSTEMS, System, type SystemMember, type SystemName } from './systems.js';
 
 const RESULTS = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', 'results');
-/** Pause before a refused change of the membership is requested again. */
-const REFUSED_PAUSE_MS = 50;
-const CHANGE_TIMEOUT_MS = 30_000;
 /** Most puts that a stopped follower misses. etcd must then send a snapshot: it takes one every 100,000 entries and keeps 5,000 before it. */
 const MISSED_MAX = 100_000;
 
@@ -144,15 +141,6 @@ async function replaceWiped(system: System, last: Uint8Array): Promise<number> {
   await untilDone(origin, '/etcdserverpb.Cluster/MemberAdd', MemberAddRequest.encode({ peerURLs: [member.peerUrl] }));
   member.start('existing');
   return await poll(() => serves(member, last));
-}
-
-/** Repeats a change of the membership until it is accepted: both systems refuse one soon after another. */
-async function untilDone(origin: string, rpc: string, message: Uint8Array): Promise<void> {
-  const giveUpAt = performance.now() + CHANGE_TIMEOUT_MS;
-  while ((await callOnce(origin, rpc, message)) === undefined) {
-    if (performance.now() > giveUpAt) throw new Error(`${rpc} is refused again and again`);
-    await new Promise((resolve) => setTimeout(resolve, REFUSED_PAUSE_MS));
-  }
 }
 
 async function run(name: SystemName): Promise<Figures> {
