@@ -103,3 +103,11 @@ test('wrong options, schemas and JSON are invalid', async () => {
   }
   await value.put({ date: new Date(0), omitted: undefined, empty: {}, none: null });
 });
+
+test('bytes whose memory was transferred are invalid, not empty', async () => {
+  const { kv } = testStore();
+  const gone = new Uint8Array(4);
+  structuredClone(gone, { transfer: [gone.buffer] });
+  await assert.rejects(kv.put('a', gone), INVALID);
+  await assert.rejects(kv.deleteRange({ prefix: gone }), INVALID);
+});

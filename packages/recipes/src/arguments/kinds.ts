@@ -118,13 +118,26 @@ const BYTES = 'a string or a Uint8Array, such as a Buffer';
 /** Returns the bytes without copying them. Encode the request before the caller can change them. */
 export const sharedBytes: Check<Uint8Array> = (name, value) => {
   if (typeof value === 'string') return encoder.encode(value);
-  if (isUint8Array(value)) return value;
+  if (isUint8Array(value)) {
+    if (value.length > 0 || !isDetached(value)) return value;
+    throw invalid(`${name} is a Uint8Array whose memory was transferred; allowed: ${BYTES}`);
+  }
   throw wrong(
     name,
     value,
     typeof value === 'object' ? `${BYTES}; JSON.stringify() makes a string of an object` : BYTES,
   );
 };
+
+/** Whether the array's memory was transferred to another thread. Such an array looks empty, and an empty prefix selects every key. */
+function isDetached(array: Uint8Array): boolean {
+  try {
+    array.values();
+    return false;
+  } catch {
+    return true;
+  }
+}
 
 /** Returns a copy of the bytes, which later changes by the caller do not affect. */
 export const bytes: Check<Uint8Array> = (name, value) => {
