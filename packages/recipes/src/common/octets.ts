@@ -46,7 +46,9 @@ export class TextBytes extends Uint8Array {
 }
 
 function characters(codes: Iterable<number>): string {
-  return Array.from(codes, (code) => String.fromCharCode(code)).join('');
+  let text = '';
+  for (const code of codes) text += String.fromCharCode(code);
+  return text;
 }
 
 const hasBuffer = typeof globalThis.Buffer === 'function';
@@ -60,7 +62,5 @@ export function octets(bytes: Uint8Array | string): Buffer {
 
 /** Converts a key to a string with one character per byte, for use as a Map key. */
 export function idOf(key: Uint8Array): string {
-  let id = '';
-  for (const byte of key) id += String.fromCharCode(byte);
-  return id;
+  return characters(key);
 }

@@ -38,7 +38,7 @@ export class ServicesByCaller {
   readonly #sortedLists = new SortedLists();
   readonly #services = new Map<string, Services>();
   /** Cache of the last lookup: consecutive calls usually come from the same caller. */
-  #last: { readonly caller: Caller; readonly services: Services } | undefined;
+  #last: Services | undefined;
 
   /** `make` creates a full set of services for the given owner. */
   constructor(owner: EtcdOwner, callers: Callers, make: (owner: EtcdOwner) => readonly Served[]) {
@@ -80,10 +80,10 @@ export class ServicesByCaller {
     if (caller === undefined) return this.#nobody;
     if (caller === 'invalid') return etcdFailure('InvalidAuthToken');
     if (caller === 'unchecked') return UNCHECKED;
-    if (this.#last?.caller.user !== caller.user || this.#last.caller.revision !== caller.revision) {
-      this.#last = { caller, services: this.#servicesOf(caller) };
+    if (this.#last?.caller?.user !== caller.user || this.#last.caller.revision !== caller.revision) {
+      this.#last = this.#servicesOf(caller);
     }
-    return this.#last.services;
+    return this.#last;
   }
 
   #servicesOf(caller: Caller): Services {
