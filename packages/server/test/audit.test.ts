@@ -1,4 +1,4 @@
-/** What the audit log says about logins, transactions, watches and its own lost lines. */
+/** The audit log records logins, transactions, watches and its own lost lines. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-/** Who may join a cluster over HTTP. */
+/** These tests check who may join a cluster over HTTP. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { parseConfig } from '../src/config/parse.js';

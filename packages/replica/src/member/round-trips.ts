@@ -12,7 +12,7 @@ import type { HistogramSnapshot } from '../api/api.js';
 import type { PeerAddress } from '../seams/index.js';
 import { doubling, Histogram } from './histogram.js';
 
-/** The same probe interval as in etcd. */
+/** Milliseconds between probes. etcd uses the same interval. */
 const INTERVAL_MS = 4_000;
 const TIMEOUT_MS = 3_000;
 const BOUNDS_SECONDS = doubling(0.0001, 16);

@@ -13,7 +13,7 @@ export interface CopiedUsers {
   readonly roles: number;
   /** Names of the users that the target did not have. */
   readonly added: readonly string[];
-  /** Those of `added` that have no password. */
+  /** Users in `added` that have no password. */
   readonly withoutPassword: readonly string[];
   /** Whether authentication is enabled in the source. */
   readonly isEnabled: boolean;
