@@ -73,10 +73,12 @@ export async function measureRow(
   system: System,
   { origin }: SystemMember,
   seconds: number,
+  lastPerSecond?: number,
 ): Promise<Figures> {
   let cpuSeconds = 0;
   const { perSecond, p50Ms, p99Ms, calls } = await row.run(origin, {
     seconds,
+    lastPerSecond,
     measured: async (load) => {
       const before = system.usage();
       const loaded = await load();

@@ -29,6 +29,8 @@ const FIXED_KEY = utf8('a-fixed-key');
 export interface Effort {
   /** Approximate duration of a measurement, in seconds. */
   readonly seconds: number;
+  /** Rate of this row's previous measurement on the same cluster. If there is one, the row needs no warm-up. */
+  readonly lastPerSecond?: number | undefined;
   /** Runs the measured part of the load, without its warm-up. The caller measures processor time meanwhile, or takes a profile. */
   readonly measured: (load: () => Promise<LoadResult>) => Promise<LoadResult>;
 }
@@ -75,11 +77,12 @@ async function timed(
   origin: string,
   { rpc, message }: Kind,
   shape: Shape,
-  { seconds, measured }: Effort,
+  { seconds, lastPerSecond, measured }: Effort,
 ): Promise<LoadResult> {
   const inFlight = shape.connections * shape.streams;
   const run = (calls: number): Promise<LoadResult> =>
     h2load(origin, rpc, message, { ...shape, calls: Math.max(inFlight * 10, Math.round(calls)) });
+  if (lastPerSecond !== undefined) return await measured(() => run(lastPerSecond * seconds));
   const probe = await run(Math.max(500, inFlight * 4));
   const warm = await run(probe.perSecond * seconds * WARM_UP);
   return await measured(() => run(warm.perSecond * seconds));
@@ -272,18 +275,25 @@ function transactions(origin: string): () => Call {
   };
 }
 
+/** Warms up and measures a load that runs for a given number of seconds. */
+async function warmed(load: (seconds: number) => Promise<LoadResult>, effort: Effort): Promise<LoadResult> {
+  if (effort.lastPerSecond === undefined) await load(effort.seconds * WARM_UP);
+  return await effort.measured(() => load(effort.seconds));
+}
+
+function spread(origin: string, make: Maker, effort: Effort): Promise<LoadResult> {
+  return warmed((seconds) => spreadLoad(origin, make(origin), { ...SOME, durationMs: seconds * 1000 }), effort);
+}
+
 function spreadRow(name: string, make: Maker): Row {
-  const run = async (origin: string, { seconds, measured }: Effort): Promise<LoadResult> => {
-    await spreadLoad(origin, make(origin), { ...SOME, durationMs: seconds * 1000 * WARM_UP });
-    return await measured(() => spreadLoad(origin, make(origin), { ...SOME, durationMs: seconds * 1000 }));
-  };
+  const run = (origin: string, effort: Effort): Promise<LoadResult> => spread(origin, make, effort);
   return { name, phase: 'after the burst', goal: undefined, run };
 }
 
 /** Puts while `watchers` watchers receive every change. */
 function watchedRow(watchers: number): Row {
   const name = `spread: puts with ${watchers} watchers`;
-  const run = async (origin: string, { seconds, measured }: Effort): Promise<LoadResult> => {
+  const run = async (origin: string, effort: Effort): Promise<LoadResult> => {
     const connection = await LoadConnection.open(origin);
     const block = headerBlock(origin, WATCH);
     const createRequest = { key: utf8('key/'), rangeEnd: utf8('key0') };
@@ -301,8 +311,7 @@ function watchedRow(watchers: number): Row {
       }
     });
     try {
-      await spreadLoad(origin, puts(origin), { ...SOME, durationMs: seconds * 1000 * WARM_UP });
-      return await measured(() => spreadLoad(origin, puts(origin), { ...SOME, durationMs: seconds * 1000 }));
+      return await spread(origin, puts, effort);
     } finally {
       connection.close();
     }
@@ -352,10 +361,7 @@ const KEEP_ALIVES: Row = {
   name: `lease keep-alives, ${LEASES} leases`,
   phase: 'after the burst',
   goal: undefined,
-  run: async (origin, { seconds, measured }) => {
-    await keepAlive(origin, seconds * WARM_UP);
-    return await measured(() => keepAlive(origin, seconds));
-  },
+  run: (origin, effort) => warmed((seconds) => keepAlive(origin, seconds), effort),
 };
 
 /**
