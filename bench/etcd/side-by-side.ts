@@ -3,10 +3,13 @@
  *
  *     node bench/dist/etcd/side-by-side.js ../before .                     another built clone, and this one
  *     node bench/dist/etcd/side-by-side.js etcd . etcd+tls .+tls           `+tls`, `+users` or `+tls,users` after a side adds these
+ *     node bench/dist/etcd/side-by-side.js --pairs etcd . etcd+tls .+tls   the second side of each pair as a ratio to the first of that pair
  *     options: [--form short|long] [--rounds 3] [--repeats 3] [--seconds 0.3] [--rows put]
  *
  * The speed of a shared machine changes within a minute by more than most changes do. So the clusters of all sides exist together, and take
- * turns after each measurement, while the others are paused. A ratio is the median of the ratios of neighbouring measurements.
+ * turns after each measurement, while the others are paused. A ratio is the geometric mean of the ratios of neighbouring
+ * measurements, with twice its standard error. Many rounds with `--repeats 1` compare new clusters, as main.ts measures them. Many short
+ * repeats (`--repeats 40 --seconds 0.1`) compare warm clusters, and give the smallest error in a given time.
  */
 import path from 'node:path';
 import { parseArgs } from 'node:util';
@@ -24,6 +27,7 @@ const { values, positionals } = parseArgs({
     repeats: { type: 'string', default: '3' },
     seconds: { type: 'string' },
     rows: { type: 'string', default: '' },
+    pairs: { type: 'boolean', default: false },
   },
 });
 const form = formOf(values.form);
@@ -59,8 +63,10 @@ async function runSide({ label, measured }: Side): Promise<void> {
           passOn();
           return turn;
         });
-        const figures = await measureRow(row, system, await leaderMember(system), seconds);
-        measured.set(row, [...(measured.get(row) ?? []), figures]);
+        const earlier = measured.get(row) ?? [];
+        const lastPerSecond = repeat === 0 ? undefined : earlier.at(-1)?.perSecond;
+        const figures = await measureRow(row, system, await leaderMember(system), seconds, lastPerSecond);
+        measured.set(row, [...earlier, figures]);
       }
     });
   } finally {
@@ -71,8 +77,16 @@ async function runSide({ label, measured }: Side): Promise<void> {
 function cell(own: readonly Figures[], base: readonly Figures[]): string {
   const rate = Math.round(median(own.map(({ perSecond }) => perSecond)));
   const micros = Math.round(median(own.map(({ cpuMicrosPerCall }) => cpuMicrosPerCall)));
-  const ratio = median(own.map(({ perSecond }, at) => perSecond / (base[at] as Figures).perSecond));
-  return `${own === base ? '' : `**${ratio.toFixed(2)}** `}${rate}/s, ${micros} µs`;
+  return `${own === base ? '' : `${ratioOf(own, base)}: `}${rate}/s, ${micros} µs`;
+}
+
+function ratioOf(own: readonly Figures[], base: readonly Figures[]): string {
+  const logs = own.map(({ perSecond }, at) => Math.log(perSecond / (base[at] as Figures).perSecond));
+  const mean = logs.reduce((sum, log) => sum + log) / logs.length;
+  const variance = logs.reduce((sum, log) => sum + (log - mean) ** 2, 0) / Math.max(1, logs.length - 1);
+  const ratio = Math.exp(mean);
+  const error = logs.length > 1 ? ` ± ${(2 * ratio * Math.sqrt(variance / logs.length)).toFixed(2)}` : '';
+  return `**${ratio.toFixed(2)}**${error}`;
 }
 
 await requireTools();
@@ -85,7 +99,8 @@ for (let round = 0; round < Number(values.rounds ?? form.rounds); round++) {
 }
 console.log(`${machine()}. Calls a second, and processor time of all members for a call.\n`);
 console.log(`| load | ${positionals.join(' | ')} |\n|---|${'---|'.repeat(sides.length)}`);
-for (const [row, base] of first.measured) {
-  const cells = sides.map(({ measured }) => cell(measured.get(row) ?? [], base));
+for (const row of first.measured.keys()) {
+  const figures = sides.map(({ measured }) => measured.get(row) ?? []);
+  const cells = figures.map((own, at) => cell(own, figures[values.pairs ? at - (at % 2) : 0] ?? []));
   console.log(`| ${row.name}, ${row.phase} | ${cells.join(' | ')} |`);
 }
