@@ -1,32 +1,33 @@
 /**
- * Lowers V8's optimization threshold to between a quarter and a third of its default.
+ * Makes V8 optimize the server's code earlier, and with less work.
  *
- * The default suits programs whose functions are hot only briefly. Many server functions run only once per event loop turn, so with a
- * single client they take a long time to reach the threshold. During that warm-up, the compiler competes with requests for CPU. See
+ * The defaults suit programs with a few hot loops. A server has hundreds of functions that run once per event loop turn, so with a single
+ * client they take a long time to reach the threshold. During that warm-up, the compiler competes with requests for CPU. See
  * docs/decisions/0011-garbage-collector.md.
  */
 import { setFlagsFromString } from 'node:v8';
 import { isFlagGiven } from './v8-flags.js';
 
-interface Setting {
-  readonly flag: string;
-  readonly value: number;
-}
-
-/** Optimization threshold in Node.js 20, in bytes of bytecode executed per function. V8's default is 67,584. */
-const BY_BYTES: Setting = { flag: '--interrupt-budget', value: 16_384 };
-/** Optimization threshold in Node.js 22 and later, in calls before TurboFan (the top tier) compiles a function. V8's default is 3,000. */
-const BY_CALLS: Setting = { flag: '--invocation-count-for-turbofan', value: 1_000 };
+/** Flags for Node.js 20, whose only optimizing compiler is the expensive TurboFan. */
+const BY_BYTES: readonly string[] = [
+  // Optimization threshold, in bytes of bytecode executed per function. V8's default is 67,584.
+  '--interrupt-budget=8192',
+  // The compiler's time grows with the code that it copies: the first pass of each loop, and callees of up to 460 bytes, 920 in all.
+  '--no-turbo-loop-peeling',
+  '--max-inlined-bytecode-size=200',
+  '--max-inlined-bytecode-size-cumulative=500',
+];
+/** Optimization threshold in Node.js 22 and later, in calls before TurboFan compiles a function. V8's default is 3,000. */
+const BY_CALLS: readonly string[] = ['--invocation-count-for-turbofan=1000'];
 const V8_THAT_COUNTS_CALLS = 12;
 
-/** Returns the flag to set for this V8 version, or undefined if `flags` already contains it. */
-export function earlyOptimization(v8Version: string, flags: readonly string[]): string | undefined {
-  const { flag, value } = Number.parseInt(v8Version, 10) < V8_THAT_COUNTS_CALLS ? BY_BYTES : BY_CALLS;
-  return isFlagGiven(flag, flags) ? undefined : `${flag}=${value}`;
+/** Returns the flags to set for this V8 version, except those that `given` already contains. */
+export function earlyOptimization(v8Version: string, given: readonly string[]): readonly string[] {
+  const flags = Number.parseInt(v8Version, 10) < V8_THAT_COUNTS_CALLS ? BY_BYTES : BY_CALLS;
+  return flags.filter((flag) => !isFlagGiven(flag, given));
 }
 
-/** Lowers V8's optimization threshold for the lifetime of the process. */
+/** Sets the compiler's flags for the lifetime of the process. */
 export function optimizeEarly(): void {
-  const setting = earlyOptimization(process.versions.v8, process.execArgv);
-  if (setting !== undefined) setFlagsFromString(setting);
+  for (const flag of earlyOptimization(process.versions.v8, process.execArgv)) setFlagsFromString(flag);
 }

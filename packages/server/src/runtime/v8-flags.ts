@@ -1,6 +1,14 @@
 /** V8 flags set by the user take precedence over Quorate's. */
 
-/** Whether `given` (process.execArgv) contains `flag`. Pass the flag with its dashes and without a value. */
+/** Whether `given` (process.execArgv) sets `flag`, to any value. */
 export function isFlagGiven(flag: string, given: readonly string[]): boolean {
-  return given.some((argument) => argument.split('=')[0] === flag);
+  return given.some((argument) => nameOf(argument) === nameOf(flag));
+}
+
+/** Drops the value and the negation from a flag. V8 treats `_` as `-`. */
+function nameOf(flag: string): string {
+  return flag
+    .replaceAll('_', '-')
+    .replace(/=.*/, '')
+    .replace(/^--no-/, '--');
 }
