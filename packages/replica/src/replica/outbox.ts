@@ -41,7 +41,7 @@ export class Outbox {
     let sent = 0;
     for (const message of messages) {
       if (mayWait && message.type === 'append' && message.entries.length === 0) this.notices.postpone(message);
-      else if (message.type !== 'heartbeat' || !this.spares.postpone(message, nowTick)) {
+      else if (message.type !== 'heartbeat' || !this.spares.postpone(message, nowTick, this.#owner.turns.isQuiet)) {
         this.send(message);
         sent += 1;
       }

@@ -1,4 +1,4 @@
-/** Reads ask the fastest quorum only, and the other members as soon as that quorum is late. */
+/** Under load, reads ask the fastest quorum only, and the other members as soon as that quorum is late. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { ELECTION_MS, VirtualCluster } from './virtual-cluster.js';
@@ -10,16 +10,18 @@ function quickCluster(size: number): VirtualCluster {
   return cluster;
 }
 
-/** Reads at the leader, and returns the milliseconds until the answer. */
-function read(cluster: VirtualCluster): number {
-  let isDone = false;
-  cluster.theLeader.replica?.read(({ ok }) => {
-    isDone = ok;
-  });
-  return cluster.until(() => isDone);
+/** Sends `together` reads to the leader, and returns the milliseconds until all are answered. */
+function read(cluster: VirtualCluster, together = 2): number {
+  let done = 0;
+  for (let left = together; left > 0; left--) {
+    cluster.theLeader.replica?.read(({ ok }) => {
+      if (ok) done += 1;
+    });
+  }
+  return cluster.until(() => done === together);
 }
 
-/** Number of frames that each follower gets for this many reads. */
+/** Number of frames that each follower gets for this many rounds of reads. */
 function framesOf(t: TestContext, cluster: VirtualCluster, reads: number): number[] {
   const spies = cluster.followers.map(({ replica }) => t.mock.method(replica ?? assert.fail(), 'frame'));
   for (let left = reads; left > 0; left--) read(cluster);
@@ -47,6 +49,16 @@ for (const size of [3, 5]) {
     assert.equal(longestMs, 3);
   });
 }
+
+test('a read that comes alone does not wait for a follower that stands still', () => {
+  const cluster = quickCluster(3);
+  for (const follower of [...cluster.followers, ...cluster.followers]) {
+    for (let left = 20; left > 0; left--) read(cluster, 1);
+    follower.pause();
+    for (let left = 4; left > 0; left--) assert.equal(read(cluster, 1), 1);
+    follower.release();
+  }
+});
 
 test('a leader without a quorum answers no read', () => {
   const cluster = quickCluster(3);

@@ -8,6 +8,8 @@
  *     waiting --(two calls of sendOld(), round confirmed)--> dropped
  *     waiting --(two calls of sendOld(), round still open)--> sent
  *
+ * Under light load no heartbeat is a spare: processors are free then, and the first of two answers comes sooner than a chosen one.
+ *
  * This is safe, because to Raft a spare is a late or lost message. Two kinds of heartbeat are never delayed: the first after a tick, which
  * prevents elections, and any that carries a new commit index.
  */
@@ -53,15 +55,15 @@ export class SpareHeartbeats {
     });
   }
 
-  /** Returns true if the heartbeat was postponed until sendOld(), or false if the caller must send it now. */
-  postpone(message: HeartbeatMessage, tick: number): boolean {
+  /** Returns true if the heartbeat was postponed until sendOld(), or false if the caller must send it now. `isQuiet`: the load is light. */
+  postpone(message: HeartbeatMessage, tick: number, isQuiet: boolean): boolean {
     const { to, commit, readContext } = message;
     const follower = this.#followers.get(to);
     if (follower === undefined) {
       this.#followers.set(to, { tick, commit, spare: undefined, oldRound: 0 });
       return false;
     }
-    const isNeeded = this.#quorum.length === 0 || this.#quorum.includes(to);
+    const isNeeded = isQuiet || this.#quorum.length === 0 || this.#quorum.includes(to);
     const isSpare = !isNeeded && readContext > 0 && follower.tick === tick && follower.commit === commit;
     // The first read after each tick sends heartbeats to all members, to find out which ones currently respond fastest.
     if (readContext > 0) follower.tick = tick;
