@@ -5,7 +5,7 @@
  * The channels `control` and `append` connect immediately and always reconnect. `snapshot` dials when there is something to send, and
  * disconnects when idle.
  *
- * Frames wait in a bounded queue and are written in batches, whenever the socket's buffer has mostly drained. Frames in the queue can still
+ * Frames wait in a bounded queue and are written in batches, whenever the socket's buffer has room. Frames in the queue can still
  * be dropped, those in the socket cannot. When a dial fails, the waiting frames are dropped: Raft resends what matters, and a command must
  * not arrive minutes after its client gave up.
  *
@@ -60,7 +60,6 @@ export class TcpLink {
   #failures = 0;
   /** Versions offered in the last hello. */
   #offer: Versions;
-  #handedOverBytes = 0;
   #sweepsSilent = 0;
   #sweepsIdle = 0;
 
@@ -128,14 +127,19 @@ export class TcpLink {
       if (this.#state === 'open') this.#sweepsSilent = 0;
       else this.#answered(socket, handshake, chunk);
     });
+    socket.on('drain', () => this.flush());
     socket.write(this.#options.hello(offer));
   }
 
-  /** Writes queued frames to the socket, up to handoverBytes. */
+  /** Writes queued frames to the socket, until the socket's buffer has handoverBytes. The socket's `drain` event continues the work. */
   flush(): void {
-    const { handoverBytes } = this.#options.limits;
-    while (this.#state === 'open' && this.#queue.length > 0 && this.#handedOverBytes < handoverBytes) {
-      this.#handOver(handoverBytes - this.#handedOverBytes);
+    const socket = this.#socket;
+    if (this.#state !== 'open' || socket === undefined) return;
+    while (this.#queue.length > 0 && socket.writable) {
+      const roomBytes = this.#options.limits.handoverBytes - socket.writableLength;
+      // A socket promises `drain` only above its own high-water mark, which may be higher than handoverBytes.
+      if (roomBytes <= 0 && socket.writableNeedDrain) return;
+      this.#handOver(socket, roomBytes);
     }
   }
 
@@ -152,13 +156,13 @@ export class TcpLink {
       socket.destroy(new Error(`silent for ${limits.silenceMs} ms`));
       return;
     }
-    const idle = this.#queue.length === 0 && this.#handedOverBytes === 0;
+    const idle = this.#queue.length === 0 && socket.writableLength === 0;
     if (!idle) return;
     if (channel === 'snapshot' && this.#sweepsIdle * limits.keepaliveMs > limits.snapshotIdleMs) {
       this.#rest(socket);
       return;
     }
-    this.#write(socket, [KEEPALIVE_FRAME], FRAME_HEADER_BYTES);
+    socket.write(KEEPALIVE_FRAME);
   }
 
   /** Stops sending. If `graceful` is set, allows up to closeGraceMs to flush buffered data. */
@@ -198,7 +202,6 @@ export class TcpLink {
   #opened(): void {
     forget(this.#timer);
     this.#state = 'open';
-    this.#handedOverBytes = 0;
     this.#sweepsSilent = 1;
     this.#sweepsIdle = 0;
     const { trace, peer, channel } = this.#options;
@@ -275,11 +278,12 @@ export class TcpLink {
     socket.destroySoon();
   }
 
-  #handOver(bytesMax: number): void {
+  /** Writes frames of about `bytesMax`, and at least one frame, with one system call. */
+  #handOver(socket: Socket, bytesMax: number): void {
     const { platform, counters } = this.#options;
     const frames = [];
     let bytes = 0;
-    while (bytes < bytesMax) {
+    while (bytes === 0 || bytes < bytesMax) {
       const frame = this.#queue.shift();
       if (frame === undefined) break;
       frames.push(frame);
@@ -287,24 +291,14 @@ export class TcpLink {
     }
     counters.sentFrames += frames.length;
     counters.sentBytes += bytes;
-    this.#write(this.#socket as Socket, frameBatch(platform, frames), bytes);
-  }
-
-  /** Writes all buffers with one system call. */
-  #write(socket: Socket, buffers: readonly Uint8Array[], bytes: number): void {
-    this.#handedOverBytes += bytes;
-    const last = buffers.length - 1;
-    if (last > 0) socket.cork();
-    for (const [position, buffer] of buffers.entries()) {
-      if (position < last) socket.write(buffer);
-      else
-        socket.write(buffer, (error) => {
-          if (error !== null && error !== undefined) return;
-          if (socket !== this.#socket) return;
-          this.#handedOverBytes -= bytes;
-          this.flush();
-        });
+    const buffers = frameBatch(platform, frames);
+    // Write without a callback, which would cost a tick for each write.
+    if (buffers.length === 1) {
+      socket.write(buffers[0] as Uint8Array);
+      return;
     }
-    if (last > 0) socket.uncork();
+    socket.cork();
+    for (const buffer of buffers) socket.write(buffer);
+    socket.uncork();
   }
 }

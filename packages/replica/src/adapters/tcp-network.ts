@@ -7,7 +7,7 @@
  * tcp-link.ts is an outgoing connection, tcp-inbound.ts an accepted one, tcp-handshake.ts their first messages, and tcp-framing.ts the frames.
  * docs/wire-format.md describes the bytes.
  *
- * Frames sent within one turn leave together: send() queues them, and flush() runs at the end of the turn (nextTick) or earlier.
+ * Frames sent within one turn leave together: send() queues them, and flush() runs in a microtask after the turn, or earlier.
  */
 import type { Server, Socket } from 'node:net';
 import type { Channel, Network, NetworkInput, PeerAddress } from '../seams/network.js';
@@ -21,7 +21,7 @@ import { TcpInbound } from './tcp-inbound.js';
 import { checkTcpLimits, type PeerCounters, peerCounters, TCP_LIMITS, type TcpLimits } from './tcp-limits.js';
 import { TcpLink } from './tcp-link.js';
 import { formatAddress, type HostPort, listenAt, parseAddress, plainTransport, type Transport } from './tcp-sockets.js';
-import { forget, next, repeatedly } from './timers.js';
+import { forget, repeatedly } from './timers.js';
 
 export interface TcpNetworkOptions {
   readonly listenHost: string;
@@ -68,6 +68,9 @@ export interface TcpNetworkStats {
   /** Number of frames dropped before queueing, for example because the recipient is unknown or the frame exceeds frameBytesMax. */
   readonly undeliverableFrames: number;
 }
+
+/** Schedules microtasks, which cost a fraction of process.nextTick(). */
+const RESOLVED = Promise.resolve();
 
 interface Peer {
   readonly address: PeerAddress;
@@ -179,7 +182,7 @@ export class TcpNetwork implements Network {
     }
     const link = peer.links.get(channel) ?? this.#link(peer, channel);
     link.enqueue(chunks);
-    if (this.#dirty.length === 0) next(this.#flushLater);
+    if (this.#dirty.length === 0) void RESOLVED.then(this.#flushLater);
     if (!this.#dirty.includes(link)) this.#dirty.push(link);
   }
 

@@ -121,7 +121,11 @@ export class Replica implements NetworkInput {
       wal: this.#wal,
       send: (message) => this.#outbox.send(message),
       hasHalted: () => this.#halted,
-      written: () => this.#requestTurnIfDue(),
+      written: () => {
+        // The leader waits for the acknowledgement, so send it before the next turn.
+        seams.network.flush();
+        this.#requestTurnIfDue();
+      },
       failed: (error) => this.#halt(error),
     });
     this.#outbox = new Outbox({
