@@ -12,7 +12,10 @@ export const ServingStatus = { unknown: 0, serving: 1, notServing: 2, serviceUnk
 export type ServingStatus = (typeof ServingStatus)[keyof typeof ServingStatus];
 
 /** Called when a call begins. Returns a function that is called with the status when the call ends. */
-export type HealthObserver = (method: HealthMethod, call: Pick<UnaryCall, 'metadata'>) => (status: GrpcStatus) => void;
+export type HealthObserver = (
+  method: HealthMethod,
+  call: Pick<UnaryCall, 'metadata' | 'startedMs'>,
+) => (status: GrpcStatus) => void;
 export type HealthMethod = 'Check' | 'List' | 'Watch';
 
 const ignoreCalls: HealthObserver = () => () => {};

@@ -17,6 +17,8 @@ interface Call {
   readonly peer: string;
   /** Common name in the client's verified certificate, as given to accept(). */
   readonly certificateName: string | undefined;
+  /** Time at which the request's headers arrived, in milliseconds on the clock of `performance.now()`. */
+  readonly startedMs: number;
   /** Milliseconds on the clock of `performance.now()`; Infinity if the client sent no `grpc-timeout`. */
   readonly deadlineMs: number;
   /** True if the call was cancelled before its handler finished. Any messages or status sent afterwards are dropped. */

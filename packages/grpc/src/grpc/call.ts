@@ -60,7 +60,6 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   readonly id: number;
   readonly head: RequestHead;
   readonly deadlineMs: number;
-  /** Start time in milliseconds, truncated to 32 bits so that V8 can store it without a heap allocation. */
   readonly startedMs: number;
   private readonly owner: CallOwner;
 
@@ -124,7 +123,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     this.id = id;
     this.head = head;
     this.deadlineMs = nowMs + head.timeoutMs;
-    this.startedMs = nowMs | 0;
+    this.startedMs = nowMs;
     this.receiveWindow = owner.limits.callWindowBytes;
   }
 

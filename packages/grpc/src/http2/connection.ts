@@ -252,7 +252,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
 
   resetByClient(call: ServerCall): void {
     // Charge only for calls cancelled quickly and before the response was sent, since those waste the server's work.
-    if (!call.isLocalClosed && ((this.#nowMs - call.startedMs) | 0) < CANCEL_FREE_MS) this.#takeCancel();
+    if (!call.isLocalClosed && this.#nowMs - call.startedMs < CANCEL_FREE_MS) this.#takeCancel();
     this.#remove(call, Ending.resetByPeer);
     this.#owner.counters.callsCancelled += 1;
     call.cancel(this.#nowMs + DEADLINE_SLACK_MS >= call.deadlineMs ? 'deadline' : 'client');

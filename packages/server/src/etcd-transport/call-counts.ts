@@ -1,23 +1,9 @@
 /** Counts calls by method and outcome, over both transports, for metrics. Counting costs a few additions and a reading of the clock. */
+import { performance } from 'node:perf_hooks';
 import { GRPC_CODES, type MethodKind } from '@quorate/proto';
 import { CallTimes } from '../etcd/call-times.js';
 import type { WatchTimes } from '../etcd/owner.js';
 import type { Served } from '../etcd/service.js';
-
-let arrivedMs: number | undefined;
-
-function forgetArrival(): void {
-  arrivedMs = undefined;
-}
-
-/** Caches the time for all calls in one chunk of input. Under load, reading the clock is a noticeable part of a call's cost. */
-function arrivalMs(): number {
-  if (arrivedMs === undefined) {
-    arrivedMs = performance.now();
-    process.nextTick(forgetArrival);
-  }
-  return arrivedMs;
-}
 
 export type CountedMethod = Pick<Served['method'], 'path' | 'service' | 'name' | 'kind'>;
 
@@ -43,13 +29,13 @@ export class CallCount {
     this.#versions = versions;
   }
 
-  /** Counts a started call and returns its start time for end(). `clientVersion`: the value of CLIENT_VERSION_HEADER. */
-  begin(clientVersion: string | undefined): number {
+  /** Counts a started call. `clientVersion`: the value of CLIENT_VERSION_HEADER. */
+  begin(clientVersion: string | undefined): void {
     this.started += 1;
     this.#versions.count(clientVersion, this.kind === 'unary');
-    return arrivalMs();
   }
 
+  /** Counts an ended call. `begunMs`: the call's start on the clock of `performance.now()`. */
   end(code: number, begunMs: number): void {
     const known = code < this.ended.length ? code : GRPC_CODES.UNKNOWN;
     this.ended[known] = (this.ended[known] ?? 0) + 1;

@@ -46,8 +46,8 @@ function healthCounts(counts: CallCounts): HealthObserver {
   for (const method of Object.values(HEALTH_METHODS)) counts.of(method);
   return (name, call) => {
     const count = counts.of(HEALTH_METHODS[name]);
-    const begunMs = count.begin(call.metadata.get(CLIENT_VERSION_HEADER));
-    return (status) => count.end(status, begunMs);
+    count.begin(call.metadata.get(CLIENT_VERSION_HEADER));
+    return (status) => count.end(status, call.startedMs);
   };
 }
 

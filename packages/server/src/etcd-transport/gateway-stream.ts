@@ -70,7 +70,8 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     this.#options = options;
     this.#objects = new JsonObjects(options.messageBytesMax, (text) => this.#inbox.push(text));
     this.call = new HttpCall(incoming, outgoing, (failure) => this.end(failure));
-    const begunMs = options.count.begin(this.call.metadata(CLIENT_VERSION_HEADER));
+    const begunMs = performance.now();
+    options.count.begin(this.call.metadata(CLIENT_VERSION_HEADER));
     this.#begunMs = begunMs;
     outgoing.once('close', () => {
       if (!this.#isEnded) options.count.end(GRPC_CODES.CANCELED, begunMs);

@@ -289,7 +289,8 @@ class HttpReply<Response> implements Reply<Response> {
     this.#call = call;
     this.#outgoing = outgoing;
     this.#options = options;
-    this.#begunMs = options.count.begin(call.metadata(CLIENT_VERSION_HEADER));
+    this.#begunMs = performance.now();
+    options.count.begin(call.metadata(CLIENT_VERSION_HEADER));
     outgoing.once('close', () => {
       if (!this.#isAnswered) options.count.end(GRPC_CODES.CANCELED, this.#begunMs);
     });

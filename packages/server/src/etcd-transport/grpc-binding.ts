@@ -139,13 +139,12 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall {
   readonly #call: UnaryCall;
   readonly #codec: Codec<Response>;
   readonly #count: CallCount;
-  readonly #begunMs: number;
 
   constructor(call: UnaryCall, codec: Codec<Response>, count: CallCount) {
     this.#call = call;
     this.#codec = codec;
     this.#count = count;
-    this.#begunMs = count.begin(call.metadata.get(CLIENT_VERSION_HEADER));
+    count.begin(call.metadata.get(CLIENT_VERSION_HEADER));
   }
 
   metadata(name: string): string | undefined {
@@ -203,7 +202,7 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall {
   }
 
   #ends(code: number): void {
-    this.#count.end(code, this.#begunMs);
+    this.#count.end(code, this.#call.startedMs);
   }
 }
 
@@ -219,7 +218,6 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
   readonly #request: Codec<Request>;
   readonly #response: Codec<Response>;
   readonly #count: CallCount;
-  readonly #begunMs: number;
   #receive: (request: Request) => void = () => {};
   #halfClosed: () => void = () => {};
   #isEnded = false;
@@ -230,9 +228,9 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
     this.#request = request;
     this.#response = response;
     this.#count = count;
-    this.#begunMs = count.begin(call.metadata.get(CLIENT_VERSION_HEADER));
+    count.begin(call.metadata.get(CLIENT_VERSION_HEADER));
     context.onEnd(() => {
-      if (!this.#isEnded) count.end(endOf(call) ?? GrpcStatus.cancelled, this.#begunMs);
+      if (!this.#isEnded) count.end(endOf(call) ?? GrpcStatus.cancelled, this.#call.startedMs);
     });
   }
 
@@ -283,7 +281,7 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
   end(failure?: RpcFailure): void {
     if (this.#isEnded || this.#call.isCancelled) return;
     this.#isEnded = true;
-    this.#count.end(failure?.code ?? GrpcStatus.ok, this.#begunMs);
+    this.#count.end(failure?.code ?? GrpcStatus.ok, this.#call.startedMs);
     this.#call.end((failure?.code ?? GrpcStatus.ok) as GrpcStatus, failure?.message, trailersOf(failure));
   }
 

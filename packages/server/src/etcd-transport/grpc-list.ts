@@ -8,6 +8,7 @@ import { GrpcStatus, type UnaryCall } from '@quorate/grpc';
 import { MessageTooLargeError, RangeResponse, TxnResponse } from '@quorate/proto';
 import {
   FEW_STEPS,
+  nodePlatform,
   type RangeWalk,
   SLICE_STEPS,
   slicedWork,
@@ -21,7 +22,7 @@ import { keyValueBytes, writeKeyValue } from './key-value-writer.js';
 const PART_BYTES = 64 * 1024;
 /** Maximum size of a response that is encoded in a single pass. All calls share the buffer, because gRPC copies from it. */
 const SHORT_BYTES_MAX = 256 * 1024;
-const shared = Buffer.allocUnsafeSlow(SHORT_BYTES_MAX);
+const shared = nodePlatform.allocate(SHORT_BYTES_MAX);
 /** Longest message in Protocol Buffers. */
 const MESSAGE_BYTES_MAX = 2 ** 31 - 1;
 
@@ -36,7 +37,7 @@ export class GrpcList {
   readonly #resultBytes: number[];
   /** Pieces that the second pass has not sent yet. */
   #pieces: Piece[] = [];
-  #part: Buffer = shared;
+  #part: Uint8Array = shared;
   #partBytes = 0;
 
   /** `ended` is called once, before the end of the call. */
@@ -100,7 +101,7 @@ export class GrpcList {
       return false;
     }
     for (const each of walks) each.rewind();
-    this.#part = Buffer.allocUnsafeSlow(PART_BYTES);
+    this.#part = nodePlatform.allocate(PART_BYTES);
     this.#call.replyBegin(length);
     slicedWork.add(this.#write, this.#call.peer);
     return false;
@@ -145,7 +146,7 @@ export class GrpcList {
   #add(walk: RangeWalk): number {
     const bytes = keyValueBytes(walk);
     if (bytes > PART_BYTES) {
-      const whole = Buffer.allocUnsafeSlow(bytes);
+      const whole = nodePlatform.allocate(bytes);
       writeKeyValue(whole, 0, walk);
       this.#flush();
       this.#call.replyPart(whole);
@@ -165,7 +166,7 @@ export class GrpcList {
     this.#call.replyPart(this.#part.subarray(0, this.#partBytes));
     this.#partBytes = 0;
     // Allocate a new buffer if gRPC still has the old one queued.
-    if (this.#call.bytesQueued > 0) this.#part = Buffer.allocUnsafeSlow(PART_BYTES);
+    if (this.#call.bytesQueued > 0) this.#part = nodePlatform.allocate(PART_BYTES);
   }
 
   #refuse(error: MessageTooLargeError): void {

@@ -2,7 +2,7 @@
  * Encodes the results of a range as the field `kvs` of a RangeResponse, straight from the store's memory. The generic codec would account
  * for half the time and most of the memory of a large range.
  */
-import { type RangeWalk, varintBytes, writeVarint } from '@quorate/replica/internal';
+import { nodePlatform, type RangeWalk, varintBytes, writeVarint } from '@quorate/replica/internal';
 
 const KVS = 0x12;
 const KEY = 0x0a;
@@ -11,8 +11,6 @@ const MOD_REVISION = 0x18;
 const VERSION = 0x20;
 const VALUE = 0x2a;
 const LEASE = 0x30;
-/** Keys up to this length are copied in a loop, which is faster than Buffer.write() for short strings. */
-const LOOP_CHARS_MAX = 64;
 
 /** Encoded size of the walk's current key-value pair, including its tag and length. */
 export function keyValueBytes(walk: RangeWalk): number {
@@ -30,15 +28,14 @@ function bodyBytes({ key, record, operation }: RangeWalk): number {
 }
 
 /** Writes the walk's current key-value pair, and returns the offset after it. There must be room for keyValueBytes(). */
-export function writeKeyValue(into: Buffer, offset: number, walk: RangeWalk): number {
+export function writeKeyValue(into: Uint8Array, offset: number, walk: RangeWalk): number {
   const { key, record, operation } = walk;
   let at = offset;
   into[at++] = KVS;
   at = writeVarint(into, at, bodyBytes(walk));
   into[at++] = KEY;
   at = writeVarint(into, at, key.length);
-  if (key.length > LOOP_CHARS_MAX) at += into.write(key, at, 'latin1');
-  else for (let index = 0; index < key.length; index++) into[at++] = key.charCodeAt(index);
+  at += nodePlatform.writeLatin1(key, into, at);
   into[at++] = CREATE_REVISION;
   at = writeVarint(into, at, record.createRevision);
   into[at++] = MOD_REVISION;
