@@ -13,7 +13,7 @@
  *
  * Positions never decrease, so all slabs before that of the first entry are free. Large data are not copied.
  */
-import { assert } from './assert.js';
+import { assert, assertionFailed } from './assert.js';
 import type { Entry, EntryType } from './types.js';
 
 const CHUNK_ENTRIES = 256;
@@ -61,7 +61,7 @@ export class PackedEntries {
   }
 
   push({ index, term, type, data }: Entry): void {
-    assert(index === this.#lastIndex + 1, () => `entry ${index} is packed after ${this.#lastIndex}`);
+    if (index !== this.#lastIndex + 1) assertionFailed(`entry ${index} is packed after ${this.#lastIndex}`);
     const at = this.#at(index);
     if (at === 0) this.#chunks.push(this.#freeChunks.pop() ?? new Chunk());
     const chunk = this.#chunks[this.#chunks.length - 1] as Chunk;

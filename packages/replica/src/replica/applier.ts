@@ -65,11 +65,12 @@ export class Applier {
       this.#owner.published();
     }
     requests.applied(entry.index, entry.term, applied?.response);
-    const { events = [] } = applied ?? {};
+    if (applied === undefined) return;
+    const { events } = applied;
     // The revision has jumped, so resynchronise the watchers as if a snapshot had been installed.
-    if (applied?.kind === 'raise-revision') watches.replaced();
-    if (events.length === 0 && applied?.isPartial !== true) return;
-    watches.publish(events, state.store.revision, applied?.isPartial);
+    if (applied.kind === 'raise-revision') watches.replaced();
+    if (events.length === 0 && applied.isPartial !== true) return;
+    watches.publish(events, state.store.revision, applied.isPartial);
     this.#events += events.length;
   }
 

@@ -27,8 +27,8 @@ export class TurnMeter {
   snapshotBytes = 0;
   watchEvents = 0;
   keysSwept = 0;
-  /** Milliseconds spent waiting for the disk. */
-  diskMs = 0;
+  /** Milliseconds spent waiting for the disk. With -0, V8 expects fractions, and keeps its compiled turn loop when the first one comes. */
+  diskMs = -0;
   slowTotal = 0;
   #isRunning = false;
   #quietTurns = 0;

@@ -25,5 +25,10 @@ export class WalError extends Error {
 
 /** Throws for a programmer's error: the caller has broken a rule of the log. Always on. */
 export function assert(condition: boolean, message: string): asserts condition {
-  if (!condition) throw new Error(`assertion failed: ${message}`);
+  if (!condition) assertionFailed(message);
+}
+
+/** Fails an assertion directly. Hot paths use this to build the message only on failure. */
+export function assertionFailed(message: string): never {
+  throw new Error(`assertion failed: ${message}`);
 }

@@ -12,7 +12,7 @@
  */
 import type { Entry, HardState } from '@quorate/raft';
 import type { Clock, Disk, DiskDone, DiskError, Platform } from '../seams/index.js';
-import { assert } from './errors.js';
+import { assert, assertionFailed } from './errors.js';
 import { FRAME_HEADER_BYTES } from './frame.js';
 import { FrameWriter } from './frame-writer.js';
 import type { LogMarks } from './marks.js';
@@ -301,11 +301,11 @@ export class Wal {
   }
 
   #acceptHardState(state: HardState, before: HardState, lastIndex: number): void {
-    assert(state.term >= before.term, `term ${state.term} after ${before.term}`);
-    assert(state.commit >= before.commit, `commit ${state.commit} after ${before.commit}`);
-    assert(state.commit <= lastIndex, `commit ${state.commit} beyond the log's end ${lastIndex}`);
+    if (!(state.term >= before.term)) assertionFailed(`term ${state.term} after ${before.term}`);
+    if (!(state.commit >= before.commit)) assertionFailed(`commit ${state.commit} after ${before.commit}`);
+    if (!(state.commit <= lastIndex)) assertionFailed(`commit ${state.commit} beyond the log's end ${lastIndex}`);
     const sameVote = state.term !== before.term || before.vote === 0 || state.vote === before.vote;
-    assert(sameVote, `vote ${state.vote} after ${before.vote} in term ${state.term}`);
+    if (!sameVote) assertionFailed(`vote ${state.vote} after ${before.vote} in term ${state.term}`);
   }
 
   /** Starts the next write if none is running and something is queued. */
@@ -577,5 +577,5 @@ function refuse({ index, term, data }: Entry, commit: number, lastIndex: number,
   assert(data.length <= ENTRY_DATA_BYTES_MAX, `entry ${index} has ${data.length} bytes`);
   assert(index > commit, `entry ${index} would replace a committed one (commit ${commit})`);
   assert(index <= lastIndex || term >= lastTerm, `entry ${index} of term ${term} after term ${lastTerm}`);
-  throw new Error(`assertion failed: entry ${index} leaves a gap after ${lastIndex}`);
+  return assertionFailed(`entry ${index} leaves a gap after ${lastIndex}`);
 }

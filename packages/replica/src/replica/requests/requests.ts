@@ -12,7 +12,7 @@
  */
 import type { MemberId } from '@quorate/raft';
 import type { Response } from '../../store/index.js';
-import { assert } from '../common/assert.js';
+import { assertionFailed } from '../common/assert.js';
 import { type Failure, failure, noLeader, outcomeUnknown, type Result, success } from '../common/failure.js';
 import { WAITING_REQUESTS_MAX } from '../common/limits.js';
 import { NumberWindow } from '../common/number-window.js';
@@ -102,7 +102,7 @@ export class CommandRequest implements RequestBase, Proposed {
   }
 
   applied(response: Response | undefined): void {
-    assert(response !== undefined, () => 'a store command has a response');
+    if (response === undefined) assertionFailed('a store command has a response');
     this.done(success(response));
   }
 

@@ -22,7 +22,7 @@ import {
   type StoreOptions,
 } from '../../store/index.js';
 import type { EntryRun } from '../../wal/entry-run.js';
-import { assert } from '../common/assert.js';
+import { assertionFailed } from '../common/assert.js';
 import { Directory, decodePublication, PUBLICATION_TAG } from '../members/directory.js';
 import { raisedTo } from './command-version.js';
 import { encodeHead, StateStream } from './state-stream.js';
@@ -90,7 +90,7 @@ export class StateMachine {
     if (this.store.applyPlainPut(data, 0, data.length)) {
       work?.plainPut();
       const response = { kind: 'put', revision: this.store.revision, previous: undefined } as const;
-      return { kind: 'put', response, events: NO_EVENTS };
+      return { kind: 'put', response, events: NO_EVENTS, isPartial: undefined };
     }
     work?.beginCommand();
     const applied = this.#applyDecoded(data);
@@ -146,8 +146,8 @@ export class StateMachine {
   }
 
   #advance(index: number, term: number, config: ConfigState): void {
-    assert(index === this.#index + 1, () => `applying entry ${index} after ${this.#index}`);
-    assert(term >= this.#term, () => `term goes back at entry ${index}`);
+    if (index !== this.#index + 1) assertionFailed(`applying entry ${index} after ${this.#index}`);
+    if (!(term >= this.#term)) assertionFailed(`term goes back at entry ${index}`);
     this.#index = index;
     this.#term = term;
     this.#config = config;
