@@ -5,9 +5,11 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { TlsAcceptor, TlsCredentials } from '@quorate/replica/tls';
+import { TlsAcceptor, TlsCredentials, type TlsOptions } from '@quorate/replica/tls';
 import { formatAddress } from '../src/config/address.js';
 import { checkTlsRelations } from '../src/config/tls-relations.js';
+import { statusAt } from '../src/http-api/member-status.js';
+import { ServerTls } from '../src/tls/server-tls.js';
 import { quorate } from './command-line.js';
 import { run } from './http-servers.js';
 
@@ -51,6 +53,44 @@ test('commands reach a secured member with the folder, or with single files', as
   const stranger = ['--cert', file('client.crt'), '--key', file('client.key'), '--cacert', file('members-ca.crt')];
   assert.match((await status({}, ...stranger)).err, /its certificate is of an unknown CA/);
   assert.match((await status({}, '--cert', file('client.crt'))).err, /--cert and --key need each other/);
+});
+
+/** The certificates of a member, as its server loads them from the folder. */
+async function memberTls(t: TestContext, dir: string, name: string): Promise<ServerTls> {
+  const files = (base: string, ca: string): TlsOptions => ({
+    certFile: path.join(dir, `${base}.crt`),
+    keyFile: path.join(dir, `${base}.key`),
+    caFile: path.join(dir, ca),
+  });
+  const tls = await ServerTls.open(
+    {
+      clients: { ...files(name, 'ca.crt'), namesUsers: true, plain: 'refused' },
+      members: files(`${name}.member`, 'members-ca.crt'),
+    },
+    {
+      dir,
+      hosts: [],
+      isProbe: () => false,
+      listener: { changed: () => {}, refused: () => {} },
+      onExpiry: () => {},
+      onRefused: () => {},
+    },
+  );
+  t.after(() => tls.close());
+  return tls;
+}
+
+test('a member gets the status of another over TLS, and none without TLS or with certificates of another cluster', async (t) => {
+  const [dir, otherDir] = [folder(t), folder(t)];
+  for (const one of [dir, otherDir]) await quorate(['certificates', 'a', 'b', '--dir', one]);
+  const asked = await memberTls(t, dir, 'a');
+  const { server, member } = await run(t, { tls: asked.http ?? assert.fail('the port has no TLS') });
+  const address = formatAddress(await server.listen('localhost:0', asked.offerAt('localhost:0')));
+  const ask = (tls?: ServerTls): ReturnType<typeof statusAt> =>
+    statusAt({ address, security: tls?.calls, timeoutMs: 30_000 });
+  assert.deepEqual((await ask(await memberTls(t, dir, 'b')))?.members, member.members);
+  assert.equal(await ask(), undefined);
+  assert.equal(await ask(await memberTls(t, otherDir, 'b')), undefined);
 });
 
 test('a second run renews certificates, keeps the CAs, and lets nobody else read the keys', async (t) => {
