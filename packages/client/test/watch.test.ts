@@ -1,8 +1,10 @@
 /** Watches and leases of etcd and Quorate, also when members die. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { after, before, describe, test } from 'node:test';
 import { CONDITION_TIMEOUT_MS, waitUntil } from '@quorate/replica/testing';
 import { Client, ClientError, type WatchBatch, type WatchEvent } from '../src/index.js';
+import { TestClock } from './clock.js';
 import { failure } from './failure.js';
 import { type Kind, type Servers, skipOf, startServers } from './servers.js';
 
@@ -87,12 +89,18 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       assert.equal(await client.leases.keepAliveOnce(lease.id), 0);
     });
 
-    test('a lease that somebody else has revoked is reported as lost', async () => {
-      const lease = await client.leases.grant(3);
+    test('a lease that somebody else has revoked is reported as lost', async (t) => {
+      const clock = new TestClock(t);
+      const holder = new Client({ endpoints: servers.endpoints });
       const other = new Client({ endpoints: servers.endpoints });
+      const lease = await holder.leases.grant(3);
       await other.leases.revoke(lease.id);
       await other.close();
-      await waitUntil(() => lease.signal.aborted, 'the lease is lost');
+      const lost = once(lease.signal, 'abort');
+      // Half of the lease's time passes: a renewal is due, and the lease cannot expire at the holder.
+      clock.pass(1_500);
+      await lost;
+      await holder.close();
       assert.ok(lease.signal.reason instanceof ClientError);
       assert.equal(lease.signal.reason.etcdName, 'LeaseNotFound');
     });

@@ -85,12 +85,18 @@ describe("a connection's life", () => {
     await closed;
   });
 
-  it('ends the remaining calls after the grace period', async () => {
+  it('ends the remaining calls after the grace period', async (t) => {
     server = await startEchoServer();
     client = await RawClient.connect(server.port);
     client.send(headers(1, requestFields('Hold')), data(1, message('')));
     await until(() => server.held.length === 1);
-    await server.grpc.close(20);
+    t.mock.timers.enable({ apis: ['setTimeout'] });
+    const closed = server.grpc.close(60_000);
+    t.mock.timers.tick(59_999);
+    assert.equal(server.events.length, 0);
+    t.mock.timers.tick(1);
+    t.mock.timers.reset();
+    await closed;
     assert.equal(await client.outcome(1), '200 14 server is stopping');
     assert.deepEqual(server.events, ['cancel stopping']);
     await client.closed();
