@@ -25,7 +25,7 @@ import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { gzipSync } from 'node:zlib';
+import { constants, gzipSync } from 'node:zlib';
 
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
 /** Id of the image's user, as in deploy/Dockerfile. Kubernetes can check only numbers to exclude root. */
@@ -35,6 +35,8 @@ const ARCHITECTURES: Readonly<Record<string, string>> = { x64: 'amd64' };
 const PROGRAMS = ['quorate', 'quorate-etcd'] as const;
 /** Libraries that glibc before 2.34 loads to look up hosts. ldd does not list them. */
 const LOOKUP_LIBRARIES = ['libnss_files.so.2', 'libnss_dns.so.2', 'libresolv.so.2'];
+/** `--fast` makes a larger archive in a third of the time, for tests. */
+const COMPRESSION = process.argv.includes('--fast') ? { level: constants.Z_BEST_SPEED } : {};
 
 interface Manifest {
   readonly version: string;
@@ -174,7 +176,7 @@ const TYPE = 'application/vnd.oci.image';
 function writeLayout(layout: string, layers: readonly Layer[], manifest: Manifest): void {
   mkdirSync(path.join(layout, 'blobs', 'sha256'), { recursive: true });
   const packed = layers.map(({ folder, owner }) => pack(folder, owner));
-  const blobs = packed.map((archive) => addBlob(layout, gzipSync(archive)));
+  const blobs = packed.map((archive) => addBlob(layout, gzipSync(archive, COMPRESSION)));
   const platform = { architecture: ARCHITECTURES[process.arch] ?? process.arch, os: 'linux' };
   const config = addBlob(layout, {
     created: '1970-01-01T00:00:00Z',

@@ -36,7 +36,7 @@ describe('the image', { skip: process.platform !== 'linux' && 'it is made on Lin
   const layout = (): string => path.join(folder, 'layout');
   before(async () => {
     folder = mkdtempSync(path.join(tmpdir(), 'quorate-image-test-'));
-    archive = (await new Tool(process.execPath).run(path.join(ROOT, 'tools', 'dist', 'image.js'))).trim();
+    archive = (await new Tool(process.execPath).run(path.join(ROOT, 'tools', 'dist', 'image.js'), '--fast')).trim();
     await new Tool('mkdir').run(layout());
     await new Tool('tar').run('-xf', archive, '-C', layout());
   });
@@ -87,6 +87,8 @@ describe('the image', { skip: process.platform !== 'linux' && 'it is made on Lin
 
   it('runs as its user in its own root folder', async (t) => {
     if (process.getuid?.() !== 0) return t.skip('chroot is for root');
+    const chroot = toolFor(t, 'chroot');
+    if (chroot === undefined) return;
     const root = path.join(folder, 'root');
     await new Tool('mkdir').run(root);
     const images = JSON.parse(readFileSync(path.join(layout(), 'manifest.json'), 'utf8')) as readonly {
@@ -95,7 +97,7 @@ describe('the image', { skip: process.platform !== 'linux' && 'it is made on Lin
     for (const layer of images[0]?.Layers ?? [])
       await new Tool('tar').run('-xzf', path.join(layout(), layer), '-C', root);
     const { User: user, Entrypoint: entrypoint } = config().config;
-    const said = await new Tool('chroot').run(`--userspec=${user}`, root, ...entrypoint, '--version');
+    const said = await chroot.run(`--userspec=${user}`, root, ...entrypoint, '--version');
     assert.match(said, /^\d+\.\d+\.\d+\n$/);
   });
 });

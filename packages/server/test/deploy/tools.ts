@@ -9,9 +9,11 @@ import { promisify } from 'node:util';
 export const ROOT: string = fileURLToPath(new URL('../../../../..', import.meta.url));
 export const DEPLOY: string = path.join(ROOT, 'deploy');
 
-/** Where tools/install-test-tools.sh puts them, besides the PATH. */
+/** The PATH, the folders of root's programs, which a PATH may lack, and those that tools/install-test-tools.sh fills. */
 const FOLDERS: readonly string[] = [
   ...(process.env['PATH'] ?? '').split(path.delimiter),
+  '/usr/sbin',
+  '/sbin',
   path.join(ROOT, 'node_modules', '.tools', 'conda', 'bin'),
   path.join(ROOT, 'node_modules', '.tools', 'python', 'bin'),
 ];
