@@ -9,7 +9,9 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   symlinkSync,
+  utimesSync,
   writeFileSync,
 } from 'node:fs';
 import { builtinModules, createRequire } from 'node:module';
@@ -64,6 +66,20 @@ function linkModules(to: string): void {
   }
 }
 
+/**
+ * Gives the clone's settings the age of the originals, where both are equal. The compiler compares sources by their content, but
+ * compiles everything again after settings that are newer than its output.
+ */
+async function ageSettings(clone: string): Promise<void> {
+  const listed = await run('git', ['ls-files', '*tsconfig*.json', '*package.json'], clone);
+  for (const name of listed.trim().split('\n')) {
+    const [original, copy] = [path.join(ROOT, name), path.join(clone, name)];
+    if (!existsSync(original) || !readFileSync(original).equals(readFileSync(copy))) continue;
+    const { atime, mtime } = statSync(original);
+    utimesSync(copy, atime, mtime);
+  }
+}
+
 /** Returns a fresh clone, to notice files that are missing from the repository. Without a repository, the sources themselves. */
 async function sources(): Promise<string> {
   if (!existsSync(path.join(ROOT, '.git'))) return ROOT;
@@ -78,6 +94,7 @@ async function sources(): Promise<string> {
       filter: (source) => path.basename(source) !== 'test',
     });
   }
+  await ageSettings(clone);
   return clone;
 }
 
@@ -160,31 +177,50 @@ test('quorate dev prints lines that work as they are, and leaves nothing behind'
   );
 });
 
-/** TypeScript 5, which `attw` brings along: the present compiler no longer knows the resolution `node10`. */
-function formerCompiler(): string {
+/** The part of TypeScript 5's interface that is used here. */
+interface FormerCompiler {
+  parseCommandLine(words: readonly string[]): { readonly options: object; readonly errors: readonly object[] };
+  createProgram(files: readonly string[], options: object): { getSourceFiles(): { readonly fileName: string }[] };
+  getPreEmitDiagnostics(program: object, file: object): readonly object[];
+  createCompilerHost(options: object): object;
+  formatDiagnostics(diagnostics: readonly object[], host: object): string;
+}
+
+/**
+ * Returns the errors that TypeScript 5 finds in a program and in the installed packages. `attw` brings this compiler along.
+ * The declarations of JavaScript and Node.js are not checked: they would take most of the time.
+ */
+function errorsOfFormerCompiler(file: string, words: readonly string[]): string {
   const checks = createRequire(path.join(ROOT, 'node_modules', '@arethetypeswrong', 'core', 'package.json'));
-  return path.join(path.dirname(checks.resolve('typescript')), '..', 'bin', 'tsc');
+  const compiler = checks('typescript') as FormerCompiler;
+  const { options, errors } = compiler.parseCommandLine(words);
+  const whole = compiler.createProgram([file], options);
+  const own = whole.getSourceFiles().filter(({ fileName }) => fileName.includes(path.basename(folder)));
+  assert.ok(own.some(({ fileName }) => fileName.includes('/node_modules/quorate/')));
+  const found = own.flatMap((source) => compiler.getPreEmitDiagnostics(whole, source));
+  return compiler.formatDiagnostics([...errors, ...found], compiler.createCompilerHost(options));
 }
 
 test('programs with every recipe compile, and those with a mistake do not', async () => {
   const at = path.join(folder, 'user');
-  const types = path.join(ROOT, 'node_modules', '@types');
-  cpSync(path.join(ROOT, 'packages', 'recipes', 'test', 'typed', 'programs.ts'), path.join(at, 'programs.ts'));
-  for (const [compiler, module, resolution] of [
-    [[linked(ROOT, 'tsc')], 'nodenext', 'nodenext'],
-    [[linked(ROOT, 'tsc')], 'esnext', 'bundler'],
-    [[process.execPath, formerCompiler()], 'commonjs', 'node10'],
+  const file = path.join(at, 'programs.ts');
+  cpSync(path.join(ROOT, 'packages', 'recipes', 'test', 'typed', 'programs.ts'), file);
+  const types = ['--typeRoots', path.join(ROOT, 'node_modules', '@types'), '--types', 'node', '--skipDefaultLibCheck'];
+  // `tsc --init` sets esModuleInterop, and dependencies need that option.
+  const options = ['--noEmit', '--strict', '--target', 'es2022', '--esModuleInterop', ...types];
+  for (const [module, resolution] of [
+    ['nodenext', 'nodenext'],
+    ['esnext', 'bundler'],
   ] as const) {
-    const options = ['--noEmit', '--strict', '--target', 'es2022', '--typeRoots', types, '--types', 'node'];
-    // `tsc --init` sets the first of these, and dependencies need it.
-    const ways = ['--esModuleInterop', '--module', module, '--moduleResolution', resolution];
-    const [command, ...before] = compiler;
+    const words = [...options, '--module', module, '--moduleResolution', resolution, 'programs.ts'];
     // The compiler prints its errors to standard output.
-    const shown = await run(command, [...before, ...options, ...ways, 'programs.ts'], at).catch((error: unknown) =>
+    const shown = await run(linked(ROOT, 'tsc'), words, at).catch((error: unknown) =>
       String((error as { readonly stdout?: string }).stdout),
     );
     assert.equal(shown, '', resolution);
   }
+  // The present compiler no longer knows the resolution `node10`.
+  assert.equal(errorsOfFormerCompiler(file, [...options, '--module', 'commonjs', '--moduleResolution', 'node10']), '');
 });
 
 test('the archive is accepted by the checks that its users would run', async () => {

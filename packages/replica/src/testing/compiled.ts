@@ -15,6 +15,7 @@ export function compiled(file: string): string {
     const compilerOptions = {
       strict: true,
       noEmit: true,
+      skipDefaultLibCheck: true,
       target: 'es2023',
       module: 'nodenext',
       types: ['node'],
