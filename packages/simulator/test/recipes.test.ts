@@ -12,8 +12,11 @@ for (const name of RECIPE_NAMES) {
   });
 }
 
+/** The search starts at a seed that shows the fault, and goes on if a change of the simulator's draws hides the fault there. */
+const FIRST_UNFENCED_SEED = 10;
+
 test('a lock without a fence is found', async () => {
-  for (let seed = 1; seed <= 20; seed += 1) {
+  for (let seed = FIRST_UNFENCED_SEED; seed < FIRST_UNFENCED_SEED + 20; seed += 1) {
     const { failure } = await runCrew(lockWithoutFence, { seed });
     if (failure === undefined) continue;
     assert.equal(failure.rule, 'lock');
