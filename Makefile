@@ -2,6 +2,7 @@
 SHELL := /bin/bash
 NPM_STAMP := node_modules/.quorate-installed
 MANIFESTS := package.json package-lock.json $(wildcard packages/*/package.json)
+BIN := node_modules/.bin
 SERVE := node packages/server/dist/programs/quorate.js serve
 
 .PHONY: help cluster run1 run2 run3 run-test test clients check format build package image simulate calls bench bench-etcd mutants clean
@@ -32,15 +33,15 @@ clients: build ## etcd's clients for Go, Java and Python with certificates and p
 	@CLIENTS=1 node tools/dist/run-tests.js foreign/clients
 
 check: build ## formatting, lint and the repository's own rules
-	@npx --no-install biome ci --colors=off .
-	@npx --no-install oxlint --type-aware --deny-warnings
+	@$(BIN)/biome ci --colors=off .
+	@$(BIN)/oxlint --type-aware --deny-warnings
 	@node tools/dist/check.js
 
 format: $(NPM_STAMP) ## format every file
-	@npx --no-install biome check --write .
+	@$(BIN)/biome check --write .
 
 build: $(NPM_STAMP) ## compile everything that changed
-	@npx --no-install tsc -b
+	@$(BIN)/tsc -b
 	@node tools/dist/bundle.js
 
 package: build ## make the archive that `npm install` takes, and print its path
