@@ -1,7 +1,7 @@
 /**
  * Runs all tests. The last line counts them: `N passed, N failed`.
  *
- * A compiled test file runs in its own process, or in one for its folder (`SHARED`). Arguments select files whose path
+ * A compiled test file runs in its own process, or with others of its folder (`SHARED`). Arguments select files whose path
  * contains one of them: `node tools/dist/run-tests.js wal http`.
  */
 import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -18,33 +18,66 @@ const FILES_AT_ONCE = availableParallelism() + 2;
 const FILE_TIMEOUT_MS = 600_000;
 /** Parts of the paths of long tests, the longest first. They run before all others, so that no processor is left alone with one at the end. */
 const LONG = [
-  'processes/failures',
-  'installed',
-  'every-call',
-  '/foreign/',
   '/processes/',
-  '/deploy/',
   'simulator/',
+  'installed',
+  '/foreign/',
+  'every-call',
+  'server/dist/test/etcd/',
   'migrat',
-  'static-cluster',
   'snapshot-command',
+  'server/dist/test/cli',
+  'recipes/',
+  'static-cluster',
   'replica/dist/test/member',
   'client/',
-  'recipes/',
+  '/deploy/',
+  '/adapters/',
+  '/store/',
 ];
 
-/** Folders whose tests leave the process as it was. One process for each folder loads the code once, which saves a tenth of all processor time. */
-const SHARED = [
-  'packages/simulator/dist/test',
-  'packages/proto/dist/test',
-  'packages/raft/dist/test',
-  'packages/replica/dist/test/replica',
-  'packages/replica/dist/test/store',
-  'packages/replica/dist/test/wal',
-  'packages/replica/dist/test/watch',
-  'packages/replica/dist/test/wire',
-  'packages/server/dist/test/etcd',
-].map((folder) => path.join(ROOT, folder));
+/**
+ * Number of processes that share the test files of a folder. Most files take longer to load the code than to test it.
+ * Folders whose tests wait a lot get several processes.
+ */
+const SHARED: Readonly<Record<string, number>> = {
+  'packages/client/dist/test': 1,
+  'packages/grpc/dist/test': 1,
+  'packages/proto/dist/test': 1,
+  'packages/raft/dist/test': 1,
+  'packages/recipes/dist/test': 1,
+  'packages/replica/dist/test': 2,
+  'packages/replica/dist/test/adapters': 1,
+  'packages/replica/dist/test/replica': 1,
+  'packages/replica/dist/test/store': 1,
+  'packages/replica/dist/test/testing': 1,
+  'packages/replica/dist/test/wal': 1,
+  'packages/replica/dist/test/watch': 1,
+  'packages/replica/dist/test/wire': 1,
+  'packages/server/dist/test': 2,
+  'packages/server/dist/test/etcd': 1,
+  'packages/server/dist/test/foreign': 2,
+  'packages/server/dist/test/processes': 2,
+  'packages/simulator/dist/test': 1,
+};
+
+/** Files of shared folders that get a process of their own. */
+const ALONE = [
+  // These count the sockets, warnings or memory of the whole process.
+  'packages/client/dist/test/connection',
+  'packages/grpc/dist/test/abuse',
+  'packages/replica/dist/test/arguments',
+  // These replace timers or functions of Node.js, which the members and clients of other files still use.
+  'packages/client/dist/test/lease-terms',
+  'packages/client/dist/test/watch',
+  'packages/replica/dist/test/adapters/other-systems',
+  'packages/replica/dist/test/hung-disk',
+  'packages/replica/dist/test/process',
+  // These are long enough to fill a process.
+  'packages/server/dist/test/every-call',
+  'packages/server/dist/test/foreign/clients',
+  'packages/server/dist/test/installed',
+].map((name) => path.join(ROOT, `${name}.test.js`));
 
 function testFiles(folder: string): string[] {
   return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
@@ -77,22 +110,32 @@ function processorTimes(): readonly [idleMs: number, allMs: number] {
   return [idleMs, allMs];
 }
 
-/** Replaces the files of each shared folder by one file that imports them. */
-function together(files: readonly string[], scratch: string): string[] {
-  const groups = SHARED.map((folder) => files.filter((file) => path.dirname(file) === folder)).filter(
-    (group) => group.length > 1,
-  );
-  const importers = groups.map((group) => {
-    const name = path.relative(ROOT, path.dirname(group[0] ?? '')).replaceAll(path.sep, '-');
-    const importer = path.join(scratch, `${name}.test.mjs`);
-    writeFileSync(
-      importer,
-      group.map((file) => `await import(${JSON.stringify(pathToFileURL(file).href)});\n`).join(''),
-    );
-    return importer;
-  });
-  const grouped = new Set(groups.flat());
-  return [...importers, ...files.filter((file) => !grouped.has(file))];
+/** Deals the files out to processes. The processes keep the order of their first files. */
+function groupsOf(files: readonly string[]): string[][] {
+  const groups = new Map<string, string[]>();
+  const dealt = new Map<string, number>();
+  for (const file of files) {
+    const folder = path.relative(ROOT, path.dirname(file)).replaceAll(path.sep, '/');
+    const processes = SHARED[folder];
+    let key = file;
+    if (processes !== undefined && !ALONE.includes(file)) {
+      const count = dealt.get(folder) ?? 0;
+      dealt.set(folder, count + 1);
+      key = `${folder} ${count % processes}`;
+    }
+    groups.set(key, [...(groups.get(key) ?? []), file]);
+  }
+  return [...groups.values()];
+}
+
+/** Returns a file that runs all files of the group. Static imports load them all before the first test starts. */
+function entryOf(group: readonly string[], scratch: string): string {
+  const [first = ''] = group;
+  if (group.length === 1) return first;
+  const name = path.relative(ROOT, first).replaceAll(path.sep, '-');
+  const entry = path.join(scratch, name.replace(/\.test\.js$/, '-and-others.test.mjs'));
+  writeFileSync(entry, group.map((file) => `import ${JSON.stringify(pathToFileURL(file).href)};\n`).join(''));
+  return entry;
 }
 
 const wanted = process.argv.slice(2);
@@ -110,6 +153,8 @@ const { NODE_EXTRA_CA_CERTS: certificates } = process.env;
 if (certificates !== undefined) process.env['INSTALLER_CA_CERTS'] = certificates;
 delete process.env['NODE_EXTRA_CA_CERTS'];
 
+if (process.env['CI'] !== 'true') process.env['QUORATE_FEWER_ROUNDS'] ??= 'true';
+
 const [idleBeforeMs, allBeforeMs] = processorTimes();
 let passed = 0;
 let failed = 0;
@@ -117,7 +162,8 @@ let skipped = 0;
 
 const scratch = mkdtempSync(path.join(tmpdir(), 'quorate-tests-'));
 process.once('exit', () => rmSync(scratch, { recursive: true, force: true }));
-const stream = run({ files: together(files, scratch), concurrency: FILES_AT_ONCE, timeout: FILE_TIMEOUT_MS });
+const entries = groupsOf(files).map((group) => entryOf(group, scratch));
+const stream = run({ files: entries, concurrency: FILES_AT_ONCE, timeout: FILE_TIMEOUT_MS });
 stream.on('test:pass', (data) => {
   if (data.details.type === 'suite') return;
   if (data.skip !== undefined && data.skip !== false) skipped += 1;

@@ -7,12 +7,14 @@
  *
  * A failure names its seed; SEED=<n> runs only that one.
  */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { rounds } from '@quorate/replica/testing';
 import type { ConfigChange, MemberId, RaftConfig, SingleChange } from '../src/index.js';
 import { Cluster, type TestMember } from '../src/testing/index.js';
 
-const RUNS = 300;
+const RUNS = rounds(300);
 const STEPS = 3_000;
 const MEMBERS_MAX = 7;
 const FIRST_SEED = 1;

@@ -1,12 +1,15 @@
 /**
- * Seeds that nobody has run before, for QUORATE_FRESH_SECONDS (default 5) of each kind; `make simulate` runs longer. The test's name
- * contains the first seed, which QUORATE_FRESH_SEED sets. A failure ends with the command that replays the run.
+ * Seeds that nobody has run before, for QUORATE_FRESH_SECONDS (default 5, or 2 with fewer rounds) of each kind; `make simulate` runs
+ * longer. The test's name contains the first seed, which QUORATE_FRESH_SEED sets.
+ * A failure ends with the command that replays the run.
  */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { rounds } from '@quorate/replica/testing';
 import { main } from '../src/cli/main.js';
 
-const SECONDS = Number(process.env['QUORATE_FRESH_SECONDS'] ?? 5);
+const SECONDS = Number(process.env['QUORATE_FRESH_SECONDS'] ?? rounds(5));
 /** Above the fixed seeds of the other tests. */
 const FIRST_SEED = Number(process.env['QUORATE_FRESH_SEED'] ?? 1_000_000 + (Date.now() % 1_000_000_000));
 

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import * as fc from 'fast-check';
 import type { Replica } from '../../src/replica/replica.js';
+import { rounds } from '../../src/testing/rounds.js';
 import { VirtualCluster, type VirtualMember } from './virtual-cluster.js';
 
 const TTL_SECONDS = 2;
@@ -126,7 +127,7 @@ describe('cluster time', () => {
         const follower = new Follower(seed);
         for (const taken of steps) follower.take(taken);
       }),
-      { numRuns: 100 },
+      { numRuns: rounds(100) },
     );
   });
 });

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { type Command, historyScan, type KeyRange, Store, type StoreEvent } from '../../src/store/index.js';
+import { rounds } from '../../src/testing/rounds.js';
 import { comparable, showEvent } from '../../src/testing/store-model.js';
 import { ALL, apply, bytes, del, hashOf, load, platform, put, range, serialise, sweepAll, txn } from './support.js';
 
@@ -201,7 +202,7 @@ test('[K1] [K2] a large deletion looks like the deletion of each key, to command
       for (const step of steps) run.step(step);
       run.finish();
     }),
-    { numRuns: Number(process.env['STORE_PROPERTY_RUNS'] ?? 60) },
+    { numRuns: Number(process.env['STORE_PROPERTY_RUNS'] ?? rounds(60)) },
   );
 });
 

@@ -16,6 +16,7 @@ import {
   type StoreEvent,
 } from '../../src/store/index.js';
 import { CHANGE_BYTES } from '../../src/store/revision-index.js';
+import { rounds } from '../../src/testing/rounds.js';
 import { comparable, type ModelEvent, StoreModel, showEvent, showModelEvent } from '../../src/testing/store-model.js';
 import { anyCommand, anyRange, anyRangeOperation } from './arbitraries.js';
 import { ALL, hashOf, load, platform, range, serialise, sweepAll, text } from './support.js';
@@ -282,7 +283,7 @@ test('[K1] [K2] [K3] [K4] [K5] the store behaves as the model through random com
       for (const step of steps) run.step(step);
       run.finish();
     }),
-    { numRuns: Number(process.env['STORE_PROPERTY_RUNS'] ?? 300) },
+    { numRuns: Number(process.env['STORE_PROPERTY_RUNS'] ?? rounds(300)) },
   );
 });
 

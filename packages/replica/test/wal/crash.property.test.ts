@@ -7,6 +7,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Entry, HardState } from '@quorate/raft';
 import * as fc from 'fast-check';
+import { rounds } from '../../src/testing/rounds.js';
 import type { LogPosition, Wal, WalBatch } from '../../src/wal/wal.js';
 import { hardState, makeBatch, ORIGIN, type Recovered, recover, show, World } from './support.js';
 
@@ -282,5 +283,5 @@ test('[D1] after any crash, recovery restores a state no older than the last ack
       member.finish();
     },
   );
-  fc.assert(property, { numRuns: 400, examples: [SNAPSHOT_BEYOND_A_BARE_SEGMENT] });
+  fc.assert(property, { numRuns: rounds(400), examples: [SNAPSHOT_BEYOND_A_BARE_SEGMENT] });
 });

@@ -9,6 +9,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { type Command, type KeyRange, Store, type StoreEvent, type StoreOptions } from '../../src/store/index.js';
+import { rounds } from '../../src/testing/rounds.js';
 import {
   type WatchEvent,
   type Watcher,
@@ -422,7 +423,7 @@ test('every watcher receives exactly the filtered history from its start, or lea
       for (const step of steps) world.run(step);
       world.finish();
     }),
-    { numRuns: 400, includeErrorInReport: true },
+    { numRuns: rounds(400), includeErrorInReport: true },
   );
 });
 
