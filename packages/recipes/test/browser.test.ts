@@ -9,9 +9,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { EtcdServers } from '@quorate/replica/testing';
+import { EtcdServers, QUORATE_ETCD } from '@quorate/replica/testing';
 import { rolldown } from 'rolldown';
-import { QUORATE } from './stores.js';
 
 const ENTRY = fileURLToPath(new URL('../../../server/dist/programs/browser.js', import.meta.url));
 const skip = spawnSync('chromium', ['--version']).status !== 0 && 'there is no chromium on PATH';
@@ -67,7 +66,7 @@ test('a page in Chromium uses the store', { skip }, async () => {
   });
   await new Promise<void>((resolve) => pages.listen(0, 'localhost', resolve));
   const origin = `http://localhost:${(pages.address() as AddressInfo).port}`;
-  const servers = await EtcdServers.start({ command: QUORATE, flags: { cors: origin } });
+  const servers = await EtcdServers.start({ command: QUORATE_ETCD, flags: { cors: origin } });
   endpoint = servers.endpoints[0] ?? '';
   const profile = mkdtempSync(path.join(tmpdir(), 'quorate-chromium-'));
   const flags = ['--headless', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking'];

@@ -1,4 +1,5 @@
 /** Cases in which the recipes once did harm: names beside each other, lost leases, repeated writes, wrong clocks. */
+
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,8 +8,9 @@ import { test } from 'node:test';
 import { op, when } from '@quorate/recipes';
 import { open } from '@quorate/replica';
 import { testStore } from '@quorate/replica/test-store';
+import { QUORATE_ETCD } from '@quorate/replica/testing';
 import { z } from 'zod';
-import { openClients, QUORATE } from './stores.js';
+import { openClients } from './stores.js';
 
 function wait({ signal }: { readonly signal: AbortSignal }): Promise<void> {
   return new Promise((resolve) => signal.addEventListener('abort', () => resolve(), { once: true }));
@@ -321,7 +323,7 @@ test('a long error does not end a worker, and a full store only holds it up', as
 });
 
 test('a refused lock leaves no lease, and too large requests are not repeated', async () => {
-  const opened = await openClients(QUORATE);
+  const opened = await openClients(QUORATE_ETCD);
   const { store } = opened;
   try {
     const name = 'x'.repeat(3_000_000);

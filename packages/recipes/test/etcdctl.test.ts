@@ -1,8 +1,10 @@
 /** Locks and elections are shared with programs that use etcd's package `concurrency`, such as etcdctl. */
+
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { test } from 'node:test';
-import { openClients, QUORATE } from './stores.js';
+import { QUORATE_ETCD } from '@quorate/replica/testing';
+import { openClients } from './stores.js';
 
 const hasEtcdctl = spawnSync('etcdctl', ['version']).status === 0;
 const skip = !hasEtcdctl && process.env['CI'] !== 'true' && 'etcdctl is not installed (tools/install-test-tools.sh)';
@@ -14,7 +16,7 @@ async function lineOf(child: ChildProcess): Promise<string> {
 }
 
 test('etcdctl and this package wait for each other', { skip }, async () => {
-  const opened = await openClients(QUORATE);
+  const opened = await openClients(QUORATE_ETCD);
   const { store, endpoints } = opened;
   const etcdctl = (...words: readonly string[]): ChildProcess => {
     const env = { ...process.env, ETCDCTL_API: '3' };

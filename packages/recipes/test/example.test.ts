@@ -6,14 +6,10 @@ import path from 'node:path';
 import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { connect } from '@quorate/client';
-import { EtcdServers, freePorts, waitUntil } from '@quorate/replica/testing';
+import { EtcdServers, freePorts, QUORATE_ETCD, waitUntil } from '@quorate/replica/testing';
 import { userFolder } from './user-folder.js';
 
 const EXAMPLE = fileURLToPath(new URL('../../../../examples/together.mjs', import.meta.url));
-const QUORATE = [
-  process.execPath,
-  fileURLToPath(new URL('../../../server/dist/programs/quorate-etcd.js', import.meta.url)),
-];
 
 /** Processes of the example, and what they print. */
 class Together {
@@ -99,7 +95,7 @@ test('three processes with a member each', async () => {
 });
 
 test('two processes over the network, which see a change of the settings', async () => {
-  const servers = await EtcdServers.start({ command: QUORATE });
+  const servers = await EtcdServers.start({ command: QUORATE_ETCD });
   const together = new Together({ STORE: servers.endpoints.join(',') });
   running.push(together);
   try {

@@ -1,15 +1,13 @@
 /** The stores that the common interface is tested on: a member in this process, clients of Quorate and etcd, and the store for tests. */
-import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { connect } from '@quorate/client';
 import { connect as connectFromBrowser } from '@quorate/client/browser';
 import type { Store } from '@quorate/recipes';
 import { open } from '@quorate/replica';
 import { testStore } from '@quorate/replica/test-store';
-import { EtcdServers } from '@quorate/replica/testing';
+import { EtcdServers, QUORATE_ETCD, skipWithoutEtcd } from '@quorate/replica/testing';
 
 export interface Opened {
   readonly store: Store;
@@ -23,12 +21,6 @@ export interface StoreKind {
   readonly skip: string | false;
   open(): Promise<Opened>;
 }
-
-export const QUORATE: readonly string[] = [
-  process.execPath,
-  fileURLToPath(new URL('../../../server/dist/programs/quorate-etcd.js', import.meta.url)),
-];
-const hasEtcd = spawnSync('etcd', ['--version']).status === 0;
 
 async function openMember(): Promise<Opened> {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-store-'));
@@ -55,7 +47,7 @@ export async function openClients(
 
 /** The client of browsers uses nothing that Node.js does not have, too. */
 async function openBrowserClients(): Promise<Opened> {
-  const servers = await EtcdServers.start({ command: QUORATE });
+  const servers = await EtcdServers.start({ command: QUORATE_ETCD });
   const addresses = servers.endpoints.map((endpoint) => `http://${endpoint}`);
   const [store, other] = [await connectFromBrowser(addresses), await connectFromBrowser(addresses.join(','))];
   const close = async (): Promise<void> => {
@@ -67,11 +59,11 @@ async function openBrowserClients(): Promise<Opened> {
 
 export const STORES: readonly StoreKind[] = [
   { name: 'a member in this process', skip: false, open: openMember },
-  { name: 'a client of Quorate', skip: false, open: () => openClients(QUORATE) },
+  { name: 'a client of Quorate', skip: false, open: () => openClients(QUORATE_ETCD) },
   { name: "a browser's client of Quorate", skip: false, open: openBrowserClients },
   {
     name: 'a client of etcd',
-    skip: !hasEtcd && process.env['CI'] !== 'true' && 'etcd is not installed (tools/install-test-tools.sh)',
+    skip: skipWithoutEtcd(),
     open: () => openClients(['etcd']),
   },
   {

@@ -5,10 +5,13 @@
 import { test } from 'node:test';
 import { callEverything, summaryOf } from './every-call/run.js';
 
+const IS_LONG = process.env['CI'] === 'true';
 const OPTIONS = {
   callsMax: Number.POSITIVE_INFINITY,
-  secondsMax: process.env['CI'] === 'true' ? 60 : 5,
+  secondsMax: IS_LONG ? 60 : 5,
   callsAtATime: 800,
+  // Members that live for seconds would spend much of their time on source maps and in V8's optimizing compiler.
+  ...(!IS_LONG && { nodeFlags: ['--no-opt'] }),
 };
 const SEED = Number(process.env['QUORATE_CALLS_SEED'] ?? Date.now() % 1_000_000_000);
 

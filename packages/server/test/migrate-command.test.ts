@@ -1,17 +1,13 @@
 /** `quorate migrate`: a real etcd moves into Quorate while it is written to. */
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
 import { after, describe, test } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
-import { CONDITION_TIMEOUT_MS, EtcdServers, waitUntil } from '@quorate/replica/testing';
+import { CONDITION_TIMEOUT_MS, EtcdServers, QUORATE_ETCD, skipWithoutEtcd, waitUntil } from '@quorate/replica/testing';
 import { Migration, type MigrationOptions, type Progress } from '../src/migrate/migration.js';
 import { MARK_KEY } from '../src/migrate/target.js';
 
-const QUORATE_ETCD = [process.execPath, fileURLToPath(new URL('../programs/quorate-etcd.js', import.meta.url))];
-const hasEtcd = process.env['CI'] === 'true' || spawnSync('etcd', ['--version']).status === 0;
-const skip = hasEtcd ? false : 'etcd is not installed (tools/install-test-tools.sh)';
+const skip = skipWithoutEtcd();
 
 interface Scene {
   readonly source: Client;

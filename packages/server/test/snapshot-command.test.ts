@@ -20,13 +20,11 @@ import { after, before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Client } from '@quorate/client';
-import { EtcdServers } from '@quorate/replica/testing';
+import { EtcdServers, QUORATE_ETCD, skipWithoutEtcd } from '@quorate/replica/testing';
 import { runCli } from '../src/index.js';
 
 const QUORATE = fileURLToPath(new URL('../programs/quorate.js', import.meta.url));
-const QUORATE_ETCD = [process.execPath, fileURLToPath(new URL('../programs/quorate-etcd.js', import.meta.url))];
 const CI = process.env['CI'] === 'true';
-const etcdSkip = CI || spawnSync('etcd', ['--version']).status === 0 ? false : 'etcd is not installed';
 const etcdctlSkip = CI || spawnSync('etcdctl', ['version']).status === 0 ? false : 'etcdctl is not installed';
 
 interface Run {
@@ -150,7 +148,7 @@ describe('quorate snapshot', () => {
     assert.equal(existsSync(path.join(folder, 'never')), false);
   });
 
-  test('recognizes a file of etcd, and points to migrate', { skip: etcdSkip }, async () => {
+  test('recognizes a file of etcd, and points to migrate', { skip: skipWithoutEtcd() }, async () => {
     const etcd = await EtcdServers.start({ command: ['etcd'] });
     try {
       const file = path.join(folder, 'etcd.db');

@@ -1,5 +1,6 @@
 /** Clusters of real processes, and clients for them. */
 export { CONDITION_TIMEOUT_MS, type ConditionOptions, ConditionTimeout, waitUntil } from './conditions.js';
+export { QUORATE_ETCD, SHORT_LIVED_NODE, skipWithoutEtcd } from './etcd-programs.js';
 export { type EtcdFlags, EtcdServers, type EtcdServersOptions } from './etcd-servers.js';
 export { freePorts } from './free-ports.js';
 export { hasWritten, historyLines, type Operation, type OperationKind, type OperationOutcome } from './history.js';

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { scryptSync } from 'node:crypto';
 import type { TestContext } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { EtcdServers, freePorts, TestCa } from '@quorate/replica/testing';
@@ -12,8 +11,6 @@ import { type CallerName, LEASE, LOCK_LEASE, TOKEN_CALLERS, type TokenCaller } f
 import type { RunningEtcd } from './support.js';
 
 const AUTH = SERVICES['etcdserverpb.Auth'];
-const PROGRAM = fileURLToPath(new URL('../../programs/quorate-etcd.js', import.meta.url));
-export const QUORATE_ETCD: readonly string[] = [process.execPath, PROGRAM];
 export const PASSWORD = 'correct horse battery';
 /** A hash states its own cost. With the lowest one, logins take no time. */
 export const CHEAP_HASH: string = `scrypt$1$1$1$$${scryptSync(PASSWORD, '', 32, { N: 2, r: 1, p: 1 }).toString('base64')}`;

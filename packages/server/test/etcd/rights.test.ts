@@ -1,10 +1,12 @@
 /** Every call by every kind of caller, over gRPC, the JSON gateway and the key API, as rights-table.ts describes it. */
+
 import assert from 'node:assert/strict';
 import { describe, it, test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
 import { directDoor, type ServedDoor, UserDoor } from '@quorate/replica';
+import { QUORATE_ETCD } from '@quorate/replica/testing';
 import { rightOf } from '../../src/etcd/rights.js';
-import { type DoorsByCaller, doorsOf, guard, PASSWORD, QUORATE_ETCD, startWithCertificates } from './guarded-server.js';
+import { type DoorsByCaller, doorsOf, guard, PASSWORD, startWithCertificates } from './guarded-server.js';
 import { LEASE, ROWS, refusalOf, type TokenCaller } from './rights-table.js';
 import { bytes, Conversation, call, refuses, runEtcd, Watching } from './support.js';
 

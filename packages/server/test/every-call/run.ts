@@ -24,6 +24,8 @@ export interface RunOptions {
   readonly secondsMax: number;
   /** Number of calls that each member makes before the results are compared with the model. Default: 3,000. */
   readonly callsAtATime?: number;
+  /** Flags of the members' Node.js. Default: source maps for stack traces. */
+  readonly nodeFlags?: readonly string[];
   readonly progress?: (line: string) => void;
 }
 
@@ -79,7 +81,12 @@ class Run {
   static async start(options: RunOptions): Promise<Run> {
     const cluster = await ProcessCluster.create({
       size: 3,
-      command: () => [process.execPath, '--enable-source-maps', MEMBER_PROGRAM, ORDERS_FILE],
+      command: () => [
+        process.execPath,
+        ...(options.nodeFlags ?? ['--enable-source-maps']),
+        MEMBER_PROGRAM,
+        ORDERS_FILE,
+      ],
       env: { SERVICE_RAFT_TIMEOUT: '5s', QUORATE_LOG_LEVEL: 'warn' },
     });
     const orders: Orders = {

@@ -10,9 +10,9 @@ import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { Client } from '@quorate/client';
-import { EtcdServers } from '@quorate/replica/testing';
+import { EtcdServers, QUORATE_ETCD } from '@quorate/replica/testing';
 import { Etcd3 } from 'etcd3';
-import { PASSWORD, QUORATE_ETCD, startWithCertificates, startWithPasswords } from '../etcd/guarded-server.js';
+import { PASSWORD, startWithCertificates, startWithPasswords } from '../etcd/guarded-server.js';
 import { ROWS, type Row } from '../etcd/rights-table.js';
 import { newEtcdTool, optionalTool } from './support/tools.js';
 

@@ -3,15 +3,12 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, it } from 'node:test';
-import { fileURLToPath } from 'node:url';
-import { EtcdServers, freePorts, httpCall, ProcessMember, waitUntil } from '@quorate/replica/testing';
+import { EtcdServers, freePorts, httpCall, ProcessMember, QUORATE_ETCD, waitUntil } from '@quorate/replica/testing';
 import { expectStatus, membersOf, statusOf } from './support.js';
-
-const COMMAND = [process.execPath, fileURLToPath(new URL('../../programs/quorate-etcd.js', import.meta.url))];
 
 async function withMembers(members: number, scenario: (servers: EtcdServers) => Promise<void>): Promise<void> {
   const flags = { 'log-format': 'console', 'heartbeat-interval': '50', 'election-timeout': '400' };
-  const servers = await EtcdServers.create({ command: COMMAND, members, flags });
+  const servers = await EtcdServers.create({ command: QUORATE_ETCD, members, flags });
   try {
     await scenario(servers);
   } finally {
@@ -80,7 +77,7 @@ describe('quorate-etcd', () => {
         address,
         peerAddress,
         dataFolder,
-        command: COMMAND,
+        command: QUORATE_ETCD,
         workingFolder: folder,
         env,
       });

@@ -5,11 +5,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { networkInterfaces, tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { fileURLToPath } from 'node:url';
-import { freePorts, ProcessMember } from '@quorate/replica/testing';
+import { freePorts, ProcessMember, QUORATE_ETCD } from '@quorate/replica/testing';
 import { serveCommand } from './support.js';
-
-const QUORATE_ETCD = fileURLToPath(new URL('../../programs/quorate-etcd.js', import.meta.url));
 
 /** Runs the command behind it in namespaces after that preparation. */
 function within(namespaces: string, prepare: string): readonly string[] {
@@ -63,7 +60,7 @@ describe('a member listens', () => {
       'initial-advertise-peer-urls': peer,
       'initial-cluster': `a=${peer}`,
     }).map(([flag, value]) => `--${flag}=${value}`);
-    const command = [...twoAddresses, process.execPath, QUORATE_ETCD, ...flags];
+    const command = [...twoAddresses, ...QUORATE_ETCD, ...flags];
     const both = start('a', clientPort, command, { HOSTS: path.join(folder, 'hosts') });
     await both.waitReady();
     for (const host of ['127.0.0.1', '[::1]']) {

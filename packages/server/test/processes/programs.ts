@@ -9,8 +9,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
-import { ProcessCluster, type ProcessMember } from '@quorate/replica/testing';
-import { SHORT_LIVED_NODE } from './support.js';
+import { ProcessCluster, type ProcessMember, SHORT_LIVED_NODE } from '@quorate/replica/testing';
 
 /** Tests run from dist, fixtures are not copied there. */
 const PACKAGE = fileURLToPath(new URL('../../..', import.meta.url));

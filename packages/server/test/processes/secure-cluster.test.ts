@@ -7,15 +7,13 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type ConnectionOptions, connect } from 'node:tls';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Client } from '@quorate/client';
-import { EtcdServers, freePorts, ProcessMember, TestCa, waitUntil } from '@quorate/replica/testing';
+import { EtcdServers, freePorts, ProcessMember, QUORATE_ETCD, TestCa, waitUntil } from '@quorate/replica/testing';
 import { Etcd3 } from 'etcd3';
 import { quorate } from '../command-line.js';
 import { serveCommand } from './support.js';
 
-const COMMAND = [process.execPath, fileURLToPath(new URL('../../programs/quorate-etcd.js', import.meta.url))];
 const CALLS = 6;
 const CLIENTS = 2;
 
@@ -34,7 +32,7 @@ test('clients with certificates are served without a failure while the members g
   const [ca, memberCa] = [new TestCa(t), new TestCa(t, 'CA of members')];
   const [server, member] = [ca.issue('server', 'server'), memberCa.issue('member', 'server')];
   const servers = await EtcdServers.create({
-    command: COMMAND,
+    command: QUORATE_ETCD,
     members: 2,
     scheme: 'https',
     peerScheme: 'https',

@@ -9,6 +9,7 @@ import {
   ProcessCluster,
   type ProcessClusterOptions,
   type ProcessMember,
+  SHORT_LIVED_NODE,
   Workload,
   type WorkloadOptions,
 } from '@quorate/replica/testing';
@@ -20,9 +21,6 @@ const QUORATE = fileURLToPath(new URL('../../programs/quorate.js', import.meta.u
 const WRITES = 30;
 /** A light load on few keys: clients still meet on each key, and the members keep the processor for their own work. */
 const LOAD = { keys: 10, thinkMs: 15 } as const;
-
-/** Node.js for members that live for seconds under a light load: V8's optimizing compiler would take a third of their processor time. */
-export const SHORT_LIVED_NODE = [process.execPath, '--no-opt'] as const;
 
 export function serveCommand(): string[] {
   return [process.execPath, QUORATE, 'serve'];

@@ -1,12 +1,10 @@
 /** Members of Quorate with TLS and users, for clients of other people. */
 import type { TestContext } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import { Client, type ClientStore, connect } from '@quorate/client';
-import { type EtcdFlags, EtcdServers, type Issued, TestCa } from '@quorate/replica/testing';
+import { type EtcdFlags, EtcdServers, type Issued, QUORATE_ETCD, TestCa } from '@quorate/replica/testing';
 
 /** `ETCD=<path of etcd>` runs the same tests with that etcd. */
 const { ETCD = '' } = process.env;
-const QUORATE_ETCD = [process.execPath, fileURLToPath(new URL('../../../programs/quorate-etcd.js', import.meta.url))];
 const COMMAND = ETCD === '' ? QUORATE_ETCD : [ETCD];
 const START_MS = 30_000;
 export const PASSWORD = 'battery-staple';

@@ -1,15 +1,14 @@
 /** Members of a real etcd and of Quorate, started with the same flags. */
 import { readFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
 import { SERVICES, type StatusResponse } from '@quorate/proto';
-import { type EtcdFlags, EtcdServers, type ProcessMember, waitUntil } from '@quorate/replica/testing';
+import { type EtcdFlags, EtcdServers, type ProcessMember, QUORATE_ETCD, waitUntil } from '@quorate/replica/testing';
 import { GrpcClient } from './grpc-client.js';
 
 export type SystemName = 'etcd' | 'quorate';
 
 const COMMANDS: Readonly<Record<SystemName, readonly string[]>> = {
   etcd: ['etcd'],
-  quorate: [process.execPath, fileURLToPath(new URL('../../../programs/quorate-etcd.js', import.meta.url))],
+  quorate: QUORATE_ETCD,
 };
 const READY_TIMEOUT_MS = 60_000;
 const LOG_LINES = 20;
