@@ -10,6 +10,7 @@ import path from 'node:path';
 import { run } from 'node:test';
 import { spec } from 'node:test/reporters';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { precompile } from './precompile.js';
 
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
 /** Number of files that run at the same time: more than processors, because many tests wait for clusters and timers. */
@@ -153,8 +154,6 @@ const { NODE_EXTRA_CA_CERTS: certificates } = process.env;
 if (certificates !== undefined) process.env['INSTALLER_CA_CERTS'] = certificates;
 delete process.env['NODE_EXTRA_CA_CERTS'];
 
-if (process.env['CI'] !== 'true') process.env['QUORATE_FEWER_ROUNDS'] ??= 'true';
-
 const [idleBeforeMs, allBeforeMs] = processorTimes();
 let passed = 0;
 let failed = 0;
@@ -162,6 +161,12 @@ let skipped = 0;
 
 const scratch = mkdtempSync(path.join(tmpdir(), 'quorate-tests-'));
 process.once('exit', () => rmSync(scratch, { recursive: true, force: true }));
+// Continuous integration makes all rounds, and starts every member from the programs as they are shipped.
+if (process.env['CI'] !== 'true') {
+  process.env['FEWER_ROUNDS'] ??= 'true';
+  await precompile(scratch);
+  process.env['PRECOMPILED_PROGRAMS'] = scratch;
+}
 const entries = groupsOf(files).map((group) => entryOf(group, scratch));
 const stream = run({ files: entries, concurrency: FILES_AT_ONCE, timeout: FILE_TIMEOUT_MS });
 stream.on('test:pass', (data) => {

@@ -16,6 +16,6 @@ export {
 export { type ContractCluster, type ContractMember, networkContract, type ReceivedFrame } from './network-contract.js';
 export * from './processes.js';
 export { randomContract } from './random-contract.js';
-export { HAS_FEWER_ROUNDS, rounds } from './rounds.js';
+export { rounds } from './rounds.js';
 export { comparable, type ModelEvent, type ModelValue, StoreModel, showEvent, showModelEvent } from './store-model.js';
 export { type Issued, TestCa } from './test-ca.js';

@@ -1,8 +1,8 @@
 /**
- * Length of tests with random inputs. tools/run-tests.ts sets QUORATE_FEWER_ROUNDS outside of continuous integration. A file that
+ * Length of tests with random inputs. tools/run-tests.ts sets FEWER_ROUNDS outside of continuous integration. A file that
  * runs by itself, as for a mutant, makes all rounds.
  */
-export const HAS_FEWER_ROUNDS: boolean = process.env['QUORATE_FEWER_ROUNDS'] === 'true';
+const HAS_FEWER_ROUNDS = process.env['FEWER_ROUNDS'] === 'true';
 
 const FEWER_SHARE = 1 / 3;
 

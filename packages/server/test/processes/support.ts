@@ -9,7 +9,7 @@ import {
   ProcessCluster,
   type ProcessClusterOptions,
   type ProcessMember,
-  SHORT_LIVED_NODE,
+  shortLived,
   Workload,
   type WorkloadOptions,
 } from '@quorate/replica/testing';
@@ -27,7 +27,7 @@ export function serveCommand(): string[] {
 }
 
 export function shortLivedCommand(): string[] {
-  return [...SHORT_LIVED_NODE, QUORATE, 'serve'];
+  return [...shortLived('quorate'), 'serve'];
 }
 
 export function startCluster(

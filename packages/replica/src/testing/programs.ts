@@ -1,0 +1,26 @@
+/** The programs that tests start as members: Quorate's and etcd. */
+import { spawnSync } from 'node:child_process';
+import path from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+/** Node.js for members that live for seconds. V8's optimizing compiler would take a third of their processor time. */
+export const SHORT_LIVED_NODE: readonly string[] = [process.execPath, '--no-opt'];
+
+const PROGRAMS = fileURLToPath(new URL('../../../../server/dist/programs', import.meta.url));
+
+/** Returns the command of a short-lived program. tools/run-tests.ts may have precompiled the programs, which then start faster. */
+export function shortLived(name: 'quorate' | 'quorate-etcd'): readonly string[] {
+  const { PRECOMPILED_PROGRAMS: folder } = process.env;
+  if (folder === undefined) return [...SHORT_LIVED_NODE, path.join(PROGRAMS, `${name}.js`)];
+  return [process.execPath, path.join(folder, `${name}.cjs`)];
+}
+
+export const QUORATE_ETCD: readonly string[] = shortLived('quorate-etcd');
+
+let hasEtcd: boolean | undefined;
+
+/** Returns node:test's `skip` for a test that needs etcd. Continuous integration skips nothing: there the test fails without etcd. */
+export function skipWithoutEtcd(): string | false {
+  hasEtcd ??= process.env['CI'] === 'true' || spawnSync('etcd', ['--version']).status === 0;
+  return !hasEtcd && 'etcd is not installed (tools/install-test-tools.sh)';
+}

@@ -1,0 +1,72 @@
+/**
+ * Prepares `quorate` and `quorate-etcd` for tests that start hundreds of members. Such a member spends almost half of its processor time
+ * on finding and compiling modules, and Node.js 20 keeps no compiled code.
+ *
+ * The bundled programs and their dependencies become one script, which V8 compiles once. The folder then has a launcher `NAME.cjs` for each
+ * program.
+ */
+import { writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { setFlagsFromString } from 'node:v8';
+import { Script } from 'node:vm';
+import { rolldown } from 'rolldown';
+
+const PROGRAMS = fileURLToPath(new URL('../../packages/server/dist/programs/', import.meta.url));
+const NAMES = ['quorate', 'quorate-etcd'];
+
+function fileOf(name: string): string {
+  return path.join(PROGRAMS, `${name}.js`);
+}
+
+/** Moves the statements of a program into a function, because a script cannot await at its top level. */
+function withoutTopLevelAwait(program: string): string {
+  const lines = program.split('\n').filter((line) => !/^(?:#!|export \{\};)/.test(line));
+  const imports = lines.filter((line) => line.startsWith('import '));
+  const statements = lines.filter((line) => !imports.includes(line));
+  return [...imports, '(async () => {', ...statements, '})();'].join('\n');
+}
+
+/** Returns the source of a function that runs the program with the given name. */
+async function scriptOf(folder: string): Promise<string> {
+  const input = path.join(folder, 'choice.mjs');
+  const choices = NAMES.map((name) => `if (PROGRAM === '${name}') import(${JSON.stringify(fileOf(name))});\n`);
+  writeFileSync(input, choices.join(''));
+  const transform = (code: string, id: string): string | undefined =>
+    NAMES.some((name) => fileOf(name) === id) ? withoutTopLevelAwait(code) : undefined;
+  const build = await rolldown({ input, platform: 'node', plugins: [{ name: 'scripts', transform }] });
+  const { output } = await build.generate({
+    format: 'cjs',
+    codeSplitting: false,
+    comments: false,
+    dynamicImportInCjs: false,
+  });
+  await build.close();
+  return `(function (PROGRAM, require, __filename, __dirname) {${output[0].code}\n})`;
+}
+
+/** Compiles all functions at once. The flag is restored first, because V8 refuses code that was saved under other flags. */
+function compile(source: string): Buffer {
+  setFlagsFromString('--no-lazy');
+  const script = new Script(source, { filename: 'programs.js' });
+  setFlagsFromString('--lazy');
+  return script.createCachedData();
+}
+
+function launcherOf(name: string): string {
+  return `const { readFileSync } = require('node:fs');
+const { Script } = require('node:vm');
+const cachedData = readFileSync(__dirname + '/programs.cache');
+const script = new Script(readFileSync(__dirname + '/programs.js', 'utf8'), { filename: 'programs.js', cachedData });
+script.runInThisContext()('${name}', require, ${JSON.stringify(fileOf(name))}, ${JSON.stringify(PROGRAMS)});
+// The flag comes after the imports: once a flag has changed, Node.js compiles each built-in module again.
+setImmediate(() => require('node:v8').setFlagsFromString('--no-opt'));
+`;
+}
+
+export async function precompile(folder: string): Promise<void> {
+  const source = await scriptOf(folder);
+  writeFileSync(path.join(folder, 'programs.js'), source);
+  writeFileSync(path.join(folder, 'programs.cache'), compile(source));
+  for (const name of NAMES) writeFileSync(path.join(folder, `${name}.cjs`), launcherOf(name));
+}
