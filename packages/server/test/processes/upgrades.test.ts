@@ -20,8 +20,13 @@ describe('a cluster of two releases', () => {
     programs?.remove();
   });
 
-  async function restart(member: ProcessMember, release: Release, workload: Workload): Promise<void> {
-    await member.kill('SIGKILL');
+  async function restart(
+    member: ProcessMember,
+    release: Release,
+    workload: Workload,
+    signal: NodeJS.Signals,
+  ): Promise<void> {
+    await member.kill(signal);
     await writesGoOn(cluster, workload);
     programs.use(member, release);
     member.start();
@@ -33,10 +38,11 @@ describe('a cluster of two releases', () => {
     const [one, two, three] = cluster.members as [ProcessMember, ProcessMember, ProcessMember];
     await underLoad(cluster, async (workload) => {
       for (const release of ['first', 'present'] as const) {
-        await restart(two, release, workload);
+        // After a kill of the first release, the present one waits ten seconds for the folder. The founder below covers that case.
+        await restart(two, release, workload, release === 'first' ? 'SIGKILL' : 'SIGTERM');
         assert.equal((await statusOf(three)).clusterVersion, 1);
       }
-      await restart(one, 'present', workload);
+      await restart(one, 'present', workload, 'SIGKILL');
       for (const member of cluster.members) {
         await cluster.waitFor(
           async () => (await statusOf(member)).clusterVersion === 3,
