@@ -13,28 +13,32 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { precompile } from './precompile.js';
 
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
-/** Number of files that run at the same time: more than processors, because many tests wait for clusters and timers. */
-const FILES_AT_ONCE = availableParallelism() + 2;
+/** Number of test processes that run at the same time: more than processors, because many tests wait for clusters and timers. */
+const FILES_AT_ONCE = availableParallelism() + 3;
 /** Milliseconds after which a file counts as hanging. It fails, and the others go on. */
 const FILE_TIMEOUT_MS = 600_000;
-/** Parts of the paths of long tests, the longest first. They run before all others, so that no processor is left alone with one at the end. */
+/**
+ * Parts of the paths of long tests, in the order in which they start. Tests that wait a lot come first, beside some that compute.
+ * Short ones that only compute come last, so that no processor is idle at the end.
+ */
 const LONG = [
   '/processes/',
   'simulator/',
   'installed',
-  '/foreign/',
-  'every-call',
-  'server/dist/test/etcd/',
-  'migrat',
-  'snapshot-command',
-  'server/dist/test/cli',
-  'recipes/',
   'static-cluster',
-  'replica/dist/test/member',
+  'every-call',
+  'migrat',
+  '/foreign/',
+  'recipes/',
   'client/',
-  '/deploy/',
+  'server/dist/test/etcd/',
+  'deploy/chart',
   '/adapters/',
+  'replica/dist/test/member',
+  'hung-disk',
+  '/deploy/',
   '/store/',
+  'test/replica/',
 ];
 
 /**
@@ -64,17 +68,17 @@ const SHARED: Readonly<Record<string, number>> = {
 
 /** Files of shared folders that get a process of their own. */
 const ALONE = [
-  // These count the sockets, warnings or memory of the whole process.
+  // These files count the sockets, warnings or memory of the whole process.
   'packages/client/dist/test/connection',
   'packages/grpc/dist/test/abuse',
   'packages/replica/dist/test/arguments',
-  // These replace timers or functions of Node.js, which the members and clients of other files still use.
+  // These files replace timers or functions of Node.js, which the members and clients of other files still use.
   'packages/client/dist/test/lease-terms',
   'packages/client/dist/test/watch',
   'packages/replica/dist/test/adapters/other-systems',
   'packages/replica/dist/test/hung-disk',
   'packages/replica/dist/test/process',
-  // These are long enough to fill a process.
+  // These files are long enough to fill a process.
   'packages/server/dist/test/every-call',
   'packages/server/dist/test/foreign/clients',
   'packages/server/dist/test/installed',
