@@ -7,7 +7,6 @@
  *
  * A failure names its seed; SEED=<n> runs only that one.
  */
-
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { rounds } from '@quorate/replica/testing';

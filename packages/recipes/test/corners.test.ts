@@ -1,5 +1,4 @@
 /** Cases in which the recipes once did harm: names beside each other, lost leases, repeated writes, wrong clocks. */
-
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,5 +1,4 @@
 /** Locks and elections are shared with programs that use etcd's package `concurrency`, such as etcdctl. */
-
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { test } from 'node:test';

@@ -3,7 +3,6 @@
  * longer. The test's name contains the first seed, which QUORATE_FRESH_SEED sets.
  * A failure ends with the command that replays the run.
  */
-
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { rounds } from '@quorate/replica/testing';

@@ -1,5 +1,4 @@
 /** Every call by every kind of caller, over gRPC, the JSON gateway and the key API, as rights-table.ts describes it. */
-
 import assert from 'node:assert/strict';
 import { describe, it, test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
