@@ -156,8 +156,8 @@ describe('the npm package etcd3', () => {
     await first.proclaim('first again');
     await until('its new word', () => observer.leader() === 'first again');
     assert.equal(await election.leader(), 'first again');
-    await first.resign();
-    await second.wait();
+    // wait() misses an election that has happened already, and the election may come before the answer to resign().
+    await Promise.all([second.wait(), first.resign()]);
     await until('the second leader', () => observer.leader() === 'second');
     assert.deepEqual(
       seen.filter((value, i) => value !== undefined && value !== seen[i - 1]),
