@@ -6,4 +6,5 @@ export { hasWritten, historyLines, type Operation, type OperationKind, type Oper
 export { type HttpCall, type HttpResult, httpCall } from './http-call.js';
 export { type AddMemberOptions, ProcessCluster, type ProcessClusterOptions } from './process-cluster.js';
 export { type ProcessExit, ProcessMember, type ProcessMemberOptions } from './process-member.js';
+export { QUORATE_ETCD, SHORT_LIVED_NODE, shortLived, skipWithoutEtcd } from './programs.js';
 export { type HistoryJudge, Workload, type WorkloadOptions } from './workload.js';
