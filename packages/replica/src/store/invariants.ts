@@ -75,6 +75,11 @@ function checkNode(
 ): number {
   check(node.items <= NODE_ITEMS_MAX, `a node of ${node.items} items`);
   if (node.mark !== undefined) marked.push(node);
+  const source = node.mark?.source;
+  if (source !== undefined) {
+    check(node.live >= 0 && node.live < source.live, 'live keys of a node that loses some keys');
+    return checkNode(source, low, high, marked, visit);
+  }
   let before: Key | undefined;
   for (const key of node.keys) {
     check(before === undefined || before < key, 'keys of a node are in order');

@@ -24,11 +24,13 @@ export class Keyspace {
   changes: RevisionIndex = new RevisionIndex();
   /** Shared by all readers: valid until the next read. */
   readonly record: RecordReader;
+  /** A reader for bury(), because a node may be opened while the shared reader is in use. */
+  readonly #buried: RecordReader;
   /** Estimated memory of keys, values and history, in bytes. */
   bytes = 0;
   /** The part of `bytes` for history: old versions and deleted keys. */
   historyBytes = 0;
-  /** Total bytes added by charge(). Tracked separately because a transaction rollback must not undo these amounts. */
+  /** Total bytes added by bury(). Tracked separately because a transaction rollback must not undo these amounts. */
   chargedBytes = 0;
   chargedHistoryBytes = 0;
 
@@ -36,6 +38,7 @@ export class Keyspace {
     this.slabs = new Slabs(platform, slabBytes);
     this.versions = new Versions(this.slabs);
     this.record = new RecordReader(this.versions);
+    this.#buried = new RecordReader(this.versions);
   }
 
   /** Writes the next version of `key`. `head` is the result of tree.locate(key), called immediately before. */
@@ -101,12 +104,20 @@ export class Keyspace {
     leases.left.length = 0;
   }
 
-  /** Updates the memory estimates for an earlier lazy deletion. The update survives a rollback of the current command. */
-  charge(bytes: number, historyBytes: number): void {
-    this.bytes += bytes;
+  /**
+   * Returns a tombstone for a key of an earlier lazy deletion; the caller puts it into the tree. The change of the memory estimates survives
+   * a rollback of the current command.
+   */
+  bury(key: Key, head: Version, revision: number, order: number): Version {
+    this.#buried.read(head);
+    const { recordBytes, lease } = this.#buried;
+    const historyBytes = 2 * VERSION_OVERHEAD_BYTES + recordBytes + KEY_OVERHEAD_BYTES + key.length;
+    this.bytes += VERSION_OVERHEAD_BYTES;
     this.historyBytes += historyBytes;
-    this.chargedBytes += bytes;
+    this.chargedBytes += VERSION_OVERHEAD_BYTES;
     this.chargedHistoryBytes += historyBytes;
+    if (lease !== NO_LEASE) this.leases.detach(key, lease);
+    return this.versions.addTombstone(revision, order, head);
   }
 
   /** Undoes the newest change of `key`, so that `head` is its newest version again. The caller restores `bytes` and `historyBytes`. */

@@ -9,6 +9,7 @@
  * every change, and the loader rebuilds them.
  */
 import { type FrozenGrants, GrantOrder, type GrantPosition } from './grant-order.js';
+import { SortedKeys } from './sorted-keys.js';
 import type { Key, KeyRange, LeaseId, LeaseInfo } from './types.js';
 import { NO_LEASE } from './types.js';
 
@@ -21,15 +22,15 @@ export const LEASES_MAX = 1_000_000;
 const LEASE_OVERHEAD_BYTES = 320;
 const ATTACHMENT_OVERHEAD_BYTES = 24;
 
-const NO_KEYS: ReadonlySet<Key> = new Set();
+/** A lease's keys, for reading. */
+type AttachedKeys = Omit<SortedKeys, 'add' | 'delete' | 'clear'>;
+
+const NO_KEYS: AttachedKeys = new SortedKeys();
 
 class Lease {
   /** Never changed in place: frozen views share it. */
   info: LeaseInfo;
-  readonly keys: Set<Key> = new Set();
-  /** Inclusive bounds of the lease's keys. Removing a key does not narrow the bounds. */
-  first: Key = '';
-  last: Key = '';
+  readonly keys: SortedKeys = new SortedKeys();
   readonly grant: GrantPosition;
   /** Index in the heap. */
   position: number;
@@ -72,33 +73,21 @@ export class Leases {
   }
 
   /** The keys of a lease in ascending order; none if the lease does not exist. */
-  keys(lease: LeaseId): Key[] {
-    // Without a comparator strings are sorted by their 16-bit units, which are the keys' bytes.
-    return [...this.keysOf(lease)].toSorted();
-  }
-
-  /** Like keys(), in no order and without a copy. */
-  keysOf(lease: LeaseId): ReadonlySet<Key> {
-    const keys = this.#byId.get(lease)?.keys ?? NO_KEYS;
+  keysOf(lease: LeaseId): Key[] {
+    const keys = this.keysNow(lease);
     if (this.expandAt !== undefined) for (const key of keys) this.expandAt(key);
-    return keys;
+    return keys.toArray();
   }
 
-  /** Like keysOf(), but may include keys that a lazy range deletion has not detached yet. */
-  keysNow(lease: LeaseId): ReadonlySet<Key> {
+  /** Like keysOf(), without a copy. May include keys that a lazy range deletion has not detached yet. */
+  keysNow(lease: LeaseId): AttachedKeys {
     return this.#byId.get(lease)?.keys ?? NO_KEYS;
-  }
-
-  /** Size of the set that keysNow() returns. */
-  sizeOf(lease: LeaseId): number {
-    return this.keysNow(lease).size;
   }
 
   /** Returns a range that covers all of the lease's keys, or undefined if the lease has no keys. */
   span(lease: LeaseId): KeyRange | undefined {
-    const found = this.#byId.get(lease);
-    if (found === undefined || found.keys.size === 0) return undefined;
-    return { key: found.first, rangeEnd: `${found.last}\0` };
+    const { first, last } = this.keysNow(lease);
+    return first === undefined ? undefined : { key: first, rangeEnd: `${last}\0` };
   }
 
   ids(): Iterable<LeaseId> {
@@ -169,7 +158,7 @@ export class Leases {
     }
   }
 
-  /** Detaches all keys from a lease. The caller has already deleted the keys. */
+  /** Detaches all keys from a lease. The caller deletes the keys in the same command. */
   clear(id: LeaseId): void {
     const keys = this.#byId.get(id)?.keys;
     this.#attachments -= keys?.size ?? 0;
@@ -191,8 +180,6 @@ export class Leases {
     if (to !== NO_LEASE) {
       const lease = this.#byId.get(to);
       if (lease === undefined) throw new Error(`lease ${to} is not there to hold a key`);
-      if (lease.keys.size === 0 || key < lease.first) lease.first = key;
-      if (lease.keys.size === 0 || key > lease.last) lease.last = key;
       lease.keys.add(key);
       this.#attachments++;
     }

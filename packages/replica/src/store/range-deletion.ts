@@ -10,8 +10,9 @@
  * A mark is expanded lazily into tombstones, one level at a time, on the first descent into the node (opened() in tree.ts). The deletion is
  * therefore atomic and blocks no reader. Invariants:
  *
- * - A marked node has no live keys, and shares its arrays with the node that it replaced, which older frozen views may still read.
- * - Nobody reads the arrays of a marked node, and it is never copied: views that share the node also share the tombstones.
+ * - A marked node already has its new count of live keys. It shares its arrays with the node that it replaced, which older frozen views may
+ *   still read.
+ * - No search reads the arrays of a marked node, and it is never copied: views that share the node also share the tombstones.
  * - Opening a node does not affect read results. It only updates the memory estimates and detaches keys from their leases.
  * - The index of changes has one entry for the whole deletion. DeletionWalk finds the deleted keys in the tree, in key order.
  *
@@ -19,11 +20,10 @@
  * records the deleted keys, so that iterating over them stays fast after new keys are inserted into the range.
  */
 import { Cursor, EVERY_KEY_FROM, isBeforeEnd } from './cursor.js';
-import { KEY_OVERHEAD_BYTES, type Keyspace, VERSION_OVERHEAD_BYTES } from './keyspace.js';
-import { RecordReader } from './record.js';
+import type { Keyspace } from './keyspace.js';
 import type { ChangesWalk, ManyChanges } from './revision-index.js';
-import { childIndex, lowerBound, type Mark, Node } from './tree.js';
-import { type Key, type KeyRange, NO_LEASE } from './types.js';
+import { childIndex, lowerBound, type Mark, Node, opened } from './tree.js';
+import type { Key, KeyRange } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
 /**
@@ -32,13 +32,17 @@ import { isTombstone, NO_VERSION, type Version } from './versions.js';
  */
 export const MARKED_DELETION_KEYS_MIN = 1000;
 
-export class RangeDeletion implements Mark, ManyChanges {
+/** A deletion that has marked nodes of the tree, and writes its tombstones later. */
+export interface LazyDeletion extends ManyChanges {
+  /** Expands the deletion into tombstones for about `keysMax` more keys. Returns true if keys remain. */
+  expand(keysMax: number): boolean;
+}
+
+export class RangeDeletion implements Mark, LazyDeletion {
   readonly revision: number;
   readonly order: number;
   readonly #range: KeyRange;
   readonly #keyspace: Keyspace;
-  /** A dedicated reader, because a node may be opened while the shared reader is in use. */
-  readonly #record: RecordReader;
   /** The first key that expand() has yet to visit. */
   #position: Key;
   /** The deleted keys that expand() has visited, in order, and their tombstones. */
@@ -48,7 +52,6 @@ export class RangeDeletion implements Mark, ManyChanges {
 
   constructor(keyspace: Keyspace, range: KeyRange, revision: number, order: number) {
     this.#keyspace = keyspace;
-    this.#record = new RecordReader(keyspace.versions);
     this.#range = range;
     this.#position = range.key;
     this.revision = revision;
@@ -65,6 +68,7 @@ export class RangeDeletion implements Mark, ManyChanges {
   /** Applies the deletion to the subtree `source`, which spans [low, high). Returns `source`, or a copy if a frozen view may share it. */
   #cut(source: Node, edition: number, low: Key | undefined, high: Key | undefined): Node {
     if (source.live === 0) return source;
+    opened(source);
     const node = source.edition === edition ? source : source.copy(edition);
     const { children, keys, versions } = node;
     if (children === undefined) {
@@ -99,7 +103,10 @@ export class RangeDeletion implements Mark, ManyChanges {
 
   /** Returns a replacement for `node` in which all keys are marked as deleted. */
   #marked(node: Node, edition: number): Node {
-    return node.live === 0 ? node : new Node(edition, 0, node.keys, node.children, node.versions, this);
+    if (node.live === 0) return node;
+    // A node with live keys may have the mark of a scattered deletion, whose tombstones come first.
+    const { keys, children, versions } = opened(node);
+    return new Node(edition, 0, keys, children, versions, this);
   }
 
   open(node: Node): void {
@@ -116,17 +123,10 @@ export class RangeDeletion implements Mark, ManyChanges {
     node.mark = undefined;
   }
 
-  /** Creates and returns a tombstone for `key`. */
   #bury(key: Key, head: Version): Version {
-    const keyspace = this.#keyspace;
-    this.#record.read(head);
-    const { recordBytes, lease } = this.#record;
-    keyspace.charge(VERSION_OVERHEAD_BYTES, 2 * VERSION_OVERHEAD_BYTES + recordBytes + KEY_OVERHEAD_BYTES + key.length);
-    if (lease !== NO_LEASE) keyspace.leases.detach(key, lease);
-    return keyspace.versions.addTombstone(this.revision, this.order, head);
+    return this.#keyspace.bury(key, head, this.revision, this.order);
   }
 
-  /** Expands the deletion into tombstones for about `keysMax` more keys. Returns true if keys remain. */
   expand(keysMax: number): boolean {
     const cursor = new Cursor(this.#keyspace.tree.root, this.#position);
     let { key } = cursor;
@@ -164,6 +164,29 @@ export class RangeDeletion implements Mark, ManyChanges {
     const isWanted = (key: Key): boolean => isBeforeEnd(key, this.#range) && isBeforeEnd(key, within);
     return new DeletionWalk(this.#keyspace, this, from, isWanted);
   }
+}
+
+/**
+ * Returns the keys of a lease without those that a range deletion has deleted but not yet detached. All keys must be within `span`.
+ * Opens no node, and so costs little even after the deletion of a million keys.
+ */
+export function stillLive(root: Node, keys: readonly Key[], span: KeyRange): readonly Key[] {
+  // The keys at which stretches of the tree without live keys begin and end, in turns.
+  const borders: Key[] = [];
+  const visit = (node: Node, low: Key): void => {
+    const { children, keys: separators, live } = node;
+    if (live === 0 || children === undefined) {
+      if ((live === 0) === (borders.length % 2 === 0)) borders.push(low);
+      return;
+    }
+    for (let index = childIndex(separators, span.key); index < children.length; index++) {
+      visit(children[index] as Node, separators[index - 1] ?? low);
+      const next = separators[index];
+      if (next !== undefined && !isBeforeEnd(next, span)) break;
+    }
+  };
+  visit(root, '');
+  return borders.length === 0 ? keys : keys.filter((key) => childIndex(borders, key) % 2 === 0);
 }
 
 /** Finds the tombstones of a deletion. The tree may change between two steps. */

@@ -10,7 +10,7 @@
  * with isCurrentAt().
  *
  * A large range deletion is a single entry whose version field is the deletion's id, negated. Cursors look up the deleted keys in the tree
- * (range-deletion.ts).
+ * (range-deletion.ts). The end of a large lease is a single entry too (scattered-deletion.ts).
  *
  * The sweep may have freed the versions of hidden changes, but no others in the index. Version handles at the compacted revision may
  * therefore only be compared, never dereferenced. A reused handle cannot be mistaken for the old version, because its revision is later.
@@ -30,7 +30,7 @@ const EMPTY_CHUNK: readonly undefined[] = Array.from({ length: CHUNK_CHANGES });
 /** Maximum difference between a change's revision and the first revision in its chunk. */
 const DISTANCE_MAX = 2 ** 32 - 1;
 
-/** The deletion of a large range (range-deletion.ts). */
+/** The deletion of a large range (range-deletion.ts), or of a large lease's keys. */
 export interface ManyChanges {
   readonly revision: number;
   /** The deleted keys that are also in `within`, in order. */

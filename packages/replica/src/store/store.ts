@@ -29,7 +29,7 @@ import { compareByDeadline } from './leases.js';
 import { type LoadedState, StoreLoader } from './loader.js';
 import { PlainPutReader } from './plain-put.js';
 import { checkRevision, nextSlice, type RangeInSlices, readRange, slicesThrough } from './range.js';
-import { MARKED_DELETION_KEYS_MIN, type RangeDeletion } from './range-deletion.js';
+import { type LazyDeletion, MARKED_DELETION_KEYS_MIN, RangeDeletion } from './range-deletion.js';
 import { RangeWalk } from './range-walk.js';
 import type { ReadView } from './read-view.js';
 import type { AheadMemory } from './results-ahead.js';
@@ -86,7 +86,7 @@ export interface StoreOptions {
   readonly slowReadersBytesMax?: number;
   /** Whether apply() returns events; default true. Turn it off while there are no watchers. */
   readonly collectEvents?: boolean;
-  /** Minimum number of keys for a lazy range deletion (range-deletion.ts). It does not affect responses. */
+  /** Minimum number of keys for a lazy deletion (range-deletion.ts, scattered-deletion.ts). It does not affect responses. */
   readonly markedKeysMin?: number;
 }
 
@@ -122,13 +122,13 @@ export class Store {
   readonly #plainPut: PlainPutReader;
   readonly #earlierCounts: EarlierCounts;
   readonly #markedKeysMin: number;
-  /** Lazy range deletions that have not been fully expanded into tombstones, oldest first. */
-  readonly #deletions: RangeDeletion[] = [];
+  /** Lazy deletions that have not been fully expanded into tombstones, oldest first. */
+  readonly #deletions: LazyDeletion[] = [];
   #revision: number;
   #compactRevision: number;
   /** See StoreOptions. It may change between two commands. */
   collectEvents: boolean;
-  /** Returns the watched parts of `range` as sorted, disjoint ranges; by default the whole range. Used only by large range deletions. */
+  /** Returns the watched parts of `range` as sorted, disjoint ranges; by default the whole range. Used only by lazy deletions. */
   watchedWithin: (range: KeyRange) => readonly KeyRange[] = (range) => [range];
 
   /** Only Store.loader() passes `loaded`. */
@@ -244,7 +244,7 @@ export class Store {
 
   /** The keys of a lease, sorted; none if the lease does not exist. */
   leaseKeys(lease: LeaseId): Key[] {
-    return this.#control.leases.keys(lease);
+    return this.#control.leases.keysOf(lease);
   }
 
   /** Earliest deadline in cluster time, in milliseconds; undefined without leases. O(1). */
@@ -436,10 +436,11 @@ export class Store {
     return { response, events, isPartial };
   }
 
-  /** Tracks new lazy range deletions until sweep() has expanded them into tombstones. */
-  #began(deletions: readonly RangeDeletion[]): void {
-    if (deletions.length === 0) return;
+  /** Tracks new lazy deletions until sweep() has expanded them into tombstones. */
+  #began(deletions: readonly LazyDeletion[]): void {
     this.#deletions.push(...deletions);
+    // A scattered deletion takes no keys from the leases that remain.
+    if (!deletions.some((deletion) => deletion instanceof RangeDeletion)) return;
     const { leases, tree } = this.#keyspace;
     leases.expandAt = (key) => tree.find(key);
   }

@@ -23,10 +23,12 @@ export const NODE_ITEMS_MIN = 16;
 /** Loading leaves room in the nodes, so that the first inserts do not split every leaf. */
 const NODE_ITEMS_LOADED = 56;
 
-/** A deletion that is recorded for a whole subtree (range-deletion.ts). */
+/** A deletion that is recorded for a whole subtree (range-deletion.ts, scattered-deletion.ts). */
 export interface Mark {
   /** Expands the deletion by one level: writes tombstones in a leaf, or marks the children of an inner node. */
   open(node: Node): void;
+  /** The node that the marked node has replaced, which may be marked too. Absent if the deletion takes all keys of the node. */
+  readonly source?: Node;
 }
 
 /** Leaves and inner nodes share a class, so that V8 sees one shape when a search descends. */
@@ -140,10 +142,12 @@ function liveOf(children: readonly Node[]): number {
 export function rank(root: Node, key: Key): number {
   let node = root;
   let before = 0;
-  while (node.children !== undefined && node.live > 0) {
+  while (node.live > 0) {
+    const { children } = opened(node);
+    if (children === undefined) break;
     const index = childIndex(node.keys, key);
-    for (let sibling = 0; sibling < index; sibling++) before += (node.children[sibling] as Node).live;
-    node = node.children[index] as Node;
+    for (let sibling = 0; sibling < index; sibling++) before += (children[sibling] as Node).live;
+    node = children[index] as Node;
   }
   if (node.live === 0) return before;
   const index = lowerBound(node.keys, key);

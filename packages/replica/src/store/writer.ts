@@ -10,8 +10,9 @@ import { Cursor, isBeforeEnd } from './cursor.js';
 import type { Keyspace } from './keyspace.js';
 import { LEASES_MAX, lastingMs } from './leases.js';
 import { checkRevision, readRange } from './range.js';
-import { RangeDeletion } from './range-deletion.js';
+import { type LazyDeletion, RangeDeletion, stillLive } from './range-deletion.js';
 import { countLatest } from './read-view.js';
+import { ScatteredDeletion } from './scattered-deletion.js';
 import {
   type DeleteOperation,
   type DeleteResponse,
@@ -46,7 +47,7 @@ export function refusal(code: StoreErrorCode): ErrorResponse {
 /** Maximum total size of the values that one command computes. It matches a client's largest put, so clients can receive the response. */
 export const COMPUTED_BYTES_MAX: number = 1.5 * 1024 * 1024;
 
-const NO_DELETIONS: readonly RangeDeletion[] = Object.freeze([]);
+const NO_DELETIONS: readonly LazyDeletion[] = Object.freeze([]);
 
 interface Undo {
   readonly key: Key;
@@ -86,11 +87,11 @@ export class Writer {
   #grantsMax = 0;
   /** Whether a put needs its key to exist, and so may be refused in the middle of the transaction. */
   #needsKey = false;
-  /** Minimum number of keys for a range to be deleted lazily, with a RangeDeletion. */
+  /** Minimum number of keys for a range or a lease to be deleted lazily. */
   readonly #markedKeysMin: number;
   readonly #timeMs: number;
-  /** The large ranges that were deleted. */
-  deletions: readonly RangeDeletion[] = NO_DELETIONS;
+  /** The deletions whose tombstones are written later. */
+  deletions: readonly LazyDeletion[] = NO_DELETIONS;
 
   constructor(
     keyspace: Keyspace,
@@ -407,38 +408,32 @@ export class Writer {
   /** Deletes the keys of a revoked or expired lease, in key order [E28]. */
   deleteLeased(lease: LeaseId): void {
     const { leases, tree } = this.#keyspace;
-    const size = leases.sizeOf(lease);
+    const attached = leases.keysNow(lease);
     const span = leases.span(lease);
     if (span === undefined) return;
-    const live = size < this.#markedKeysMin ? Number.POSITIVE_INFINITY : countLatest(tree.root, span);
-    if (live >= this.#markedKeysMin && live === size && leases.expandAt === undefined) {
-      // The span contains only this lease's keys, so delete it as one range.
-      this.#deleteMany(span, size);
-    } else if (live <= 2 * size) {
-      this.#deleteRuns(leases.keysNow(lease), span);
-    } else {
-      for (const key of leases.keys(lease)) this.#deleteLive(key);
+    if (attached.size < this.#markedKeysMin) {
+      for (const key of leases.keysOf(lease)) this.#deleteLive(key);
+      return;
     }
+    const all = attached.toArray();
+    const keys = leases.expandAt === undefined ? all : stillLive(tree.root, all, span);
     leases.clear(lease);
+    if (keys.length > 0) this.#deleteLargeLease(keys, span);
   }
 
-  /** Deletes the live keys in `own` by scanning `range`, which must cover them all. Long runs of adjacent keys are deleted as ranges. */
-  #deleteRuns(own: ReadonlySet<Key>, range: KeyRange): void {
-    const runs: Key[][] = [];
-    let run: Key[] = [];
-    const cursor = new Cursor(this.#keyspace.tree.root, range.key, true);
-    for (let { key } = cursor; key !== undefined && isBeforeEnd(key, range); cursor.next(), key = cursor.key) {
-      if (isTombstone(cursor.version)) continue;
-      if (own.has(key)) {
-        if (run.length === 0) runs.push(run);
-        run.push(key);
-      } else if (run.length > 0) {
-        run = [];
-      }
+  /** Deletes sorted live keys lazily, visiting only the watched ones. `span` must cover them all. */
+  #deleteLargeLease(keys: readonly Key[], span: KeyRange): void {
+    if (countLatest(this.#keyspace.tree.root, span) === keys.length) {
+      // The span contains no other keys, and a range is cheaper to expand.
+      this.#deleteMany(span, keys.length);
+      return;
     }
-    for (const keys of runs) {
-      if (keys.length < this.#markedKeysMin) for (const key of keys) this.#deleteLive(key);
-      else this.#deleteMany({ key: keys[0] as Key, rangeEnd: `${keys.at(-1)}\0` }, keys.length);
+    this.#changes++;
+    const deletion = new ScatteredDeletion(this.#keyspace, keys, this.#revision + 1, this.#order);
+    deletion.run();
+    this.deletions = [...this.deletions, deletion];
+    for (const watched of this.#watchedWithin?.(span) ?? []) {
+      for (const walk = deletion.walk(watched); walk.next(); ) this.#addDeleteEvent(walk.key, walk.version);
     }
   }
 

@@ -540,6 +540,30 @@ test('a large deletion reads only the keys that somebody watches', () => {
   assert.equal(bench.hub.revision, bench.store.revision);
 });
 
+test('the end of a large lease of scattered keys reaches current watchers and those that catch up', () => {
+  const bench = new Bench();
+  bench.apply({ kind: 'lease-grant', lease: 1n, ttlSeconds: 9, timeMs: 0 });
+  for (let number = 1000; number < 4000; number++) {
+    bench.apply(put(`k${number}`, '1', { lease: number % 2 === 0 ? 1n : 0n }));
+  }
+  const current = bench.watch(watchOf('k1500', 'k1504')).sink;
+  const { events, isPartial } = bench.store.apply({
+    operation: { kind: 'lease-revoke', lease: 1n },
+    limits: undefined,
+  });
+  const { revision } = bench.store;
+  assert.equal(events.length, 2);
+  bench.hub.publish(events, revision, isPartial);
+  assert.deepEqual(current.take(), [
+    `delete k1500 @${revision} (was 1 @502)`,
+    `delete k1502 @${revision} (was 1 @504)`,
+  ]);
+  const late = bench.watch(watchOf('k', 'l', { startRevision: revision })).sink;
+  while (bench.hub.poll(100));
+  const expected = Array.from({ length: 1500 }, (_, index) => `delete k${1000 + 2 * index} @${revision}`);
+  assert.deepEqual(late.take(), expected);
+});
+
 test('a watcher that is opened between a large deletion and its publication misses nothing', () => {
   const bench = new Bench();
   bench.watch(watchOf('a'));

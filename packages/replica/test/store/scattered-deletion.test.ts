@@ -1,0 +1,221 @@
+/** The end of large leases whose keys lie between other keys, compared with the model. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import * as fc from 'fast-check';
+import { isInRange } from '../../src/store/cursor.js';
+import { type Command, type FrozenStore, historyScan, type KeyRange, Store } from '../../src/store/index.js';
+import { Keyspace } from '../../src/store/keyspace.js';
+import { NO_BYTES } from '../../src/store/record.js';
+import { ScatteredDeletion } from '../../src/store/scattered-deletion.js';
+import { NODE_ITEMS_MAX } from '../../src/store/tree.js';
+import { TXN_OPERATIONS_MAX } from '../../src/store/txn.js';
+import { comparable, StoreModel, showEvent, showModelEvent } from '../../src/testing/store-model.js';
+import { ALL, apply, del, load, platform, put, range, serialise, sweepAll, txn } from './support.js';
+
+type Operation = Command['operation'];
+
+/** Enough for a loaded tree of three levels. */
+const KEYS = 3600;
+const LEASES = [1n, 2n, 3n, 4n];
+const OPTIONS = { slabBytes: 4096, markedKeysMin: 5 };
+
+const name = (number: number): string => `k${String(number).padStart(4, '0')}`;
+const grant = (lease: bigint): Operation => ({ kind: 'lease-grant', lease, ttlSeconds: 9, timeMs: 0 });
+const revoke = (lease: bigint): Operation => ({ kind: 'lease-revoke', lease });
+
+/** Lease 1 has whole leaves, leases 2 and 3 have keys in every leaf, and lease 4 has a key in few leaves. */
+function leaseOf(number: number): bigint {
+  if (number % 211 === 0) return 4n;
+  if (number % 1000 < 200) return 1n;
+  return [2n, 3n][number % 5] ?? 0n;
+}
+
+/** The model keeps a copy of the state for each revision, so the keys come in transactions. */
+const FILLING: readonly Operation[] = [
+  ...LEASES.map(grant),
+  ...Array.from({ length: KEYS / 100 }, (_, batch) => {
+    const numbers = Array.from({ length: 100 }, (__, index) => ((100 * batch + index) * 7) % KEYS);
+    return txn(
+      [],
+      numbers.map((number) => put(name(number), 'old', { lease: leaseOf(number) })),
+    );
+  }),
+];
+const FILLED_REVISION = 1 + KEYS / 100;
+
+function filled(): Store {
+  const store = new Store(platform, { ...OPTIONS, collectEvents: false });
+  for (const operation of FILLING) apply(store, operation);
+  return store;
+}
+
+const anyLease = fc.constantFrom(...LEASES);
+const anyKeys: fc.Arbitrary<KeyRange> = fc
+  .tuple(fc.nat(KEYS), fc.constantFrom(0, 3, 300, 2000, KEYS))
+  .map(([from, count]) => {
+    if (count === 0) return { key: name(from), rangeEnd: undefined };
+    return { key: name(from), rangeEnd: count === KEYS ? '\0' : name(from + count) };
+  });
+const anyOperation: fc.Arbitrary<Operation> = fc.oneof(
+  { weight: 5, arbitrary: anyLease.map(revoke) },
+  { weight: 1, arbitrary: fc.constant<Operation>({ kind: 'lease-expire', leases: LEASES, timeMs: 60_000 }) },
+  { weight: 3, arbitrary: anyLease.map(grant) },
+  { weight: 3, arbitrary: anyKeys.map(({ key, rangeEnd }) => del(key, rangeEnd)) },
+  // New neighbours split leaves; distant keys make a lease scattered again.
+  {
+    weight: 4,
+    arbitrary: fc
+      .tuple(fc.nat(KEYS), fc.constantFrom(1, 53), fc.constantFrom('', '+'), fc.constantFrom(0n, ...LEASES))
+      .map(([from, stride, suffix, lease]) => {
+        const keys = Array.from({ length: 40 }, (_, index) => name((from + index * stride) % KEYS) + suffix);
+        return txn(
+          [],
+          keys.map((key) => put(key, 'new', { lease })),
+        );
+      }),
+  },
+  // The transaction is refused in its middle and undone, but the tombstones of the nodes that it has opened must stay.
+  {
+    weight: 1,
+    arbitrary: fc
+      .nat(KEYS)
+      .map((from) => txn([], [del(name(from), '\0'), put(name(KEYS - 1), '', { ignoreValue: true })])),
+  },
+);
+
+const anyStep = fc.record({
+  operation: anyOperation,
+  keys: anyKeys,
+  back: fc.nat(3),
+  next: fc.constantFrom('nothing', 'nothing', 'count', 'read', 'scan', 'sweep', 'compact', 'freeze', 'reload'),
+});
+type Step = typeof anyStep extends fc.Arbitrary<infer Value> ? Value : never;
+
+class Run {
+  store: Store;
+  readonly model: StoreModel;
+  readonly views: { readonly frozen: FrozenStore; readonly model: StoreModel }[] = [];
+
+  constructor(content: Uint8Array, model: StoreModel) {
+    this.store = load(content, 100_000, OPTIONS);
+    this.model = model;
+  }
+
+  step({ operation, keys, back, next }: Step): void {
+    const { store, model } = this;
+    this.#apply(operation, keys);
+    const revision = Math.max(store.compactRevision, store.revision - back);
+    if (next === 'count' || next === 'read') {
+      const read = range(keys.key, keys.rangeEnd, { revision, countOnly: next === 'count', limit: 50 });
+      assert.deepEqual(comparable(store.range(read)), model.range(read));
+    }
+    if (next === 'scan') checkHistory(store, model, keys, revision);
+    if (next === 'sweep') store.sweep(10 ** back);
+    if (next === 'compact') this.#apply({ kind: 'compact', revision }, keys);
+    if (next === 'freeze') this.views.push({ frozen: store.freeze(), model: model.clone() });
+    if (next === 'reload') this.store = load(serialise(store.freeze(), 100_000), 100_000, OPTIONS);
+  }
+
+  /** Only `watched` is watched, so that the events do not open every node. */
+  #apply(operation: Operation, watched: KeyRange): void {
+    const command = { operation, limits: undefined };
+    this.store.watchedWithin = (deleted) => overlap(deleted, watched);
+    const { response, events } = this.store.apply(command);
+    const expected = this.model.apply(command);
+    assert.deepEqual(comparable(response), expected.response);
+    assert.deepEqual(
+      events.filter(({ keyValue }) => isInRange(keyValue.key, watched)).map(showEvent),
+      expected.events.filter(({ key }) => isInRange(key, watched)).map(showModelEvent),
+    );
+    assert.equal(this.store.revision, this.model.revision);
+    assert.equal(this.store.keyCount, this.model.latest.size);
+  }
+
+  finish(): void {
+    const { store, model } = this;
+    store.checkInvariants();
+    for (const view of this.views) {
+      const copy = load(serialise(view.frozen, 100_000), 100_000, OPTIONS);
+      assert.deepEqual(comparable(copy.range(ALL)), view.model.range(ALL));
+      view.frozen.release();
+    }
+    store.checkInvariants();
+    for (const lease of LEASES) assert.deepEqual(store.leaseKeys(lease), model.leaseKeys(lease));
+    sweepAll(store, 500);
+    store.checkInvariants();
+    checkHistory(store, model, ALL, Math.max(store.compactRevision, FILLED_REVISION));
+    assert.deepEqual(comparable(store.range(ALL)), model.range(ALL));
+  }
+}
+
+function overlap(one: KeyRange, other: KeyRange): KeyRange[] {
+  const key = one.key > other.key ? one.key : other.key;
+  const ends = [one, other].map((keys) => keys.rangeEnd ?? `${keys.key}\0`).filter((end) => end !== '\0');
+  const [rangeEnd = '\0'] = ends.toSorted();
+  return rangeEnd === '\0' || key < rangeEnd ? [{ key, rangeEnd }] : [];
+}
+
+function checkHistory(store: Store, model: StoreModel, keys: KeyRange, from: number): void {
+  const events = historyScan(store, keys, from, store.revision).next(Number.POSITIVE_INFINITY) ?? [];
+  assert.deepEqual(events.map(showEvent), model.history(keys, from, model.revision).map(showModelEvent));
+}
+
+test('[K1] [K2] [E28] large leases end as in the model, for commands, reads, watchers, views and snapshots', () => {
+  const content = serialise(filled().freeze(), 100_000);
+  const model = new StoreModel(TXN_OPERATIONS_MAX);
+  for (const operation of FILLING) model.apply({ operation, limits: undefined });
+  fc.assert(
+    fc.property(fc.array(anyStep, { maxLength: 14, size: 'max' }), (steps) => {
+      const run = new Run(content, model.clone());
+      for (const step of steps) run.step(step);
+      run.finish();
+    }),
+    { numRuns: Number(process.env['STORE_PROPERTY_RUNS'] ?? 50), seed: 18 },
+  );
+});
+
+test('leases of scattered keys that end together touch a few nodes, and the rest in slices', () => {
+  const store = filled();
+  const rows = store.versions.count;
+  for (const lease of LEASES) apply(store, revoke(lease));
+  const deleted = KEYS - store.keyCount;
+  assert.ok(deleted > KEYS / 2);
+  assert.ok(store.versions.count - rows < 200, `${store.versions.count - rows} tombstones`);
+  assert.equal(store.sweep(10), true);
+  assert.ok(store.versions.count - rows < 300, `${store.versions.count - rows} tombstones`);
+  sweepAll(store, 10);
+  assert.equal(store.versions.count - rows, deleted);
+});
+
+test('a lease whose keys a large deletion has taken ends without a revision, and without expanding the deletion', () => {
+  const store = filled();
+  apply(store, del('\0', '\0'));
+  const [revision, rows] = [store.revision, store.versions.count];
+  apply(store, revoke(2n));
+  assert.deepEqual([store.revision, store.versions.count, store.lease(2n)], [revision, rows, undefined]);
+});
+
+test('views from before and after the end of a lease keep their content while the marked leaves change', () => {
+  for (const isFrozenAfter of [false, true]) {
+    const [store, expected] = [filled(), filled()];
+    const before = store.freeze();
+    apply(store, revoke(2n));
+    const after = isFrozenAfter ? store.freeze() : undefined;
+    for (let number = 0; number < KEYS; number += 10) apply(store, put(`${name(number)}+`, 'new'));
+    assert.equal(before.stateHash(), expected.stateHash());
+    apply(expected, revoke(2n));
+    if (after !== undefined) assert.equal(after.stateHash(), expected.stateHash());
+    store.checkInvariants();
+  }
+});
+
+test('a read opens a node that more deletions have marked than the stack has frames', () => {
+  const keyspace = new Keyspace(platform, 65_536);
+  // The root is opened by each deletion. In a tree of four levels, one child of the root has all deleted keys.
+  const keys = Array.from({ length: NODE_ITEMS_MAX ** 3 + 1 }, (_, number) => String(1_000_000 + number));
+  for (const key of keys) keyspace.put(key, keyspace.tree.locate(key), NO_BYTES, 0n, 2, 0);
+  const deleted = keys.slice(0, 12_000);
+  deleted.forEach((key, index) => new ScatteredDeletion(keyspace, [key], 3 + index, 0).run());
+  assert.equal(keyspace.versions.modRevision(keyspace.tree.find(keys[500] as string)), 503);
+  assert.equal(keyspace.tree.liveCount, keys.length - deleted.length);
+});
