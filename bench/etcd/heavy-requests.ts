@@ -37,6 +37,8 @@ const EVERY_KEY = { key: new Uint8Array(1), rangeEnd: new Uint8Array(1) };
 const LIST_KEYS = 10_000;
 const LISTS = 100;
 const PAGE_KEYS = 500;
+/** A prime, so that steps of this length reach each key once. */
+const SHUFFLING_STRIDE = 61_813;
 
 /** Makes one call. Resolves with whether it was answered. */
 type Ask = (rpc: string, message: Uint8Array) => Promise<boolean>;
@@ -53,11 +55,12 @@ function one(name: string, rpc: string, message: Uint8Array): Heavy {
   return { name, run: async (ask) => ((await ask(rpc, message)) ? 0 : 1) };
 }
 
-/** Revokes a lease with a tenth of all keys, which are `step` apart. */
-function revocation(name: string, step: number): Heavy {
+/** Revokes a lease with a tenth of all keys, which are `step` apart. Each put goes `stride` of these keys further than the one before. */
+function revocation(name: string, step: number, stride = 1): Heavy {
   const prepare = async (origin: string, keys: number): Promise<void> => {
     await callOnce(origin, GRANT, LeaseGrantRequest.encode({ ID: LEASE, TTL: 3_600 }));
-    await fillStore(origin, keys / 10, (at) => ({ key: spreadKey(at * step), lease: LEASE }));
+    const leased = keys / 10;
+    await fillStore(origin, leased, (at) => ({ key: spreadKey(((at * stride) % leased) * step), lease: LEASE }));
   };
   return { ...one(name, REVOKE, LeaseRevokeRequest.encode({ ID: LEASE })), prepare };
 }
@@ -99,6 +102,7 @@ const HEAVY: readonly Heavy[] = [
   one('take a snapshot', SNAPSHOT, new Uint8Array(0)),
   revocation('revoke a lease of the first tenth of the keys', 1),
   revocation('revoke a lease of every tenth key', 10),
+  revocation('revoke a lease of every tenth key, written out of order', 10, SHUFFLING_STRIDE),
   { ...one('delete everything', DELETE, DeleteRangeRequest.encode(EVERY_KEY)), prepare: fillStore },
 ];
 
