@@ -27,7 +27,7 @@ class RevisionSpan {
     this.chunk = new Chunk(firstRevision);
   }
 
-  push(key: Key, version: Version, revision: number): void {
+  push(key: Key, version: Version, revision: number, record: RecordReader): void {
     const { chunk } = this;
     const slot = revision - chunk.firstRevision;
     const present = chunk.version(slot);
@@ -40,17 +40,14 @@ class RevisionSpan {
     }
     const several = this.several.get(slot);
     if (several === undefined) {
-      this.several.set(slot, [
-        { key: chunk.keys[slot] as Key, version: present },
-        { key, version },
-      ]);
+      this.several.set(slot, [changeOf(chunk.keys[slot] as Key, present, record), changeOf(key, version, record)]);
     } else {
-      several.push({ key, version });
+      several.push(changeOf(key, version, record));
     }
   }
 
   /** Returns all changes in order. If every revision has exactly one change, the chunk is already sorted. */
-  inOrder(record: RecordReader): Chunk {
+  inOrder(): Chunk {
     const { chunk, several } = this;
     if (several.size === 0 && this.revisions === chunk.length) return chunk;
     const ordered = new Chunk(chunk.firstRevision, Math.max(CHUNK_CHANGES, this.changes));
@@ -62,7 +59,9 @@ class RevisionSpan {
       if (changes === undefined) {
         ordered.push(chunk.keys[slot] as Key, version, revision);
       } else {
-        for (const change of byOrder(changes, record)) ordered.push(change.key, change.version, revision);
+        // The sort is stable, so the changes of one operation stay in key order.
+        changes.sort((left, right) => left.order - right.order);
+        for (const change of changes) ordered.push(change.key, change.version, revision);
       }
     }
     return ordered;
@@ -72,16 +71,14 @@ class RevisionSpan {
 interface Change {
   readonly key: Key;
   readonly version: Version;
+  /** Index of the operation in its transaction. */
+  readonly order: number;
 }
 
-/** Sorts a revision's changes by operation index, then by key. The input is in key order; a key that was put and deleted appears twice. */
-function byOrder(changes: readonly Change[], record: RecordReader): Change[] {
-  const ordered = changes.map((change, slot) => {
-    record.read(change.version);
-    return { change, slot, order: record.order };
-  });
-  ordered.sort((left, right) => left.order - right.order || left.slot - right.slot);
-  return ordered.map(({ change }) => change);
+/** Reads the order during the walk: loaded records lie in key order, so reading them by revision would miss the processor's cache. */
+function changeOf(key: Key, version: Version, record: RecordReader): Change {
+  record.read(version);
+  return { key, version, order: record.order };
 }
 
 export class RevisionIndexBuilder {
@@ -111,7 +108,7 @@ export class RevisionIndexBuilder {
     for (let work = 0; work < SLICE_CHANGES; work += CHUNK_WORK) {
       const span = this.#unordered.pop();
       if (span === undefined) return false;
-      this.#ordered.push(span.inOrder(this.#keyspace.record));
+      this.#ordered.push(span.inOrder());
       work += span.several.size;
     }
     return true;
@@ -125,7 +122,7 @@ export class RevisionIndexBuilder {
   /** Buckets the changes of the next batch of keys by revision. */
   #place(): void {
     const cursor = this.#cursor;
-    const { versions } = this.#keyspace;
+    const { versions, record } = this.#keyspace;
     let work = 0;
     for (let { key } = cursor; key !== undefined; key = cursor.key) {
       if (work >= SLICE_CHANGES) return;
@@ -140,7 +137,7 @@ export class RevisionIndexBuilder {
           this.#spans.set(number, span);
           work += CHUNK_WORK;
         }
-        span.push(key, version, revision);
+        span.push(key, version, revision, record);
       }
       cursor.next();
     }
