@@ -1,0 +1,90 @@
+/**
+ * The links between the members of a cluster of processes, each direction of which can be cut. Every member advertises the address of a proxy
+ * in front of its port for other members.
+ *
+ * A member sends only on connections that it has dialled, and its hello contains its advertised address (docs/wire-format.md). So the first
+ * bytes of a connection show its direction. A cut direction keeps its bytes and closes nothing, like a network that loses all packets. But the
+ * bytes flow as soon as the cut ends, whereas TCP would wait for its next retransmission.
+ */
+import { once } from 'node:events';
+import { appendFileSync } from 'node:fs';
+import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
+import path from 'node:path';
+import type { ProcessCluster, ProcessMember } from '@quorate/replica/testing';
+
+const HOST = '127.0.0.1';
+
+/** Whether the messages of `from` fail to reach `to`. */
+export type Cut = (from: ProcessMember, to: ProcessMember) => boolean;
+
+export const NO_CUT: Cut = () => false;
+
+export class PeerLinks {
+  readonly #servers: Server[] = [];
+  readonly #advertised = new Map<ProcessMember, string>();
+  readonly #sockets = new Set<Socket>();
+  /** For each connection with waiting bytes: passes them on, unless the connection is still cut. */
+  readonly #waiting = new Set<() => void>();
+  #cut: Cut = NO_CUT;
+
+  /** Puts a proxy in front of each member. The members must not have started yet. */
+  static async of(cluster: ProcessCluster): Promise<PeerLinks> {
+    const links = new PeerLinks();
+    for (const member of cluster.members) {
+      const server = createServer({ noDelay: true }, (near) => links.#accept(near, member));
+      await once(server.listen(0, HOST), 'listening');
+      const address = `${HOST}:${(server.address() as AddressInfo).port}`;
+      links.#servers.push(server);
+      links.#advertised.set(member, address);
+      appendFileSync(path.join(cluster.folder, `${member.name}.env`), `QUORATE_RAFT_ADVERTISE_ADDRESS="${address}"\n`);
+    }
+    return links;
+  }
+
+  /** Replaces the present cut. */
+  set(cut: Cut): void {
+    this.#cut = cut;
+    for (const flush of this.#waiting) flush();
+  }
+
+  close(): void {
+    for (const server of this.#servers) server.close();
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  #accept(near: Socket, to: ProcessMember): void {
+    const far = connect({ host: HOST, port: Number(to.peerAddress.split(':').at(-1)), noDelay: true });
+    // A query names no sender, so it waits while any link to its receiver is cut.
+    let senders = [...this.#advertised.keys()].filter((member) => member !== to);
+    near.once('data', (hello: Buffer) => {
+      const sender = senders.find((member) => hello.includes(this.#advertised.get(member) as string));
+      if (sender !== undefined) senders = [sender];
+    });
+    const steps: (() => void)[] = [];
+    const flush = (): void => {
+      if (senders.some((from) => this.#cut(from, to))) {
+        this.#waiting.add(flush);
+        return;
+      }
+      this.#waiting.delete(flush);
+      for (const step of steps.splice(0)) step();
+    };
+    const pass = (step: () => void): void => {
+      steps.push(step);
+      flush();
+    };
+    for (const [source, target] of [
+      [near, far],
+      [far, near],
+    ] as const) {
+      this.#sockets.add(source);
+      source.on('data', (chunk: Buffer) => pass(() => target.write(chunk)));
+      // 'close' follows every error.
+      source.on('error', () => undefined);
+      source.once('close', () => {
+        this.#sockets.delete(source);
+        pass(() => target.end());
+      });
+    }
+  }
+}
