@@ -168,7 +168,8 @@ export class RangeDeletion implements Mark, LazyDeletion {
 
 /**
  * Returns the keys of a lease without those that a range deletion has deleted but not yet detached. All keys must be within `span`.
- * Opens no node, and so costs little even after the deletion of a million keys.
+ * Opens no node, and so costs little even after the deletion of a million keys. Reading through the mark of a scattered deletion is safe:
+ * that deletion takes no keys from other leases, and a range deletion opens the mark before changing anything below.
  */
 export function stillLive(root: Node, keys: readonly Key[], span: KeyRange): readonly Key[] {
   // The keys at which stretches of the tree without live keys begin and end, in turns.

@@ -9,7 +9,8 @@
  * The deletion marks only the root. The length of a part corrects the node's count of live keys. Opening an inner node divides its part among
  * the children by binary search, and opening a leaf writes the tombstones.
  *
- * A node that is marked already can be marked again without being opened, so leases that end together do not expand each other.
+ * A node that is marked already can be marked again without being opened, so leases that end together do not expand each other. A reader
+ * then has to open all marks of the node, oldest first; SCATTERED_DELETIONS_MAX limits their number.
  */
 import { isBeforeEnd } from './cursor.js';
 import type { Keyspace } from './keyspace.js';
@@ -19,20 +20,23 @@ import { lowerBound, type Mark, Node, opened } from './tree.js';
 import type { Key, KeyRange } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
+/** Maximum number of scattered deletions that wait for the sweep. Without a limit, the marks of a thousand leases stall a reader for seconds. */
+export const SCATTERED_DELETIONS_MAX = 8;
+
 export class ScatteredDeletion implements LazyDeletion {
   readonly revision: number;
-  readonly keys: readonly Key[];
+  readonly #keys: readonly Key[];
   readonly #order: number;
   readonly #keyspace: Keyspace;
   /** The tombstone of each key; NO_VERSION until the key's leaf is opened. */
   readonly #tombstones: Int32Array;
-  /** Number of keys that expand() has visited. */
-  #expanded = 0;
+  /** The nodes that this deletion has marked and expand() has yet to visit. Readers may have opened some of them. */
+  readonly #unvisited: Node[] = [];
 
   /** `keys` must be live, and in strictly ascending order. */
   constructor(keyspace: Keyspace, keys: readonly Key[], revision: number, order: number) {
     this.#keyspace = keyspace;
-    this.keys = keys;
+    this.#keys = keys;
     this.#tombstones = new Int32Array(keys.length);
     this.revision = revision;
     this.#order = order;
@@ -41,42 +45,76 @@ export class ScatteredDeletion implements LazyDeletion {
   /** Deletes the keys. */
   run(): void {
     const { tree, changes } = this.#keyspace;
-    tree.edit((root, edition) => marked(root, edition, this, 0, this.keys.length));
+    tree.edit((root, edition) => this.#marked(root, edition, 0, this.#keys.length));
     changes.pushDeletion(this);
   }
 
-  /** Writes the tombstones of keys[from, to) into the versions of the leaf that has these keys. */
-  buryIn(leaf: Node, from: number, to: number): void {
-    for (let at = from; at < to; at++) {
-      const key = this.keys[at] as Key;
-      const index = lowerBound(leaf.keys, key);
-      const head = leaf.versions[index] as Version;
-      if (leaf.keys[index] !== key || isTombstone(head)) throw new Error('a key to be deleted is not there');
-      const tombstone = this.#keyspace.bury(key, head, this.revision, this.#order);
-      leaf.versions[index] = tombstone;
-      this.#tombstones[at] = tombstone;
+  /** Returns a replacement for `source` in which keys[from, to) count as deleted. */
+  #marked(source: Node, edition: number, from: number, to: number): Node {
+    if (from === to) return source;
+    const { live, keys, children, versions } = source;
+    const node = new Node(edition, live - (to - from), keys, children, versions, new Part(source, this, from, to));
+    this.#unvisited.push(node);
+    return node;
+  }
+
+  /** Opens `node`, whose mark is `part`. */
+  open(node: Node, part: Part): void {
+    const { keys, children, versions } = opened(part.source);
+    node.keys = keys.slice();
+    node.mark = undefined;
+    if (children === undefined) {
+      node.versions = versions.slice();
+      for (let at = part.from; at < part.to; at++) this.#bury(node, at);
+      return;
     }
+    let { from } = part;
+    node.children = children.map((child, index) => {
+      const end = keys[index];
+      const to = end === undefined ? part.to : lowerBound(this.#keys, end, from, part.to);
+      // Children inherit the parent's edition, because any view that shares the parent also shares the children.
+      const replacement = this.#marked(child, node.edition, from, to);
+      from = to;
+      return replacement;
+    });
+  }
+
+  /** Writes the tombstone of keys[at] into the key's leaf. */
+  #bury(leaf: Node, at: number): void {
+    const key = this.#keys[at] as Key;
+    const index = lowerBound(leaf.keys, key);
+    const head = leaf.versions[index] as Version;
+    if (leaf.keys[index] !== key || isTombstone(head)) throw new Error('a key to be deleted is not there');
+    const tombstone = this.#keyspace.bury(key, head, this.revision, this.#order);
+    leaf.versions[index] = tombstone;
+    this.#tombstones[at] = tombstone;
   }
 
   /** Returns the tombstone of keys[at]. A missing tombstone is written by the lookup, which opens the key's leaf. */
   #tombstoneAt(at: number): Version {
-    if (this.#tombstones[at] === NO_VERSION) this.#keyspace.tree.find(this.keys[at] as Key);
+    if (this.#tombstones[at] === NO_VERSION) this.#keyspace.tree.find(this.#keys[at] as Key);
     return this.#tombstones[at] as Version;
   }
 
+  /** Opens only this deletion's nodes. A search from the root would also expand every later deletion on its way, at many times the cost. */
   expand(keysMax: number): boolean {
-    const end = Math.min(this.keys.length, this.#expanded + keysMax);
-    while (this.#expanded < end) this.#tombstoneAt(this.#expanded++);
-    return end < this.keys.length;
+    const nodes = this.#unvisited;
+    for (let work = 0; work < keysMax && nodes.length > 0; ) {
+      const node = nodes.pop() as Node;
+      const { mark } = node;
+      work += mark instanceof Part ? Math.min(mark.to - mark.from, node.items) : 1;
+      opened(node);
+    }
+    return nodes.length > 0;
   }
 
   walk(within: KeyRange): ChangesWalk {
-    let at = lowerBound(this.keys, within.key);
+    let at = lowerBound(this.#keys, within.key);
     const walk = {
       key: '',
       version: NO_VERSION,
       next: (): boolean => {
-        const key = this.keys[at];
+        const key = this.#keys[at];
         if (key === undefined || !isBeforeEnd(key, within)) return false;
         walk.key = key;
         walk.version = this.#tombstoneAt(at++);
@@ -87,53 +125,21 @@ export class ScatteredDeletion implements LazyDeletion {
   }
 }
 
-/** Returns a replacement for `source` in which deletion.keys[from, to) count as deleted. */
-function marked(source: Node, edition: number, deletion: ScatteredDeletion, from: number, to: number): Node {
-  if (from === to) return source;
-  const { live, keys, children, versions } = source;
-  return new Node(edition, live - (to - from), keys, children, versions, new Part(source, deletion, from, to));
-}
-
-/** The mark of a node that loses deletion.keys[from, to). */
+/** The mark of a node that loses the keys [from, to) of a deletion. */
 class Part implements Mark {
   readonly source: Node;
+  readonly from: number;
+  readonly to: number;
   readonly #deletion: ScatteredDeletion;
-  readonly #from: number;
-  readonly #to: number;
 
   constructor(source: Node, deletion: ScatteredDeletion, from: number, to: number) {
     this.source = source;
     this.#deletion = deletion;
-    this.#from = from;
-    this.#to = to;
+    this.from = from;
+    this.to = to;
   }
 
   open(node: Node): void {
-    const { keys, children, versions } = openedOldestFirst(this.source);
-    const deletion = this.#deletion;
-    node.keys = keys.slice();
-    node.mark = undefined;
-    if (children === undefined) {
-      node.versions = versions.slice();
-      deletion.buryIn(node, this.#from, this.#to);
-      return;
-    }
-    let from = this.#from;
-    node.children = children.map((child, index) => {
-      const end = keys[index];
-      const to = end === undefined ? this.#to : lowerBound(deletion.keys, end);
-      // Children inherit the parent's edition, because any view that shares the parent also shares the children.
-      const replacement = marked(child, node.edition, deletion, from, to);
-      from = to;
-      return replacement;
-    });
+    this.#deletion.open(node, this);
   }
-}
-
-/** Like opened(), but without recursion: thousands of deletions may have marked the same node. */
-function openedOldestFirst(node: Node): Node {
-  const layers: Node[] = [];
-  for (let layer = node; layer.mark?.source !== undefined; layer = layer.mark.source) layers.push(layer);
-  for (const layer of layers.toReversed()) opened(layer);
-  return node;
 }

@@ -27,9 +27,10 @@ import { changesOf, type KeyChange } from './key-changes.js';
 import { KEY_OVERHEAD_BYTES, Keyspace, VERSION_OVERHEAD_BYTES } from './keyspace.js';
 import { compareByDeadline } from './leases.js';
 import { type LoadedState, StoreLoader } from './loader.js';
+import { PendingDeletions } from './pending-deletions.js';
 import { PlainPutReader } from './plain-put.js';
 import { checkRevision, nextSlice, type RangeInSlices, readRange, slicesThrough } from './range.js';
-import { type LazyDeletion, MARKED_DELETION_KEYS_MIN, RangeDeletion } from './range-deletion.js';
+import { MARKED_DELETION_KEYS_MIN } from './range-deletion.js';
 import { RangeWalk } from './range-walk.js';
 import type { ReadView } from './read-view.js';
 import type { AheadMemory } from './results-ahead.js';
@@ -122,8 +123,7 @@ export class Store {
   readonly #plainPut: PlainPutReader;
   readonly #earlierCounts: EarlierCounts;
   readonly #markedKeysMin: number;
-  /** Lazy deletions that have not been fully expanded into tombstones, oldest first. */
-  readonly #deletions: LazyDeletion[] = [];
+  readonly #deletions: PendingDeletions;
   #revision: number;
   #compactRevision: number;
   /** See StoreOptions. It may change between two commands. */
@@ -137,6 +137,7 @@ export class Store {
     this.#plainPut = new PlainPutReader(platform);
     this.#keyspace = loaded?.keyspace ?? new Keyspace(platform, options.slabBytes ?? SLAB_BYTES_DEFAULT);
     this.#earlierCounts = new EarlierCounts(this.#keyspace);
+    this.#deletions = new PendingDeletions(this.#keyspace);
     this.#revision = loaded?.revision ?? FIRST_REVISION;
     this.#compactRevision = loaded?.compactRevision ?? 0;
     const { leases } = this.#keyspace;
@@ -361,7 +362,7 @@ export class Store {
     this.#revision = writer.revisionNow;
     if (this.#keyspace.leases.left.length > 0) this.#keyspace.endLeft();
     if (writer.deletions.length === 0) return { response, events: writer.changedEvents };
-    this.#began(writer.deletions);
+    this.#deletions.add(writer.deletions);
     return { response, events: writer.changedEvents, isPartial: true };
   }
 
@@ -427,22 +428,13 @@ export class Store {
       writer.deleteLeased(lease);
       this.#revision = writer.revisionNow;
       this.#control.leases.end(lease);
-      this.#began(writer.deletions);
+      this.#deletions.add(writer.deletions);
       isPartial ||= writer.deletions.length > 0;
       for (const event of writer.changedEvents) events.push(event);
     }
     this.#keyspace.endLeft();
     const response = { kind: 'lease-end', revision: this.#revision, ended: leases } as const;
     return { response, events, isPartial };
-  }
-
-  /** Tracks new lazy deletions until sweep() has expanded them into tombstones. */
-  #began(deletions: readonly LazyDeletion[]): void {
-    this.#deletions.push(...deletions);
-    // A scattered deletion takes no keys from the leases that remain.
-    if (!deletions.some((deletion) => deletion instanceof RangeDeletion)) return;
-    const { leases, tree } = this.#keyspace;
-    leases.expandAt = (key) => tree.find(key);
   }
 
   #transaction(writer: Writer, operation: TxnOperation): Response {
@@ -578,8 +570,7 @@ export class Store {
    * compaction or the release of a frozen view can create more work.
    */
   sweep(keysMax: number): boolean {
-    if (this.#deletions[0]?.expand(keysMax) === false) this.#deletions.shift();
-    if (this.#deletions.length === 0) this.#keyspace.leases.expandAt = undefined;
+    this.#deletions.expand(keysMax);
     // A slow range reader must not pin history that was compacted after the read began.
     for (const [walk, { compactRevision }] of this.#walks) {
       if (compactRevision >= this.#compactRevision) continue;
@@ -593,7 +584,7 @@ export class Store {
       trimRevision = Math.min(trimRevision, frozen.compactRevision);
       oldestView = Math.min(oldestView, frozen.freezes);
     }
-    return this.#sweeper.sweep(keysMax, trimRevision, oldestView) || this.#deletions.length > 0;
+    return this.#sweeper.sweep(keysMax, trimRevision, oldestView) || this.#deletions.size > 0;
   }
 
   /**

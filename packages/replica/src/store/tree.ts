@@ -27,7 +27,7 @@ const NODE_ITEMS_LOADED = 56;
 export interface Mark {
   /** Expands the deletion by one level: writes tombstones in a leaf, or marks the children of an inner node. */
   open(node: Node): void;
-  /** The node that the marked node has replaced, which may be marked too. Absent if the deletion takes all keys of the node. */
+  /** The node that the marked node has replaced, which may be marked too. Absent in the mark of a range deletion. */
   readonly source?: Node;
 }
 
@@ -83,10 +83,10 @@ export function opened(node: Node): Node {
   return node;
 }
 
-/** Index of the first key that is not less than `key`. */
-export function lowerBound(keys: readonly Key[], key: Key): number {
-  let low = 0;
-  let high = keys.length;
+/** Index of the first key in keys[from, to) that is not less than `key`; `to` if there is none. */
+export function lowerBound(keys: readonly Key[], key: Key, from = 0, to: number = keys.length): number {
+  let low = from;
+  let high = to;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if ((keys[middle] as Key) < key) {

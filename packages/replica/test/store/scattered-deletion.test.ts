@@ -4,9 +4,7 @@ import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { isInRange } from '../../src/store/cursor.js';
 import { type Command, type FrozenStore, historyScan, type KeyRange, Store } from '../../src/store/index.js';
-import { Keyspace } from '../../src/store/keyspace.js';
-import { NO_BYTES } from '../../src/store/record.js';
-import { ScatteredDeletion } from '../../src/store/scattered-deletion.js';
+import { SCATTERED_DELETIONS_MAX } from '../../src/store/scattered-deletion.js';
 import { NODE_ITEMS_MAX } from '../../src/store/tree.js';
 import { TXN_OPERATIONS_MAX } from '../../src/store/txn.js';
 import { comparable, StoreModel, showEvent, showModelEvent } from '../../src/testing/store-model.js';
@@ -209,13 +207,38 @@ test('views from before and after the end of a lease keep their content while th
   }
 });
 
-test('a read opens a node that more deletions have marked than the stack has frames', () => {
-  const keyspace = new Keyspace(platform, 65_536);
-  // The root is opened by each deletion. In a tree of four levels, one child of the root has all deleted keys.
-  const keys = Array.from({ length: NODE_ITEMS_MAX ** 3 + 1 }, (_, number) => String(1_000_000 + number));
-  for (const key of keys) keyspace.put(key, keyspace.tree.locate(key), NO_BYTES, 0n, 2, 0);
-  const deleted = keys.slice(0, 12_000);
-  deleted.forEach((key, index) => new ScatteredDeletion(keyspace, [key], 3 + index, 0).run());
-  assert.equal(keyspace.versions.modRevision(keyspace.tree.find(keys[500] as string)), 503);
-  assert.equal(keyspace.tree.liveCount, keys.length - deleted.length);
+/** A store in which the leases from 1 to `leases` own the keys in turns. */
+function interleaved(leases: number, markedKeysMin: number): Store {
+  const store = new Store(platform, { markedKeysMin, collectEvents: false });
+  for (let lease = 1; lease <= leases; lease++) apply(store, grant(BigInt(lease)));
+  for (let number = 0; number < KEYS; number++) {
+    apply(store, put(name(number), 'old', { lease: BigInt(1 + (number % leases)) }));
+  }
+  return store;
+}
+
+test('a slice of the sweep does not write the tombstones of every lease that has keys in its leaves', () => {
+  const store = interleaved(9, 5);
+  for (let lease = 1n; lease <= 8n; lease++) apply(store, revoke(lease));
+  for (let hasMore = true; hasMore; ) {
+    const rows = store.versions.count;
+    hasMore = store.sweep(100);
+    assert.ok(store.versions.count - rows <= 100 + NODE_ITEMS_MAX, `${store.versions.count - rows} tombstones`);
+  }
+  assert.equal(store.versions.count, 2 * KEYS - store.keyCount);
+});
+
+test('leases that end faster than the sweep runs leave little work to the next reader, and each does little work', () => {
+  const leases = 60;
+  const leaseKeys = KEYS / leases;
+  const [store, eager] = [interleaved(leases, 5), interleaved(leases, Number.POSITIVE_INFINITY)];
+  for (let lease = 1n; lease < leases; lease++) {
+    const rows = store.versions.count;
+    assert.deepEqual(apply(store, revoke(lease)), apply(eager, revoke(lease)));
+    assert.ok(store.versions.count - rows <= 2 * leaseKeys, `${store.versions.count - rows} tombstones`);
+    const missing = eager.versions.count - store.versions.count;
+    assert.ok(missing <= SCATTERED_DELETIONS_MAX * leaseKeys, `${missing} tombstones are missing`);
+    store.checkInvariants();
+  }
+  assert.equal(store.stateHash(), eager.stateHash());
 });

@@ -1,0 +1,43 @@
+/** The lazy deletions that have not been fully expanded into tombstones. */
+import type { Keyspace } from './keyspace.js';
+import type { LazyDeletion } from './range-deletion.js';
+import { SCATTERED_DELETIONS_MAX, ScatteredDeletion } from './scattered-deletion.js';
+
+export class PendingDeletions {
+  readonly #keyspace: Keyspace;
+  /** One queue for each kind of deletion, oldest first. */
+  readonly #ranges: LazyDeletion[] = [];
+  readonly #scattered: LazyDeletion[] = [];
+
+  constructor(keyspace: Keyspace) {
+    this.#keyspace = keyspace;
+  }
+
+  get size(): number {
+    return this.#ranges.length + this.#scattered.length;
+  }
+
+  /** Tracks new deletions. Beyond SCATTERED_DELETIONS_MAX, the oldest scattered deletion is expanded at once. */
+  add(deletions: readonly LazyDeletion[]): void {
+    const { leases, tree } = this.#keyspace;
+    const scattered = this.#scattered;
+    for (const deletion of deletions) {
+      if (deletion instanceof ScatteredDeletion) {
+        scattered.push(deletion);
+        if (scattered.length > SCATTERED_DELETIONS_MAX) scattered.shift()?.expand(Number.POSITIVE_INFINITY);
+      } else {
+        this.#ranges.push(deletion);
+        // Only a range deletion takes keys from leases that remain.
+        leases.expandAt = (key) => tree.find(key);
+      }
+    }
+  }
+
+  /** Expands the oldest deletion of each kind by about `keysMax` keys. */
+  expand(keysMax: number): void {
+    for (const queue of [this.#scattered, this.#ranges]) {
+      if (queue[0]?.expand(keysMax) === false) queue.shift();
+    }
+    if (this.#ranges.length === 0) this.#keyspace.leases.expandAt = undefined;
+  }
+}
