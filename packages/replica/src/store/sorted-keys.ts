@@ -50,8 +50,9 @@ export class SortedKeys {
     if (block === undefined) return false;
     const index = lowerBound(block, key);
     if (block[index] !== key) return false;
+    // A block is replaced by a copy, because splice() would keep the memory of the deleted keys.
     if (block.length === 1) this.#blocks.splice(at, 1);
-    else block.splice(index, 1);
+    else this.#blocks[at] = block.toSpliced(index, 1);
     this.size--;
     return true;
   }
@@ -70,7 +71,7 @@ export class SortedKeys {
 
   /** Yields the keys in ascending order. The caller may delete keys meanwhile, and may then still get some of the deleted ones. */
   *[Symbol.iterator](): Generator<Key, void> {
-    for (const block of this.#blocks.slice()) yield* block.slice();
+    for (const block of this.#blocks.slice()) yield* block;
   }
 
   /** Index of the last block that begins at or before `key`; 0 if there is none. */
