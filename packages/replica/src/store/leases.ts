@@ -72,14 +72,14 @@ export class Leases {
     return this.#byId.get(lease)?.info;
   }
 
-  /** The keys of a lease in ascending order; none if the lease does not exist. */
-  keysOf(lease: LeaseId): Key[] {
+  /** The keys of a lease; none if the lease does not exist. Makes no copy, because a check of rights may stop at the first key. */
+  keysOf(lease: LeaseId): AttachedKeys {
     const keys = this.keysNow(lease);
     if (this.expandAt !== undefined) for (const key of keys) this.expandAt(key);
-    return keys.toArray();
+    return keys;
   }
 
-  /** Like keysOf(), without a copy. May include keys that a lazy range deletion has not detached yet. */
+  /** Like keysOf(), but may include keys that a lazy range deletion has not detached yet. */
   keysNow(lease: LeaseId): AttachedKeys {
     return this.#byId.get(lease)?.keys ?? NO_KEYS;
   }

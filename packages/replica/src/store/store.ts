@@ -245,7 +245,7 @@ export class Store {
 
   /** The keys of a lease, sorted; none if the lease does not exist. */
   leaseKeys(lease: LeaseId): Key[] {
-    return this.#control.leases.keysOf(lease);
+    return this.#control.leases.keysOf(lease).toArray();
   }
 
   /** Earliest deadline in cluster time, in milliseconds; undefined without leases. O(1). */

@@ -412,7 +412,7 @@ export class Writer {
     const span = leases.span(lease);
     if (span === undefined) return;
     if (attached.size < this.#markedKeysMin) {
-      for (const key of leases.keysOf(lease)) this.#deleteLive(key);
+      for (const key of leases.keysOf(lease).toArray()) this.#deleteLive(key);
       return;
     }
     const all = attached.toArray();

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { type LeaseId, type LeaseInfo, type Response, Store } from '../../src/store/index.js';
-import { Leases } from '../../src/store/leases.js';
+import { Leases, lastingMs } from '../../src/store/leases.js';
 import { apply, del, load, platform, put, range, serialise, txn } from './support.js';
 
 const grant = (lease: LeaseId, ttlSeconds: number, timeMs: number) =>
@@ -245,4 +245,11 @@ test('frozen leases keep their content and order through thousands of changes', 
   }
   leases.check();
   for (const { grants, expected } of frozen) assert.deepEqual([...grants], expected);
+});
+
+test('the keys of a lease are not copied for a check of rights', () => {
+  const leases = new Leases();
+  leases.grant(lastingMs(1n, 1000, 0));
+  leases.move('key', 0n, 1n);
+  assert.equal(leases.keysOf(1n), leases.keysOf(1n));
 });
