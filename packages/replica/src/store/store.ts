@@ -27,9 +27,10 @@ import { changesOf, type KeyChange } from './key-changes.js';
 import { KEY_OVERHEAD_BYTES, Keyspace, VERSION_OVERHEAD_BYTES } from './keyspace.js';
 import { compareByDeadline } from './leases.js';
 import { type LoadedState, StoreLoader } from './loader.js';
+import { PendingDeletions } from './pending-deletions.js';
 import { PlainPutReader } from './plain-put.js';
 import { checkRevision, nextSlice, type RangeInSlices, readRange, slicesThrough } from './range.js';
-import { MARKED_DELETION_KEYS_MIN, type RangeDeletion } from './range-deletion.js';
+import { MARKED_DELETION_KEYS_MIN } from './range-deletion.js';
 import { RangeWalk } from './range-walk.js';
 import type { ReadView } from './read-view.js';
 import type { AheadMemory } from './results-ahead.js';
@@ -86,7 +87,7 @@ export interface StoreOptions {
   readonly slowReadersBytesMax?: number;
   /** Whether apply() returns events; default true. Turn it off while there are no watchers. */
   readonly collectEvents?: boolean;
-  /** Minimum number of keys for a lazy range deletion (range-deletion.ts). It does not affect responses. */
+  /** Minimum number of keys for a lazy deletion (range-deletion.ts, scattered-deletion.ts). It does not affect responses. */
   readonly markedKeysMin?: number;
 }
 
@@ -122,13 +123,12 @@ export class Store {
   readonly #plainPut: PlainPutReader;
   readonly #earlierCounts: EarlierCounts;
   readonly #markedKeysMin: number;
-  /** Lazy range deletions that have not been fully expanded into tombstones, oldest first. */
-  readonly #deletions: RangeDeletion[] = [];
+  readonly #deletions: PendingDeletions;
   #revision: number;
   #compactRevision: number;
   /** See StoreOptions. It may change between two commands. */
   collectEvents: boolean;
-  /** Returns the watched parts of `range` as sorted, disjoint ranges; by default the whole range. Used only by large range deletions. */
+  /** Returns the watched parts of `range` as sorted, disjoint ranges; by default the whole range. Used only by lazy deletions. */
   watchedWithin: (range: KeyRange) => readonly KeyRange[] = (range) => [range];
 
   /** Only Store.loader() passes `loaded`. */
@@ -137,6 +137,7 @@ export class Store {
     this.#plainPut = new PlainPutReader(platform);
     this.#keyspace = loaded?.keyspace ?? new Keyspace(platform, options.slabBytes ?? SLAB_BYTES_DEFAULT);
     this.#earlierCounts = new EarlierCounts(this.#keyspace);
+    this.#deletions = new PendingDeletions(this.#keyspace);
     this.#revision = loaded?.revision ?? FIRST_REVISION;
     this.#compactRevision = loaded?.compactRevision ?? 0;
     const { leases } = this.#keyspace;
@@ -244,7 +245,7 @@ export class Store {
 
   /** The keys of a lease, sorted; none if the lease does not exist. */
   leaseKeys(lease: LeaseId): Key[] {
-    return this.#control.leases.keys(lease);
+    return this.#control.leases.keysOf(lease).toArray();
   }
 
   /** Earliest deadline in cluster time, in milliseconds; undefined without leases. O(1). */
@@ -361,7 +362,7 @@ export class Store {
     this.#revision = writer.revisionNow;
     if (this.#keyspace.leases.left.length > 0) this.#keyspace.endLeft();
     if (writer.deletions.length === 0) return { response, events: writer.changedEvents };
-    this.#began(writer.deletions);
+    this.#deletions.add(writer.deletions);
     return { response, events: writer.changedEvents, isPartial: true };
   }
 
@@ -427,21 +428,13 @@ export class Store {
       writer.deleteLeased(lease);
       this.#revision = writer.revisionNow;
       this.#control.leases.end(lease);
-      this.#began(writer.deletions);
+      this.#deletions.add(writer.deletions);
       isPartial ||= writer.deletions.length > 0;
       for (const event of writer.changedEvents) events.push(event);
     }
     this.#keyspace.endLeft();
     const response = { kind: 'lease-end', revision: this.#revision, ended: leases } as const;
     return { response, events, isPartial };
-  }
-
-  /** Tracks new lazy range deletions until sweep() has expanded them into tombstones. */
-  #began(deletions: readonly RangeDeletion[]): void {
-    if (deletions.length === 0) return;
-    this.#deletions.push(...deletions);
-    const { leases, tree } = this.#keyspace;
-    leases.expandAt = (key) => tree.find(key);
   }
 
   #transaction(writer: Writer, operation: TxnOperation): Response {
@@ -577,8 +570,7 @@ export class Store {
    * compaction or the release of a frozen view can create more work.
    */
   sweep(keysMax: number): boolean {
-    if (this.#deletions[0]?.expand(keysMax) === false) this.#deletions.shift();
-    if (this.#deletions.length === 0) this.#keyspace.leases.expandAt = undefined;
+    this.#deletions.expand(keysMax);
     // A slow range reader must not pin history that was compacted after the read began.
     for (const [walk, { compactRevision }] of this.#walks) {
       if (compactRevision >= this.#compactRevision) continue;
@@ -592,7 +584,7 @@ export class Store {
       trimRevision = Math.min(trimRevision, frozen.compactRevision);
       oldestView = Math.min(oldestView, frozen.freezes);
     }
-    return this.#sweeper.sweep(keysMax, trimRevision, oldestView) || this.#deletions.length > 0;
+    return this.#sweeper.sweep(keysMax, trimRevision, oldestView) || this.#deletions.size > 0;
   }
 
   /**
