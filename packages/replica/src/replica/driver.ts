@@ -113,7 +113,8 @@ export class Driver implements NetworkInput {
   // ---- inputs ----------------------------------------------------------------------------------------------------
 
   frame(from: MemberId, channel: Channel, frame: Uint8Array): void {
-    if (this.#together > 0) this.#wake();
+    // Wake only for a due tick: restarting the timer for each frame would slow down the reads that a resting follower confirms.
+    if (this.#together > 0 && this.#clock.nowMs() >= this.#dueMs) this.#wake();
     if (this.#isOver) return;
     try {
       this.replica.frame(from, channel, frame);
