@@ -6,7 +6,7 @@ import { authorizationOf } from './caller-gate.js';
 import { decodeKeySegment } from './key-path.js';
 
 const KEYS = '/key/';
-const DENIED: ReadonlySet<number> = new Set([401, 403, 429]);
+const DENIED: ReadonlySet<number> = new Set([401, 403, 421, 429]);
 
 export async function audited(
   audit: Audit,
@@ -15,8 +15,18 @@ export async function audited(
   answer: Promise<HttpResponse> | HttpResponse,
 ): Promise<HttpResponse> {
   const response = await answer;
+  recordAnswer(audit, callers, request, response);
+  return response;
+}
+
+export function recordAnswer(
+  audit: Audit,
+  callers: Callers | undefined,
+  request: HttpRequest,
+  response: HttpResponse,
+): void {
   const { method, peer } = request;
-  if (method === 'GET' && !DENIED.has(response.status)) return response;
+  if (method === 'GET' && !DENIED.has(response.status)) return;
   const authorization = authorizationOf(request.headers);
   const caller = callers?.identify({ authorization, certificateName: peer?.certificateName });
   const [path = ''] = request.path.split('?', 1);
@@ -28,7 +38,6 @@ export async function audited(
     about: key === undefined ? request.body && aboutOf(jsonOf(request.body)) : aboutOf({ key }),
     outcome: response.status < 300 ? 'ok' : `HTTP ${response.status}`,
   });
-  return response;
 }
 
 function jsonOf(body: Uint8Array): unknown {

@@ -1,4 +1,5 @@
 /** Loads a server's certificates at startup, and logs reloads, expiry warnings and TLS errors. */
+import type { Audit } from '../auth/audit.js';
 import { isUnspecified, parseAddress } from '../config/address.js';
 import type { Config } from '../config/settings.js';
 import { tlsPlan } from '../tls/plan.js';
@@ -28,7 +29,12 @@ const WITHOUT_TLS: PortSecurity = {
 };
 
 /** Loads the certificates. Must succeed before the server starts listening. */
-export async function openTls(config: Config, log: Log, etcdOptions: EtcdOptions | undefined): Promise<PortSecurity> {
+export async function openTls(
+  config: Config,
+  log: Log,
+  etcdOptions: EtcdOptions | undefined,
+  audit: Audit | undefined,
+): Promise<PortSecurity> {
   const plan = etcdOptions?.tls ?? tlsPlan(config);
   const { clients, members, selfSigned: own } = plan;
   const isPlain = clients === undefined && members === undefined && own?.clients !== true && own?.members !== true;
@@ -53,6 +59,9 @@ export async function openTls(config: Config, log: Log, etcdOptions: EtcdOptions
       refused: ({ message: reason }) => log.error({ port: 'clients', reason }, 'certificates-refused'),
     },
     onExpiry: (expiry) => log.warn({ port: 'clients', ...expiry }, 'certificate-expires'),
-    onRefused: (reason, remote) => log.warn({ port: 'clients', remote, reason }, 'tls-refused'),
+    onRefused: (reason, remote) => {
+      log.warn({ port: 'clients', remote, reason }, 'tls-refused');
+      audit?.record({ user: undefined, address: remote, call: 'TLS handshake', outcome: reason });
+    },
   });
 }

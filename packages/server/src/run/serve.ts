@@ -14,6 +14,7 @@ import { ETCD_DEFAULTS } from '../etcd/settings.js';
 import { EtcdEndpoint } from '../etcd-transport/endpoint.js';
 import { Admission } from '../http-api/admission.js';
 import { HttpApi } from '../http-api/api.js';
+import { recordAnswer } from '../http-api/audited.js';
 import type { MemberAccess } from '../http-api/member-status.js';
 import { HttpServer, type HttpServerOptions } from '../listen/server.js';
 import { Metrics } from '../metrics/metrics.js';
@@ -89,6 +90,11 @@ export function accessOf(server: RunningServer): MemberAccess {
   return accesses.get(server) ?? {};
 }
 
+/** Holds the member once it is open, for the parts that start earlier. */
+interface Opened {
+  member?: Member;
+}
+
 /** Resolves when the member is open. It may not be ready yet: see Member.ready(). */
 export async function startServer(
   config: Config,
@@ -96,9 +102,11 @@ export async function startServer(
   etcdOptions?: EtcdOptions,
 ): Promise<RunningServer> {
   const { log } = modules;
-  const tls = await openTls(config, log, etcdOptions);
+  const opened: Opened = {};
+  const users = await openUsers(config, log, () => opened.member);
+  const tls = await openTls(config, log, etcdOptions, users.audit);
   try {
-    return await startWith(tls, config, modules, etcdOptions);
+    return await startWith({ tls, users, opened }, config, modules, etcdOptions);
   } catch (error) {
     tls.close();
     throw error;
@@ -106,21 +114,19 @@ export async function startServer(
 }
 
 async function startWith(
-  tls: PortSecurity,
+  { tls, users, opened }: { readonly tls: PortSecurity; readonly users: ServerUsers; readonly opened: Opened },
   config: Config,
   modules: ServerModules,
   etcdOptions: EtcdOptions | undefined,
 ): Promise<RunningServer> {
   const { log } = modules;
-  let member: Member | undefined;
-  const metrics = new Metrics(() => member);
+  const metrics = new Metrics(() => opened.member);
   const onFault = (error: unknown): void => log.error({ err: error }, 'internal error while answering a request');
   metrics.addCertificates(tls);
   const admission = new Admission({
     token: config.joinToken,
     haveCertificates: tls.members?.requiresCertificate === true,
   });
-  const users = await openUsers(config, log, () => member);
   metrics.addUsers(users);
   const api = new HttpApi(undefined, { limits: config, version: VERSION_BODY, metrics, admission, ...users, onFault });
   metrics.addHealth(api.health);
@@ -149,17 +155,19 @@ async function startWith(
     http2: (socket, head) => etcd.accept(socket, head),
     gateway: (incoming, outgoing) => etcd.gateway.handle(incoming, outgoing),
     observe,
+    onForeign: (request, response) => users.audit && recordAnswer(users.audit, users.callers, request, response),
     onFault,
   });
   let taken: Address;
   try {
     taken = await listenForClients(http, tls, config, etcdOptions);
     log.info({ address: formatAddress(taken) }, 'listening');
-    member = await openMember(config, { ...modules, onFault }, taken, api, etcdOptions, tls);
+    opened.member = await openMember(config, { ...modules, onFault }, taken, api, etcdOptions, tls);
   } catch (error) {
     await closeHttp(http, 0);
     throw error;
   }
+  const { member } = opened;
   const { clusterId } = member.cluster.status();
   api.attach(member, config.expect === undefined ? undefined : foundersOf(config.raftStoreDir ?? '', clusterId));
   etcd.attach(member);
