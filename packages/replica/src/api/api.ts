@@ -53,7 +53,7 @@ export interface RangeOptions extends GetOptions {
   readonly from?: Bytes;
   /** First key after the range; default: no end. */
   readonly to?: Bytes;
-  /** Selects all keys that begin with these bytes. Excludes `from` and `to`. */
+  /** Selects all keys that begin with these bytes. Cannot be combined with `from` or `to`. */
   readonly prefix?: Bytes;
   /** Largest number of keys in the answer; default: no limit. */
   readonly limit?: number;
@@ -70,7 +70,7 @@ type Present<Given> = {
   [Name in Known<Given> & Field]-?: object extends Pick<Given, Name> ? never : Name;
 }[Known<Given> & Field];
 
-/** Makes the compiler refuse the options that range() refuses: undefined bounds, `prefix` together with `from` or `to`, and unknown names. */
+/** Turns invalid range() options into compile errors: undefined bounds, `prefix` together with `from` or `to`, and unknown names. */
 export type Selecting<Given> = RangeOptions & { readonly [Name in Present<Given>]: Bytes } & {
   readonly [Name in 'prefix' extends Present<Given> ? 'from' | 'to' : never]?: undefined;
 } & { readonly [Name in Exclude<Known<Given>, keyof RangeOptions>]: never };
@@ -122,7 +122,7 @@ export interface Kv {
 }
 
 export interface MemberInfo {
-  /** Unique and never given to another member. */
+  /** Unique member id. Ids are never reused. */
   readonly id: number;
   readonly name: string;
   /** host:port of the Raft transport. */
@@ -214,7 +214,7 @@ export interface MemberStatus {
   readonly clusterVersion?: number;
   /** host:port at which this member currently reaches each member, by member id. Members of early releases do not send it. */
   readonly reachedAt?: Readonly<Record<number, string>>;
-  /** At the leader: index of the last log entry that each member has stored, by member id. */
+  /** Index of the last log entry that each member has stored, by member id. Only the leader reports these indexes. */
   readonly matchIndex: Readonly<Record<number, number>>;
 }
 
@@ -244,7 +244,7 @@ export interface Cluster {
   transferLeadership(target?: number): Promise<void>;
 }
 
-/** Fields that etcd's protocol sends with every answer; cheap to read. */
+/** Header fields that etcd's protocol includes in every response. They are cheap to read. */
 export interface DoorHeader {
   readonly clusterId: number;
   readonly memberId: number;
@@ -283,10 +283,10 @@ export type StoreReader = Pick<
 export type StoreRights = Pick<Store, 'auth' | 'refusalOf'>;
 
 /**
- * State of a member at one moment, as a stream of bytes. restore() and inspectSnapshot() read it.
+ * A point-in-time snapshot of a member's state as a byte stream, which restore() and inspectSnapshot() can read.
  *
- * The format is that of snapshot files: a header (cluster, member, index, term, configuration), then the members and the store in blocks with
- * checksums.
+ * The stream uses the snapshot file format: a header (cluster, member, index, term, configuration), followed by checksummed blocks that
+ * hold the member list and the store.
  */
 export interface StateSnapshot {
   /** Revision of the store in this snapshot. */
@@ -303,7 +303,7 @@ export interface StateSnapshot {
 export interface PutWaiter {
   /** The put was applied at this revision. */
   put(revision: number): void;
-  /** Called with the failure or the full response, if the result is not reported through put(). */
+  /** Receives the failure or the full response. Called only if put() is not. */
   done(result: Result<StoreResponse>): void;
 }
 
@@ -316,7 +316,7 @@ export interface MemberDoor {
   readonly header: DoorHeader;
   /** Executes any command, including lease and alarm commands. Followers forward it to the leader, which fills in any timestamp. */
   execute(command: Command, done: (result: Result<StoreResponse>) => void): void;
-  /** Like execute(), for a put that encodeCommand() has encoded already. */
+  /** Like execute(), but takes a put that is already encoded with encodeCommand(). */
   put(command: Uint8Array, waiter: PutWaiter): void;
   /** Calls `done` once store() satisfies the requested consistency. Read the store inside the callback, since it may change afterwards. */
   read(consistency: Consistency, done: (result: Result<undefined>) => void): void;
@@ -343,7 +343,7 @@ export interface MemberDoor {
    * may just have been elected.
    */
   isCurrentLeader(): boolean;
-  /** Adds a lease renewal that bypassed the log to `MemberMetrics.leasesRenewed`. */
+  /** Increments `MemberMetrics.leasesRenewed`. Call this for a lease renewal that was served without a log entry. */
   countRenewal(): void;
   /** True if this member has no vote. */
   isLearner(): boolean;
@@ -399,14 +399,17 @@ export interface MemberMetrics {
   readonly watchersPending: number;
   readonly watchEventsDelivered: number;
   readonly walBytesWritten: number;
-  /** Number of log writes done synchronously on the main thread, which happens when the disk is fast and no other request is waiting. */
+  /**
+   * Number of log writes done synchronously on the main thread. A write is synchronous if the disk is fast and no other request is
+   * waiting.
+   */
   readonly walWritesAwaited: number;
   readonly snapshotsTaken: number;
   /** Seconds per sync of the log. */
   readonly walSyncSeconds: HistogramSnapshot;
   /** Seconds per turn of the member's event loop; all other work waits meanwhile. */
   readonly turnSeconds: HistogramSnapshot;
-  /** Turns longer than 50 ms. The trace event `slow-turn` describes each. */
+  /** Number of event loop turns that took longer than 50 ms. Each is also reported as a `slow-turn` trace event. */
   readonly slowTurns: number;
   readonly peerBytesSent: Readonly<Record<number, number>>;
   readonly peerBytesReceived: Readonly<Record<number, number>>;
@@ -416,15 +419,15 @@ export interface MemberMetrics {
   readonly peers?: readonly PeerMetrics[] | undefined;
 }
 
-/** Work done since the start, and its durations in seconds. */
+/** Counts and durations (in seconds) of the work that the member has done since it started. */
 export interface WorkMetrics {
   /** Commands applied, by kind: `put`, `txn`, `lease-grant` and so on. */
   readonly applied: readonly AppliedMetrics[];
   /** Commands that took longer than 100 ms. */
   readonly slowApplies: number;
-  /** Seconds to apply all commands of one turn. */
+  /** Seconds spent applying commands, per event loop turn. */
   readonly batchSeconds: HistogramSnapshot;
-  /** Seconds to deliver one turn's events to watchers; `watchEventSeconds` is the average per event. */
+  /** Seconds spent delivering events to watchers, per event loop turn. `watchEventSeconds` is the average per event. */
   readonly watchSeconds: HistogramSnapshot;
   readonly watchEventSeconds: HistogramSnapshot;
   readonly walWriteSeconds: HistogramSnapshot;
@@ -443,13 +446,13 @@ export interface WorkMetrics {
   readonly sweepSeconds: HistogramSnapshot;
   /** Number of point-in-time views of the store that are open for snapshots, backups or hashing. */
   readonly openViews: number;
-  /** Revisions that slow watchers have yet to see, summed over the watchers. */
+  /** Number of revisions not yet delivered to slow watchers, summed over those watchers. */
   readonly watchRevisionsPending: number;
   /** Seconds spent taking local snapshots: encoding, the final sync, and the total. */
   readonly snapshotEncodeSeconds: HistogramSnapshot;
   readonly snapshotSyncSeconds: HistogramSnapshot;
   readonly snapshotSeconds: HistogramSnapshot;
-  /** Snapshots received from a leader: seconds for the last sync, and in total. */
+  /** Seconds spent receiving snapshots from a leader: the final sync, and the total. */
   readonly receivedSyncSeconds: HistogramSnapshot;
   readonly receivedSeconds: HistogramSnapshot;
   readonly isReceivingSnapshot: boolean;
@@ -467,7 +470,7 @@ export interface PeerMetrics {
   readonly isConnected: boolean;
   /** Connections lost. */
   readonly disconnects: number;
-  /** Messages dropped, and attempts to connect that failed. */
+  /** Number of dropped messages plus failed connection attempts. */
   readonly sendFailures: number;
   readonly roundTripSeconds: HistogramSnapshot;
   readonly snapshotsSent: number;
@@ -499,13 +502,13 @@ export type ErrorCode =
   | 'corrupt'
   | 'compacted'
   | 'future-revision'
-  /** The caller's signal ended the call; `cause` is the signal's reason. */
+  /** The caller aborted the call through its AbortSignal. `cause` is the abort reason. */
   | 'cancelled'
   | 'disk'
   /** Opening the member failed for an external reason, such as a port in use or a failed `join` callback. See `cause`. */
   | 'not-opened';
 
-/** The error of every failed call of a member. */
+/** The error thrown by any failed call to a member. */
 export class QuorateError extends StoreError {
   declare readonly code: ErrorCode;
 

@@ -44,7 +44,7 @@ function isDamage({ code }: WalError): boolean {
   return code === 'corrupt' || code === 'gap' || code === 'missing';
 }
 
-/** The error with which open() rejects. */
+/** Converts a startup failure into the error that open() rejects with. */
 export function openError(error: unknown, signal: AbortSignal | undefined): QuorateError {
   const isStopped = signal?.aborted === true;
   if (error instanceof QuorateError && !(isStopped && error.code === 'cancelled')) return error;

@@ -1,4 +1,4 @@
-/** The option `auth` of open(). Its errors never show a value that may contain a password. */
+/** Validates the `auth` option of open(). Error messages omit any value that may contain a password. */
 import type { Bytes } from '../api/api.js';
 import type { PermissionType } from '../store/index.js';
 import { bytes, type Check, invalidArgument, isObject, kind, listOf, oneOf, optional, record } from './kinds.js';

@@ -1,7 +1,7 @@
 /**
- * Checks the arguments of `member.door`, and copies bytes on their way in and out.
+ * Wraps `member.door`, the callback API for protocol servers, to validate arguments and to copy the bytes passed in and out.
  *
- * Wrong arguments are reported to the call's callback. Calls without a callback throw.
+ * Invalid arguments are reported to the call's callback. Calls without a callback throw.
  */
 import { nodePlatform } from '../adapters/platform.js';
 import {
@@ -193,7 +193,7 @@ export function directDoor(door: MemberDoor): MemberDoor {
   return CheckedDoor.direct(door);
 }
 
-/** Returns a copy, because the log keeps these bytes. */
+/** Validates an encoded command and returns a copy. The log keeps the bytes, so the caller must not be able to modify them. */
 function encodedCommand(given: Uint8Array): Result<Uint8Array> {
   const bytes = attempt(() => bytesOnly('command', given));
   if (!bytes.ok) return bytes;

@@ -112,7 +112,7 @@ export function foreignRecord<T extends object>(shape: Shape<T>): Check<T> {
   };
 }
 
-/** Accepts the options of a call, which may be absent. */
+/** Builds a validator for a call's optional `options` argument. */
 export function optionsOf<T extends object>(shape: Shape<T>): (given: T | undefined) => Partial<T> {
   const options = record(shape);
   return (given) => (given === undefined ? NO_OPTIONS : options('', given));

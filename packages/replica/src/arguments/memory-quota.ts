@@ -20,8 +20,8 @@ const HEAP_RESERVE_BYTES: number = 64 * MiB;
 const HEAP_BYTES_MIN: number = 8 * MiB;
 const HEAP_SHARE = 0.45;
 /**
- * Memory fraction to which the quota may be raised if the store is already over quota.
- * Exceeding SHARE is acceptable, because a snapshot transfer rarely coincides with heavy fragmentation.
+ * Fraction of memory that the default quota may grow to if the store is already over quota. Using more than SHARE is safe enough, because
+ * a snapshot transfer rarely coincides with heavy fragmentation.
  */
 const GROWN_SHARE = 0.75;
 
@@ -33,7 +33,7 @@ export interface Memory {
 }
 
 export function memoryThere(): Memory {
-  // constrainedMemory() is missing in some runtimes. Without a limit it returns 0 or more than the machine has.
+  // Some runtimes lack constrainedMemory(). If no memory limit is set, it returns 0 or a value above the machine's total.
   const constrained = (process as Partial<NodeJS.Process>).constrainedMemory?.() ?? 0;
   const { heap_size_limit: heapBytes } = getHeapStatistics();
   return {

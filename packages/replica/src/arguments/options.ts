@@ -81,7 +81,7 @@ export interface Tuning {
   readonly historyMode: 'periodic' | 'revision' | 'off';
   /** How long `periodic` mode keeps history, in milliseconds. Default one hour. Kubernetes runs its own compaction every 5 minutes. */
   readonly historyRetentionMs: number;
-  /** Number of revisions that `revision` keeps. Default 1,000. */
+  /** Number of revisions to keep when `historyMode` is `revision`. Default 1,000. */
   readonly historyRetentionRevisions: number;
   /** Memory limit for history in bytes, in every mode. Default: 64 MiB or a quarter of the quota, whichever is smaller. */
   readonly historyBytesMax: number;
@@ -148,11 +148,11 @@ export interface OpenOptions extends Partial<Tuning> {
    * Needed when two members change address at the same time, because neither can then notify the other.
    */
   readonly locate?: (clusterId: number) => Promise<readonly MemberPlace[]>;
-  /** Receives the events that an operator may want to know of. */
+  /** Receives operational events, for example for logging. */
   readonly trace?: Trace;
   /**
-   * Receives errors thrown by callbacks that were passed to `member.door`. The member goes on, but the client of that callback may get no
-   * answer. By default the error becomes an uncaught exception.
+   * Receives errors thrown by callbacks that were passed to `member.door`. The member keeps running, but the affected client may get no
+   * response. By default the error becomes an uncaught exception.
    */
   readonly onFault?: (error: unknown) => void;
 }
@@ -179,7 +179,7 @@ const DEFAULTS: Omit<Tuning, 'historyBytesMax'> = {
   clusterVersionMax: VERSIONS.highest,
 };
 
-/** Smallest number of ticks per heartbeat. Election timeouts are whole ticks, so more ticks spread elections better. */
+/** Minimum number of ticks per heartbeat. Election timeouts are whole ticks, so finer ticks make simultaneous elections less likely. */
 const TICKS_PER_HEARTBEAT_MIN = 5;
 
 /** Validated options with defaults filled in, plus the timeouts converted to Raft ticks. */

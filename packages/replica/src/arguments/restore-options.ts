@@ -38,9 +38,12 @@ export interface RestoreOptions {
   readonly source: SavedState;
   /** Data folder to write; made if it does not exist. It must be empty. */
   readonly dir: string;
-  /** Name of the member in `members` that this folder is for. Default 'default', as for open(). */
+  /** Name of the member that will use this data folder; it must be listed in `members`. Default 'default', as for open(). */
   readonly name?: string;
-  /** All members of the new cluster. Restore the same state with the same members and ids for each of them. Default: `name` alone. */
+  /**
+   * All members of the new cluster. Every member must be restored from the same snapshot, with the same member list and ids. Default: a
+   * single member called `name`.
+   */
   readonly members?: readonly RestoredMember[];
   /** Id of the new cluster. Must be the same on all members and differ from the old id. Default: random (single-member clusters only). */
   readonly clusterId?: number;
@@ -54,7 +57,7 @@ export interface RestoreOptions {
   readonly requireDigest?: boolean;
 }
 
-/** Returns an iterable that also checks each piece. */
+/** Validates the snapshot argument, and returns an iterable that validates each chunk as it is read. */
 export const savedState: Check<SavedState> = (name, value) => {
   if (value instanceof Uint8Array) return value;
   const { [Symbol.iterator]: pieces, [Symbol.asyncIterator]: laterPieces } = (value ?? {}) as Iterable<Uint8Array> &

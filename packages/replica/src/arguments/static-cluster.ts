@@ -21,7 +21,7 @@ export interface StaticCluster {
   readonly state: 'new' | 'existing';
 }
 
-/** staticIds() checks the URLs. */
+/** Validators for the token and the member list. The peer URLs are checked further in staticIds(). */
 const LISTED = {
   token: text,
   members: listOf(foreignRecord<StaticMember>({ name: memberName, peerUrls: urls }), 'a list of { name, peerUrls }'),

@@ -8,9 +8,9 @@
 export const VARINT_BYTES_MAX = 8;
 export const INT64_BYTES = 8;
 
-/** readVarint() found the end of the bytes before the end of the integer. */
+/** Returned by readVarint() if the input ends in the middle of the integer. */
 export const VARINT_TRUNCATED = -1;
-/** readVarint() found an integer above 2^53-1 or not in its shortest form. */
+/** Returned by readVarint() if the integer exceeds 2^53-1 or is not in its shortest form. */
 export const VARINT_MALFORMED = -2;
 
 const TWO_32 = 0x1_0000_0000;

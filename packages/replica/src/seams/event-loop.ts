@@ -9,7 +9,7 @@ export interface EventLoop {
 }
 
 export interface Timer {
-  /** Calls the timer's function once after `delayMs`, which may have a fraction. A second start replaces the first one. */
+  /** Calls the timer's function once after `delayMs`, which may be fractional. Calling start() again reschedules the timer. */
   start(delayMs: number): void;
   stop(): void;
 }

@@ -31,15 +31,15 @@ export interface Network {
   flush(): void;
 }
 
-/** Inputs of a member from its network. */
+/** Callbacks through which the network notifies a member of frames and connection events. */
 export interface NetworkInput {
   /** `frame` is only valid during the call: copy whatever must outlive it. Throws a WireError if the frame is malformed. */
   frame(from: number, channel: Channel, frame: Uint8Array): void;
   /** A connection to the peer was lost or could not be made: frames in its queue may be lost. */
   unreachable(peer: number): void;
   /**
-   * Called on a peer's handshake with its listen address and highest supported protocol version (wire/versions.ts). The peer may not be a
-   * known member yet.
+   * Called after a peer's handshake, with the peer's listen address and highest supported protocol version (wire/versions.ts). The peer
+   * may not be a known member yet.
    */
   introduced(peer: PeerAddress, version: number): void;
   /** A peer has permanently rejected this member. `removed` means removal from the cluster. `why` is a human-readable explanation. */

@@ -17,7 +17,7 @@ import {
 } from '../codec/integers.js';
 import type { Platform } from '../seams/platform.js';
 
-/** The only error that decoding throws: the bytes are not what this version of the format allows. */
+/** Thrown if the bytes are invalid in this version of the format. Decoding throws no other kind of error. */
 export class StoreCodecError extends Error {
   override readonly name: string = 'StoreCodecError';
 }
@@ -60,7 +60,7 @@ export function isBytes(value: unknown): value is Uint8Array {
   return ArrayBuffer.isView(value) && (value as Uint8Array)[Symbol.toStringTag] === 'Uint8Array';
 }
 
-/** The index of a name in `names`, which is its code in a format. */
+/** Returns the numeric code that encodes `name`: its index in `names`. */
 export function codeOf<Name extends string>(names: readonly Name[], name: Name, what: string): number {
   const code = names.indexOf(name);
   if (code < 0) throw new StoreCodecError(`${what} is ${name}; known are ${names.join(', ')}`);
@@ -108,7 +108,7 @@ export class ByteWriter {
     this.#position = writeVarint(this.#bytes, this.#position, value);
   }
 
-  /** A safe integer of either sign: the first byte carries the sign and six bits. */
+  /** Writes a signed safe integer. The first byte holds the sign and six bits of the value. */
   signed(value: number): void {
     if (!Number.isSafeInteger(value)) throw new StoreCodecError(`${value} is not a safe integer`);
     const magnitude = Math.abs(value);
@@ -227,7 +227,7 @@ export class ByteReader {
     return text;
   }
 
-  /** A view, not a copy. */
+  /** Reads a length-prefixed byte array. Returns a view into the input, not a copy. */
   bytes(): Uint8Array {
     const length = this.varint();
     this.need(length);

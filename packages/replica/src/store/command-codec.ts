@@ -54,13 +54,13 @@ function isThird(operation: Command['operation']): boolean {
 export const AUTHOR = 2;
 const BY_SYSTEM = 4;
 
-/** A byte for the format version, and one that shows whether limits follow. */
+/** Size of the command header: one byte for the format version, and one that says whether write limits follow. */
 const COMMAND_HEAD_BYTES = 2;
 const LIMITS_BYTES_MAX = 3 * VARINT_BYTES_MAX;
 
 /**
- * Encodes a command. Throws a StoreCodecError if the result could not be decoded, for example because of an unsafe integer. Lease and alarm
- * commands must not set `limits`, which would shift their timestamp from its fixed offset.
+ * Encodes a command. Throws a StoreCodecError if the result could not be decoded, for example because of an unsafe integer. Lease and
+ * alarm commands must not set `limits`, because their timestamp must stay at a fixed offset.
  */
 export function encodeCommand(platform: Platform, command: Command): Uint8Array {
   try {
@@ -227,7 +227,9 @@ function readSecondVersion(reader: ByteReader): Command {
   return { operation: { kind: 'raise-revision', revision }, limits: undefined };
 }
 
-/** Throws a StoreCodecError for bytes that encodeCommand() does not write. Values are views into `bytes`. */
+/**
+ * Decodes a command, whose values are views into `bytes`. Throws a StoreCodecError unless the bytes are valid output of encodeCommand().
+ */
 export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
   const reader = new ByteReader(platform, bytes, 0, bytes.length);
   const version = reader.byte();
@@ -242,8 +244,8 @@ export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
 }
 
 /**
- * Decodes the command in a log entry. Returns undefined for a malformed entry, as every member will. Throws a StoreVersionError for a newer
- * format, which other members may be able to apply.
+ * Decodes the command in a log entry. Returns undefined if the entry is malformed; all members agree on that. Throws a StoreVersionError
+ * if the format is newer, because other members may be able to apply the entry.
  */
 export function commandIn(platform: Platform, data: Uint8Array): Command | undefined {
   try {

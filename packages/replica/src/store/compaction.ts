@@ -21,7 +21,7 @@ import { isTombstone, NO_VERSION, type Version } from './versions.js';
 /** Moving this many bytes uses as much of a slice's work budget as visiting one key. */
 const MOVED_BYTES_PER_KEY = 4096;
 
-/** Tombstones that can be freed once all views with a freeze number up to `freezes` are released. */
+/** A batch of tombstones that frozen views may still read. It can be freed once the views numbered up to `freezes` are released. */
 interface Waiting {
   readonly freezes: number;
   readonly tombstones: Version[];
@@ -40,7 +40,7 @@ export class Sweeper {
   #pass: Pass | undefined;
   /** The compacted revision of the last complete pass. */
   #trimmedRevision: number;
-  /** Chains that are cut off and not yet freed. */
+  /** Version chains that have been detached from their keys but not yet freed. */
   readonly #detached: Version[] = [];
   /** Batches of tombstones that cannot be freed until frozen views are released, sorted by `freezes`. */
   readonly #waiting: Waiting[] = [];
@@ -48,7 +48,7 @@ export class Sweeper {
   #oldestView = 0;
   /** Number of freed versions. */
   freedTotal = 0;
-  /** Work left in this slice, in keys. */
+  /** Remaining work budget for this slice of the sweep, measured in keys. */
   #budget = 0;
 
   constructor(keyspace: Keyspace, trimmedRevision: number) {

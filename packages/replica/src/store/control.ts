@@ -62,7 +62,7 @@ export class Control {
   clusterVersion: number;
   /** Cluster time, in milliseconds. */
   timeMs: number;
-  /** Never changed in place: frozen views share it. */
+  /** The active alarms. The array is replaced rather than modified, because frozen views share it. */
   alarms: readonly Alarm[];
   readonly rights: Rights;
 
@@ -142,7 +142,9 @@ export function compareAlarms(left: Alarm, right: Alarm): number {
   return left.alarm === right.alarm ? 0 : left.alarm === 'no-space' ? -1 : 1;
 }
 
-/** Whether any branch of the operation contains a put. etcd uses the same test during a no-space alarm, but misses nested transactions. */
+/**
+ * Whether any branch of the operation contains a put, which a no-space alarm forbids. Unlike etcd, this checks nested transactions too.
+ */
 export function mayPut(operation: Operation): boolean {
   switch (operation.kind) {
     case 'put':

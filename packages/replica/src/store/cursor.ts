@@ -1,4 +1,4 @@
-/** Walks the entries of a tree in ascending order. After a change of the tree call seek() before anything else. */
+/** Iterates over a tree's entries in ascending key order. If the tree changes, call seek() before using the cursor again. */
 
 import { childIndex, lowerBound, Node, opened } from './tree.js';
 import type { Key, KeyRange } from './types.js';
@@ -94,7 +94,7 @@ export class Cursor {
 /** A `rangeEnd` that means "every key from `key` on" [E1]. */
 export const EVERY_KEY_FROM = '\0';
 
-/** Whether `key`, which is not less than the start of `range`, is in it. */
+/** Whether `key` is within `range`, assuming that it is not before the range's start. */
 export function isBeforeEnd(key: Key, range: KeyRange): boolean {
   if (range.rangeEnd === undefined) return key === range.key;
   return range.rangeEnd === EVERY_KEY_FROM || key < range.rangeEnd;

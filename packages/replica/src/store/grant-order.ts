@@ -7,10 +7,12 @@ import type { LeaseInfo } from './types.js';
 const BLOCK_LEASES = 256;
 
 export class GrantBlock {
-  /** The slot of a lease that has ended is undefined. */
+  /** The block's leases. When a lease ends, its slot is set to undefined. */
   infos: (LeaseInfo | undefined)[] = [];
   live = 0;
-  /** The freeze count when `infos` was created or copied. If the count has since grown, copy the shared array before writing. */
+  /**
+   * Number of freezes when `infos` was created or copied. After a later freeze, a frozen view shares the array, so copy it before writing.
+   */
   edition: number;
 
   constructor(edition: number) {
@@ -18,7 +20,7 @@ export class GrantBlock {
   }
 }
 
-/** Position of a lease. */
+/** A lease's location in the grant order: its block and its slot in that block. */
 export interface GrantPosition {
   readonly block: GrantBlock;
   readonly slot: number;

@@ -24,11 +24,13 @@ export interface HistoryScan {
 }
 
 export interface HistoryOptions {
-  /** Whether events have the value before the change; default true. */
+  /** Whether events include the key's previous value. Default true. */
   readonly previous?: boolean;
 }
 
-/** Scans `fromRevision` (1 or more) to `toRevision`, both included, but no further than the store's revision at each call. */
+/**
+ * Scans the revisions from `fromRevision` (at least 1) to `toRevision`, inclusive. The scan never goes past the store's current revision.
+ */
 export function historyScan(
   store: Store,
   range: KeyRange,

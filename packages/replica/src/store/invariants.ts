@@ -63,8 +63,8 @@ export function checkKeyspace(
 }
 
 /**
- * Checks key order, leaf depth, node sizes and live key counts, and returns the height. Keys under a marked node are visited as if not yet
- * deleted, because the memory estimates and the leases still include them.
+ * Checks key order, leaf depth, node sizes and live key counts, and returns the height. Lazily deleted keys are treated as live, because
+ * the memory estimates and the leases still include them.
  */
 function checkNode(
   node: Node,

@@ -22,15 +22,15 @@ export class Keyspace {
   readonly versions: Versions;
   readonly leases: Leases = new Leases();
   changes: RevisionIndex = new RevisionIndex();
-  /** Shared by all readers: valid until the next read. */
+  /** Record reader shared by all callers. Each read overwrites the previous result. */
   readonly record: RecordReader;
-  /** A reader for bury(), because a node may be opened while the shared reader is in use. */
+  /** A separate record reader for bury(), which can run while the shared reader is in use. */
   readonly #buried: RecordReader;
   /** Estimated memory of keys, values and history, in bytes. */
   bytes = 0;
   /** The part of `bytes` for history: old versions and deleted keys. */
   historyBytes = 0;
-  /** Total bytes added by bury(). Tracked separately because a transaction rollback must not undo these amounts. */
+  /** Total bytes that bury() has added to the memory estimate. Tracked separately, because a transaction rollback must not undo them. */
   chargedBytes = 0;
   chargedHistoryBytes = 0;
 
@@ -105,8 +105,8 @@ export class Keyspace {
   }
 
   /**
-   * Returns a tombstone for a key of an earlier lazy deletion; the caller puts it into the tree. The change of the memory estimates survives
-   * a rollback of the current command.
+   * Creates the tombstone for a lazily deleted key; the caller inserts it into the tree. Also updates the memory estimates, and rolling
+   * back the current command does not undo that update.
    */
   bury(key: Key, head: Version, revision: number, order: number): Version {
     this.#buried.read(head);
@@ -165,7 +165,7 @@ export class Keyspace {
     return bytes;
   }
 
-  /** The part of `bytes` in the JavaScript heap: keys. Values and versions are in typed arrays. */
+  /** The portion of `bytes` that keys use on the JavaScript heap. Values and versions live outside the heap, in typed arrays. */
   get keyBytes(): number {
     return this.bytes - this.slabs.liveBytes - this.versions.count * VERSION_OVERHEAD_BYTES;
   }

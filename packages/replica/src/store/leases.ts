@@ -28,7 +28,7 @@ type AttachedKeys = Omit<SortedKeys, 'add' | 'delete' | 'clear'>;
 const NO_KEYS: AttachedKeys = new SortedKeys();
 
 class Lease {
-  /** Never changed in place: frozen views share it. */
+  /** The lease's id, TTL and deadline. The object is replaced rather than modified, because frozen views share it. */
   info: LeaseInfo;
   readonly keys: SortedKeys = new SortedKeys();
   readonly grant: GrantPosition;
@@ -45,7 +45,7 @@ class Lease {
 export class Leases {
   readonly #byId: Map<LeaseId, Lease> = new Map();
   readonly #order: GrantOrder = new GrantOrder();
-  /** heap[i] has no later deadline than heap[2i+1] and heap[2i+2]. */
+  /** Min-heap of leases, ordered by deadline. */
   readonly #heap: Lease[] = [];
   #attachments = 0;
   /**
@@ -72,7 +72,10 @@ export class Leases {
     return this.#byId.get(lease)?.info;
   }
 
-  /** The keys of a lease; none if the lease does not exist. Makes no copy, because a check of rights may stop at the first key. */
+  /**
+   * Returns a lease's keys, or none if the lease does not exist. The keys are not copied, because a permission check may read only the
+   * first.
+   */
   keysOf(lease: LeaseId): AttachedKeys {
     const keys = this.keysNow(lease);
     if (this.expandAt !== undefined) for (const key of keys) this.expandAt(key);
@@ -244,7 +247,7 @@ export class Leases {
     }
   }
 
-  /** The lease of every key that has one; for tests. */
+  /** Maps each leased key to its lease. Used by tests. */
   attached(): Map<Key, LeaseId> {
     const attached = new Map<Key, LeaseId>();
     for (const { info, keys } of this.#byId.values()) {

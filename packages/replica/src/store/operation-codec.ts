@@ -50,7 +50,7 @@ const RANGE_END = 16;
 const KEYS_ONLY = 32;
 const COUNT_ONLY = 64;
 const BOUNDS = 128;
-// In a compare's flags: RANGE_END, two bits for the result, three for the target.
+// A compare's flags byte holds the RANGE_END bit, two bits for the result and three bits for the target.
 const COMPARE_TARGET_FACTOR = 32;
 
 const SORT_ORDERS: readonly SortOrder[] = ['none', 'ascending', 'descending'];
@@ -60,7 +60,7 @@ const COMPARE_RESULTS: readonly CompareResult[] = ['equal', 'greater', 'less', '
 const COMPUTATIONS: readonly Computation[] = ['increment', 'append', 'merge'];
 const COMPARE_TARGETS: readonly Compare['target'][] = ['version', 'create', 'mod', 'value', 'lease'];
 
-/** Bytes of an operation without its keys and values. */
+/** Maximum encoded size of an operation, excluding its keys and values. */
 const OPERATION_BYTES_MAX = 2 + 3 * VARINT_BYTES_MAX + 1 + 6 * (VARINT_BYTES_MAX + 1) + INT64_BYTES;
 const ITEM_BYTES_MIN = 2;
 

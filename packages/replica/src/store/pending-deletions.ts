@@ -17,7 +17,7 @@ export class PendingDeletions {
     return this.#ranges.length + this.#scattered.length;
   }
 
-  /** Tracks new deletions. Beyond SCATTERED_DELETIONS_MAX, the oldest scattered deletion is expanded at once. */
+  /** Queues new lazy deletions. If more than SCATTERED_DELETIONS_MAX lease deletions are pending, the oldest is completed immediately. */
   add(deletions: readonly LazyDeletion[]): void {
     const { leases, tree } = this.#keyspace;
     const scattered = this.#scattered;
@@ -27,13 +27,13 @@ export class PendingDeletions {
         if (scattered.length > SCATTERED_DELETIONS_MAX) scattered.shift()?.expand(Number.POSITIVE_INFINITY);
       } else {
         this.#ranges.push(deletion);
-        // Only a range deletion takes keys from leases that remain.
+        // A range deletion can delete keys of leases that still exist, so lease lookups must first detach those keys.
         leases.expandAt = (key) => tree.find(key);
       }
     }
   }
 
-  /** Expands the oldest deletion of each kind by about `keysMax` keys. */
+  /** Writes tombstones for about `keysMax` more keys of the oldest deletion in each queue. */
   expand(keysMax: number): void {
     for (const queue of [this.#scattered, this.#ranges]) {
       if (queue[0]?.expand(keysMax) === false) queue.shift();

@@ -32,7 +32,7 @@ import { isTombstone, NO_VERSION, type Version } from './versions.js';
  */
 export const MARKED_DELETION_KEYS_MIN = 1000;
 
-/** A deletion that has marked nodes of the tree, and writes its tombstones later. */
+/** A bulk deletion that marks whole subtrees as deleted and writes the individual tombstones later. */
 export interface LazyDeletion extends ManyChanges {
   /** Expands the deletion into tombstones for about `keysMax` more keys. Returns true if keys remain. */
   expand(keysMax: number): boolean;
@@ -104,7 +104,7 @@ export class RangeDeletion implements Mark, LazyDeletion {
   /** Returns a replacement for `node` in which all keys are marked as deleted. */
   #marked(node: Node, edition: number): Node {
     if (node.live === 0) return node;
-    // A node with live keys may have the mark of a scattered deletion, whose tombstones come first.
+    // The node may still have a pending lazy deletion of a lease's keys. Expand that first, so that its older tombstones come first.
     const { keys, children, versions } = opened(node);
     return new Node(edition, 0, keys, children, versions, this);
   }
@@ -147,7 +147,7 @@ export class RangeDeletion implements Mark, LazyDeletion {
     return false;
   }
 
-  /** The tombstone that this deletion has left in a key's chain; NO_VERSION if there is none. */
+  /** Returns the tombstone that this deletion added to a key's version chain, or NO_VERSION if there is none. */
   tombstoneOf(head: Version): Version {
     const { versions } = this.#keyspace;
     let version = versions.at(head, this.revision);
@@ -167,12 +167,14 @@ export class RangeDeletion implements Mark, LazyDeletion {
 }
 
 /**
- * Returns the keys of a lease without those that a range deletion has deleted but not yet detached. All keys must be within `span`.
- * Opens no node, and so costs little even after the deletion of a million keys. Reading through the mark of a scattered deletion is safe:
- * that deletion takes no keys from other leases, and a range deletion opens the mark before changing anything below.
+ * Filters a lease's keys, dropping those that a lazy range deletion has deleted but not yet detached. All keys must be within `span`. This
+ * expands no lazy deletion, so it stays cheap even after a million keys were deleted.
+ *
+ * Pending deletions of other leases' keys (scattered-deletion.ts) can be ignored. They never delete this lease's keys, and a range
+ * deletion expands them before it changes the subtree.
  */
 export function stillLive(root: Node, keys: readonly Key[], span: KeyRange): readonly Key[] {
-  // The keys at which stretches of the tree without live keys begin and end, in turns.
+  // Boundaries of the key ranges that contain no live keys: start, end, start, end, and so on.
   const borders: Key[] = [];
   const visit = (node: Node, low: Key): void => {
     const { children, keys: separators, live } = node;
@@ -190,7 +192,7 @@ export function stillLive(root: Node, keys: readonly Key[], span: KeyRange): rea
   return borders.length === 0 ? keys : keys.filter((key) => childIndex(borders, key) % 2 === 0);
 }
 
-/** Finds the tombstones of a deletion. The tree may change between two steps. */
+/** Iterates over a range deletion's tombstones by searching the tree. The tree may change between steps. */
 class DeletionWalk implements ChangesWalk {
   readonly #keyspace: Keyspace;
   readonly #deletion: RangeDeletion;
@@ -230,7 +232,7 @@ class DeletionWalk implements ChangesWalk {
   }
 }
 
-/** Returns the keys that expand() has listed. */
+/** Iterates over a range deletion's tombstones using the list that expand() has recorded. */
 class ListWalk implements ChangesWalk {
   readonly #keys: readonly Key[];
   readonly #tombstones: readonly Version[];

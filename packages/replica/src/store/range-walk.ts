@@ -18,7 +18,7 @@ import { Selection } from './selection.js';
 import type { Key, KeyValue, RangeOperation } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
-/** Maximum number of too-new versions of a key that one step skips. */
+/** Maximum number of versions that one step skips while searching a key's history for the requested revision. */
 const VERSIONS_PER_STEP = 16;
 
 export class RangeWalk {

@@ -25,7 +25,7 @@ export const RECORD_LEASE = 1;
 export const RECORD_ORDER = 2;
 /** Marks a tombstone in a snapshot stream. Only flags and order follow. */
 export const RECORD_TOMBSTONE = 4;
-/** In a snapshot stream: an older version of the same key follows. */
+/** Flag in a snapshot stream that means that an older version of the same key follows. */
 export const RECORD_MORE = 8;
 export const RECORD_HEADER_BYTES_MAX: number = 1 + INT64_BYTES + 4 * VARINT_BYTES_MAX;
 

@@ -84,7 +84,7 @@ const ERROR_CODES: ReadonlyMap<number, StoreErrorCode> = new Map(
   Object.entries(ERROR_NUMBERS).map(([code, number]) => [number, code as StoreErrorCode]),
 );
 
-/** Throws a StoreCodecError for a response that decodeResponse() would refuse. */
+/** Encodes a response. Throws a StoreCodecError if the result could not be decoded. */
 export function encodeResponse(platform: Platform, response: Response): Uint8Array {
   try {
     const writer = new ByteWriter(platform, 1 + responseBytesMax(response));
@@ -96,7 +96,9 @@ export function encodeResponse(platform: Platform, response: Response): Uint8Arr
   }
 }
 
-/** Throws a StoreCodecError for bytes that encodeResponse() does not write. Values are views into `bytes`. */
+/**
+ * Decodes a response, whose values are views into `bytes`. Throws a StoreCodecError unless the bytes are valid output of encodeResponse().
+ */
 export function decodeResponse(platform: Platform, bytes: Uint8Array): Response {
   const reader = new ByteReader(platform, bytes, 0, bytes.length);
   const version = reader.byte();

@@ -75,7 +75,10 @@ interface Change {
   readonly order: number;
 }
 
-/** Reads the order during the walk: loaded records lie in key order, so reading them by revision would miss the processor's cache. */
+/**
+ * Reads a change's `order` during the key scan. Loaded records are stored in key order, so reading them later would cause CPU cache
+ * misses.
+ */
 function changeOf(key: Key, version: Version, record: RecordReader): Change {
   record.read(version);
   return { key, version, order: record.order };
@@ -92,7 +95,7 @@ export class RevisionIndexBuilder {
   #unordered: RevisionSpan[] | undefined;
   readonly #ordered: Chunk[] = [];
 
-  /** The keyspace has all its keys, and does not change until finish(). */
+  /** The keyspace must be fully loaded, and must not change until finish() is called. */
   constructor(keyspace: Keyspace, compactRevision: number) {
     this.#keyspace = keyspace;
     this.#compactRevision = compactRevision;

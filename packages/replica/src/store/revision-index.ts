@@ -55,7 +55,7 @@ export class Chunk {
    * duplicated here because the sweep may have freed the version: see isCurrentAt().
    */
   readonly #ints: Int32Array;
-  /** At most CHUNK_CHANGES, except in a loaded index, where all changes of a revision are in one chunk. */
+  /** Number of changes. It exceeds CHUNK_CHANGES only in an index built from a snapshot, which never splits a revision across chunks. */
   length = 0;
 
   constructor(firstRevision: number, changesMax: number = CHUNK_CHANGES) {
@@ -63,7 +63,7 @@ export class Chunk {
     this.#ints = new Int32Array(2 * changesMax);
   }
 
-  /** NO_VERSION after the last change. */
+  /** Returns the version at `index`, or NO_VERSION past the last change. */
   version(index: number): Version {
     return (this.#ints[2 * index] ?? NO_VERSION) as Version;
   }
@@ -102,11 +102,11 @@ export class RevisionIndex {
   #start = 0;
   #last: Chunk | undefined;
   #count = 0;
-  /** Deletions of large ranges, by the number in their entry. */
+  /** Large range deletions, keyed by the id that their index entry stores. */
   readonly #deletions: Map<number, ManyChanges> = new Map();
   #nextDeletion = 1;
 
-  /** An index of `chunks`, none of them empty. */
+  /** Builds an index from `chunks`, which must all be non-empty. */
   static of(chunks: readonly Chunk[]): RevisionIndex {
     const index = new RevisionIndex();
     for (const chunk of chunks) {
@@ -219,7 +219,7 @@ export class RevisionIndex {
   }
 }
 
-/** Whether a change is still visible: see the head of this file. */
+/** Whether a change is still visible after compaction. At the compacted revision, only each key's last change is. */
 export function isCurrentAt(
   tree: Tree,
   versions: Versions,
@@ -245,12 +245,12 @@ export class ChangeCursor {
     this.#walkOf = walkOf;
   }
 
-  /** Read `version` before `key`: the `version` getter is what moves the cursor into a large range deletion. */
+  /** Read `version` before `key`, because the `version` getter moves the cursor to the first key of a large range deletion. */
   get key(): Key {
     return this.#walk === undefined ? (this.#chunks[this.#chunk]?.keys[this.#index] as Key) : this.#walk.key;
   }
 
-  /** NO_VERSION after the last change. */
+  /** The current change's version, or NO_VERSION past the last change. */
   get version(): Version {
     if (this.#walk === undefined && this.#entry < 0) this.#enter();
     return this.#walk === undefined ? this.#entry : this.#walk.version;

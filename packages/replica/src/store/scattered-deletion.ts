@@ -20,7 +20,10 @@ import { lowerBound, type Mark, Node, opened } from './tree.js';
 import type { Key, KeyRange } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
-/** Maximum number of scattered deletions that wait for the sweep. Without a limit, the marks of a thousand leases stall a reader for seconds. */
+/**
+ * Maximum number of pending lazy deletions of leases' keys. Without a limit, ending a thousand leases at once could stall a read for
+ * seconds.
+ */
 export const SCATTERED_DELETIONS_MAX = 8;
 
 export class ScatteredDeletion implements LazyDeletion {
@@ -28,9 +31,9 @@ export class ScatteredDeletion implements LazyDeletion {
   readonly #keys: readonly Key[];
   readonly #order: number;
   readonly #keyspace: Keyspace;
-  /** The tombstone of each key; NO_VERSION until the key's leaf is opened. */
+  /** The tombstone of each key, or NO_VERSION if the tombstone has not been written yet. */
   readonly #tombstones: Int32Array;
-  /** The nodes that this deletion has marked and expand() has yet to visit. Readers may have opened some of them. */
+  /** Nodes that this deletion has marked but expand() has not visited yet. Reads may already have expanded some of them. */
   readonly #unvisited: Node[] = [];
 
   /** `keys` must be live, and in strictly ascending order. */
@@ -58,7 +61,7 @@ export class ScatteredDeletion implements LazyDeletion {
     return node;
   }
 
-  /** Opens `node`, whose mark is `part`. */
+  /** Expands this deletion by one level at `node`. `part` says which of the node's keys are deleted. */
   open(node: Node, part: Part): void {
     const { keys, children, versions } = opened(part.source);
     node.keys = keys.slice();
@@ -90,13 +93,15 @@ export class ScatteredDeletion implements LazyDeletion {
     this.#tombstones[at] = tombstone;
   }
 
-  /** Returns the tombstone of keys[at]. A missing tombstone is written by the lookup, which opens the key's leaf. */
+  /** Returns the tombstone of keys[at]. If the tombstone does not exist yet, looking up the key creates it. */
   #tombstoneAt(at: number): Version {
     if (this.#tombstones[at] === NO_VERSION) this.#keyspace.tree.find(this.#keys[at] as Key);
     return this.#tombstones[at] as Version;
   }
 
-  /** Opens only this deletion's nodes. A search from the root would also expand every later deletion on its way, at many times the cost. */
+  /**
+   * Expands only the nodes that this deletion marked. Searching from the root would be much slower: it would expand later deletions too.
+   */
   expand(keysMax: number): boolean {
     const nodes = this.#unvisited;
     for (let work = 0; work < keysMax && nodes.length > 0; ) {
@@ -125,7 +130,7 @@ export class ScatteredDeletion implements LazyDeletion {
   }
 }
 
-/** The mark of a node that loses the keys [from, to) of a deletion. */
+/** Marks a node whose subtree contains the deleted keys[from, to), which have no tombstones yet. */
 class Part implements Mark {
   readonly source: Node;
   readonly from: number;

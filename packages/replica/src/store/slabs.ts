@@ -12,13 +12,16 @@
 import type { Platform } from '../seams/platform.js';
 
 export const SLAB_BYTES_DEFAULT: number = 1024 * 1024;
-/** Size of the first slab. Each new slab doubles the total, up to the full slab size, so that a small store stays small. */
+/**
+ * Size of the first slab. Slabs start small so that a small store uses little memory; each new one doubles the total, up to the full slab
+ * size.
+ */
 const FIRST_SLAB_BYTES = 64 * 1024;
-/** A record larger than 1/DEDICATED_PART of a slab gets its own, so that little is wasted at the end of a slab. */
+/** A record larger than 1/DEDICATED_PART of a slab gets a dedicated slab, which limits the space wasted at the end of shared slabs. */
 const DEDICATED_PART = 8;
-/** Evacuation requires the dead bytes in sparse slabs to reach 1/RECLAIM_SHARE of all slab memory. */
+/** Sparse slabs are defragmented only once their dead bytes reach 1/RECLAIM_SHARE of all slab memory. */
 const RECLAIM_SHARE = 8;
-/** Evacuation also requires at least this many slabs' worth of dead bytes. */
+/** Minimum dead memory, in slabs, before sparse slabs are defragmented. */
 const RECLAIM_SLABS_MIN = 2;
 
 export class Slab {
@@ -88,7 +91,7 @@ export class Slabs {
     return slab;
   }
 
-  /** Adds the record that was written from the slab's `usedBytes` to `end`. */
+  /** Accounts for a record that was just written to the slab at [usedBytes, end). */
   commit(slab: Slab, end: number): void {
     const bytes = end - slab.usedBytes;
     slab.usedBytes = end;

@@ -213,7 +213,7 @@ export function encodeStateHeader(
   return writer.finish();
 }
 
-/** The end of a stream. `checksum`: CRC-32 of all bytes before. */
+/** Encodes the trailer that ends a snapshot stream. `checksum` is the CRC-32 of all preceding bytes. */
 export function encodeStateTrailer(platform: Platform, entries: number, live: number, checksum: number): Uint8Array {
   const bytes = platform.allocate(TRAILER_BYTES_MAX + CRC_BYTES);
   bytes[0] = 0;
@@ -233,7 +233,7 @@ export class SnapshotChunks {
   readonly #entries: EntryStream;
   /** Leases that are still to be written. */
   readonly #leases: Iterator<LeaseInfo, undefined>;
-  /** An item that is larger than a chunk, and the number of its bytes already returned. */
+  /** An encoded item that is too large for one chunk. #largeOffset counts the bytes of the item that were already returned. */
   #large: Uint8Array | undefined;
   #largeOffset = 0;
   #phase: 'header' | 'leases' | 'entries' | 'done' = 'header';
@@ -417,7 +417,7 @@ export function hashSnapshot(platform: Platform, state: SnapshotState): number {
   return checksum;
 }
 
-/** The state at one moment, unaffected by later writes. Until release(), versions that compaction drops keep their memory. */
+/** A point-in-time view of the store, unaffected by later writes. Compacted versions cannot be freed until release() is called. */
 export class FrozenStore {
   readonly revision: number;
   readonly compactRevision: number;

@@ -33,7 +33,7 @@ export class SortedKeys {
     const at = this.#blockIndex(key);
     const block = this.#blocks[at];
     if (block === undefined) {
-      // A literal has no spare capacity, whereas push() reserves room for 16 more items.
+      // Use an array literal to save memory: push() would reserve room for 16 more items.
       this.#blocks = [[key]];
       return;
     }
@@ -50,7 +50,7 @@ export class SortedKeys {
     if (block === undefined) return false;
     const index = lowerBound(block, key);
     if (block[index] !== key) return false;
-    // A block is replaced by a copy, because splice() would keep the memory of the deleted keys.
+    // Copy the block instead of calling splice(), which would not shrink the array's memory.
     if (block.length === 1) this.#blocks.splice(at, 1);
     else this.#blocks[at] = block.toSpliced(index, 1);
     this.size--;
@@ -69,7 +69,7 @@ export class SortedKeys {
     return keys;
   }
 
-  /** Yields the keys in ascending order. The caller may delete keys meanwhile, and may then still get some of the deleted ones. */
+  /** Yields the keys in ascending order. Deleting keys during iteration is safe, but a deleted key may still be yielded. */
   *[Symbol.iterator](): Generator<Key, void> {
     for (const block of this.#blocks.slice()) yield* block;
   }

@@ -135,7 +135,7 @@ abstract class EntrySink implements StateSink {
   end(_trailer: Uint8Array): void {}
 }
 
-/** The hash of a state: see Store.hash(). */
+/** Computes the same hash as Store.hash(), directly from a snapshot stream. */
 export class StateSummary extends EntrySink {
   readonly #platform: Platform;
   protected override filter: EntryFilter;

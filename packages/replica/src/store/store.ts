@@ -178,7 +178,7 @@ export class Store {
     return bytes + leases.bytes + changes.bytes;
   }
 
-  /** The part of `bytes` in the JavaScript heap: keys, leases and the index of changes. */
+  /** The portion of `bytes` that is on the JavaScript heap: keys, leases and the change index. */
   get heapBytes(): number {
     const { keyBytes, leases, changes } = this.#keyspace;
     return keyBytes + leases.bytes + changes.bytes;
@@ -269,7 +269,7 @@ export class Store {
     return this.#keyspace.changes.cursor(revision, range);
   }
 
-  /** The table that versions of this store refer to. */
+  /** The version table, which resolves this store's Version handles. */
   get versions(): Versions {
     return this.#keyspace.versions;
   }
@@ -494,7 +494,7 @@ export class Store {
     return walk;
   }
 
-  /** Like range(), in slices, while later commands change the store. Call release() when done. */
+  /** Like range(), but reads incrementally from a frozen view, so later commands do not affect the result. Call release() when done. */
   rangeInSlices(operation: RangeOperation): RangeInSlices | ErrorResponse {
     const walk = this.walkRange(operation);
     if ('kind' in walk) return walk;
@@ -604,7 +604,7 @@ export class Store {
     };
   }
 
-  /** Like hash(), in slices, while later commands change the store. */
+  /** Like hash(), but works incrementally on a frozen view, so later commands do not affect the result. */
   hashInSlices(revision: number = this.#revision): HashInSlices | ErrorResponse {
     const refusedRevision = checkRevision(revision, this.#revision, this.#compactRevision);
     if (refusedRevision !== undefined) return refusedRevision;

@@ -27,7 +27,7 @@ const NODE_ITEMS_LOADED = 56;
 export interface Mark {
   /** Expands the deletion by one level: writes tombstones in a leaf, or marks the children of an inner node. */
   open(node: Node): void;
-  /** The node that the marked node has replaced, which may be marked too. Absent in the mark of a range deletion. */
+  /** The node that the marked node replaced, which may itself be marked. Range deletions do not set this field. */
   readonly source?: Node;
 }
 
@@ -40,7 +40,7 @@ export class Node {
   children: Node[] | undefined;
   /** Empty in an inner node. */
   versions: Version[];
-  /** Read a marked node only through opened(). */
+  /** A pending lazy deletion in this subtree. If set, call opened() before reading the node. */
   mark: Mark | undefined;
 
   constructor(
@@ -174,7 +174,7 @@ export class Tree {
   #top: Node;
   /** Change counter. Any change invalidates existing Cursors. */
   changes = 0;
-  // Path of the last locate(): inner nodes with the index of the child taken, then a leaf with the index of the key.
+  // The path that the last locate() took: each inner node with the chosen child's index, then the leaf with the key's index.
   readonly #pathNodes: Node[] = [];
   readonly #pathIndexes: number[] = [];
   #depth = 0;

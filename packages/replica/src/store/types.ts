@@ -19,7 +19,7 @@ const NO_VALUE: Uint8Array = new Uint8Array(0);
 /** One key at one revision. */
 export interface KeyValue {
   readonly key: Key;
-  /** A view: never write to it. */
+  /** The value, as a view into the store's memory. Never modify it. */
   readonly value: Uint8Array;
   /** Revision of the put that created the key, or created it again after a delete. */
   readonly createRevision: number;
@@ -254,7 +254,7 @@ export interface DeleteResponse {
 
 export interface RangeResponse {
   readonly kind: 'range';
-  /** The store's revision now, not the revision read at. */
+  /** The store's current revision, even if the request read an earlier one. */
   readonly revision: number;
   readonly keyValues: readonly KeyValue[];
   /** Whether the range has more keys than `limit`. */

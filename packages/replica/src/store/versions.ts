@@ -37,7 +37,7 @@ const PAGE_SHIFT: number = ROW_BITS + 1;
 /** Handles are limited to 31 bits, so that they fit into an Int32Array and V8 does not box them. */
 const PAGES_MAX: number = 1 << (31 - PAGE_SHIFT);
 
-/** A version's fields are next to each other, not in one array per field: most readers need most of them. */
+/** Number of integers per row. A version's fields are stored together rather than in parallel arrays, because most reads need several. */
 const ROW_INTS = 5;
 export const ROW_BYTES: number = ROW_INTS * Int32Array.BYTES_PER_ELEMENT;
 /** Field offsets within a row. In a free row, modRevision is 0 and `previous` links to the next free row. */
@@ -114,7 +114,7 @@ export class Versions {
     return this.#slabs.byNumber[this.#intsOf(version)[startOf(version) + SLAB] as number] as Slab;
   }
 
-  /** Offset of the record in its slab; for a tombstone, the order. */
+  /** Returns the record's offset in its slab. A tombstone has no record, so this field holds its `order` instead. */
   offset(version: Version): number {
     return this.#intsOf(version)[startOf(version) + OFFSET] as number;
   }
@@ -225,7 +225,7 @@ export class Versions {
   }
 
   #isUsed(version: Version): boolean {
-    // A row of a dropped page reads as NaN.
+    // If the page was dropped, modRevision() returns NaN and the comparison is false.
     return this.modRevision(version) > 0;
   }
 

@@ -85,7 +85,7 @@ export class Writer {
   #computedBytes = 0;
   /** Maximum number of leases that the command can grant. */
   #grantsMax = 0;
-  /** Whether a put needs its key to exist, and so may be refused in the middle of the transaction. */
+  /** Whether any put requires an existing key. Such a put can fail in the middle of the transaction. */
   #needsKey = false;
   /** Minimum number of keys for a range or a lease to be deleted lazily. */
   readonly #markedKeysMin: number;
@@ -336,7 +336,7 @@ export class Writer {
       leases.renew(lastingMs(present, ttlMs, this.#timeMs));
       return present;
     }
-    // Puts of one transaction may name the same lease.
+    // An earlier put in this transaction may already have granted the lease.
     if (leases.has(lease)) return lease;
     this.#leaseUndo.push({ lease, before: undefined });
     leases.grant(lastingMs(lease, ttlMs, this.#timeMs));
@@ -424,7 +424,7 @@ export class Writer {
   /** Deletes sorted live keys lazily, visiting only the watched ones. `span` must cover them all. */
   #deleteLargeLease(keys: readonly Key[], span: KeyRange): void {
     if (countLatest(this.#keyspace.tree.root, span) === keys.length) {
-      // The span contains no other keys, and a range is cheaper to expand.
+      // The lease's keys are the only keys in the span, so use a range deletion, which is cheaper.
       this.#deleteMany(span, keys.length);
       return;
     }

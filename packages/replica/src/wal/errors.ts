@@ -23,7 +23,7 @@ export class WalError extends Error {
   }
 }
 
-/** Throws for a programmer's error: the caller has broken a rule of the log. Always on. */
+/** Throws if a caller has violated one of the log's preconditions. These assertions are enabled in production too. */
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) assertionFailed(message);
 }

@@ -30,7 +30,7 @@ export interface FrameHeader {
   readonly chain: number;
 }
 
-/** Header fields, sequence and offset, in the order that the checksum covers. */
+/** Number of bytes that the header checksum covers: the header fields, the segment's sequence number and the frame's offset. */
 const CHECKED_BYTES = 32;
 const CHECKSUM_OFFSET = 16;
 

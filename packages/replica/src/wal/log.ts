@@ -93,7 +93,7 @@ export interface WalState {
   readonly rewrite: { readonly offset: number; readonly bytes: Uint8Array };
   /** Path of a segment that was created but never used. */
   readonly unused: string | undefined;
-  /** Set if the snapshot is ahead of the log: the log must then start after it. */
+  /** Set if the snapshot is ahead of the log, in which case the log must restart after the snapshot. */
   readonly reset: LogPosition | undefined;
   /** Whether the state was loaded from a snapshot file. */
   readonly hasSnapshot: boolean;
@@ -186,8 +186,8 @@ export class Wal {
   }
 
   /**
-   * Calls back once all recovered data is durable and crash leftovers are removed, immediately if that is already so. Until then appends
-   * are queued and the member must not send messages: recovery may have read unsynced bytes that can still be lost [B37].
+   * Calls `done` once all recovered data is durable and crash leftovers are removed, which may be immediately. Until then, appends are
+   * queued and the member must not send messages, because recovery may have read unsynced bytes that can still be lost [B37].
    */
   whenStarted(done: DiskDone): void {
     if (this.#starting !== undefined) this.#starting.push(done);

@@ -3,7 +3,7 @@
 export const MARK_SPACING_BYTES: number = 64 * 1024;
 
 interface Mark {
-  /** The log's last index when `bytes` had been written. */
+  /** The log's last index at the time when the total written reached `bytes`. */
   readonly index: number;
   readonly bytes: number;
 }
@@ -15,7 +15,7 @@ export class LogMarks {
 
   /** Records a write of `bytes`, after which the log's last index is `index`. */
   add(index: number, bytes: number): void {
-    // Drops the marks after `index`, because those entries have been replaced.
+    // Drop the samples after `index`, because those entries have been overwritten.
     while (this.#marks.length > 0 && (this.#marks.at(-1) as Mark).index > index) this.#marks.pop();
     this.#bytes += bytes;
     const last = this.#marks.at(-1);
@@ -28,7 +28,7 @@ export class LogMarks {
     return this.#bytes - (this.#marks[this.#lastAt(index)]?.bytes ?? 0);
   }
 
-  /** Drops the marks that are needed only for lookups below `index`. */
+  /** Drops the samples that no lookup at or above `index` needs. */
   release(index: number): void {
     const keep = this.#lastAt(index);
     if (keep > 0) this.#marks = this.#marks.slice(keep);

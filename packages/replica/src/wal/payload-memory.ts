@@ -15,7 +15,7 @@ interface Block {
 
 export class PayloadMemory {
   readonly #platform: Platform;
-  /** In the order in which they were filled. The last one is still being filled. */
+  /** Blocks in use, oldest first. The last block is still being filled. */
   readonly #filled: Block[] = [];
   readonly #free: Block[] = [];
   #usedBytes = 0;

@@ -275,7 +275,7 @@ class Recovery {
 
   /** Frees the memory of entries up to `index`, which the caller has finished with. Entries not yet yielded are unaffected. */
   #release(index: ReleasedIndex): void {
-    // Entries up to the snapshot are not yielded.
+    // Entries covered by the snapshot are never yielded, so their memory can always be released.
     this.#memory.release(Math.max(this.#snapshot.index, index ?? 0));
   }
 

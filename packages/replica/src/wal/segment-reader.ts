@@ -74,7 +74,7 @@ export class SegmentReader {
     return { kind: 'frame', header, payload: this.#payload(extent, position, payloadStart, header), end };
   }
 
-  /** Copies the payload, because entries keep views of it, and removes the sector markers. */
+  /** Copies a frame's payload without the sector markers. A copy is needed because the decoded entries keep pointing into the payload. */
   #payload(extent: Uint8Array, position: number, payloadStart: number, header: FrameHeader): Uint8Array {
     const length = header.payloadBytes - 1;
     const laidOut = extent.subarray(payloadStart - position, extent.length);

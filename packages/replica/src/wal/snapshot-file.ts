@@ -137,7 +137,7 @@ export class SnapshotWriter {
       (next) => this.#disk.write(this.#temporary, offset, [end], next),
       (next) => this.#disk.sync(this.#temporary, next),
       (next) => this.#disk.syncDirectory('', next),
-      // The data is durable before the final name can appear.
+      // Rename only after the sync, so that a file with the final name is always complete.
       (next) => this.#disk.rename(this.#temporary, path, next),
       (next) => this.#disk.syncDirectory(SNAPSHOT_DIRECTORY, next),
     ];
@@ -196,7 +196,7 @@ export class SnapshotWriter {
       done(this.#failure);
     };
     const run = (): void => {
-      // `done` may be called from within this function.
+      // After a failure, `done` is called synchronously.
       if (this.#failure === undefined) step(ended);
       else done(this.#failure);
     };

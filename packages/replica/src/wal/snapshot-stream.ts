@@ -141,7 +141,7 @@ export class SnapshotUnframer {
   }
 
   #readPrefix(prefix: Uint8Array): void {
-    // The chunk may be a Buffer, whose slice() does not copy.
+    // Copy with the constructor: the chunk may be a Buffer, and Buffer.slice() does not copy.
     const start = new Uint8Array(prefix);
     const restBytes = snapshotHeaderBytes(this.#name, start) - start.length;
     this.#expect(restBytes, (rest) => this.#readHeader(joined(start, rest)));

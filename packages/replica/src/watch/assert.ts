@@ -1,4 +1,4 @@
-/** Throws for a programmer's error, which stops the member. The message is built only if it is needed. */
+/** Throws on a programming error, which stops the member. The message is built only if the assertion fails. */
 export function assert(condition: boolean, message: () => string): asserts condition {
   if (!condition) throw new Error(`assertion failed: ${message()}`);
 }

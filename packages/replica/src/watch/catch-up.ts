@@ -156,7 +156,7 @@ export class CatchUp {
     return steps;
   }
 
-  /** Does one slice for a cohort; returns its approximate cost in steps. */
+  /** Does a bounded amount of catch-up work for one cohort of watchers. Returns the approximate cost in steps. */
   #turn(cohort: Cohort, stepsMax: number): number {
     let steps = 0;
     while (steps < stepsMax && cohort.set.size > 0) {

@@ -29,7 +29,7 @@ import { HubWatcher, type Match, type WatcherOwner, WatcherSet } from './watcher
 
 /** Maximum encoded size of a batch of events. A message that spans several HTTP/2 frames is slower than two separate messages. */
 const JOINED_BYTES_MAX = 14 * 1024;
-/** Bytes of an encoded event besides key and value. */
+/** Encoded size of an event, excluding its key and value. */
 const EVENT_BYTES = 48;
 
 interface Publication {

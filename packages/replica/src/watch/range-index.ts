@@ -1,4 +1,4 @@
-/** Items by key range, one per range: single keys in a map, others in an interval tree. */
+/** Maps key ranges to items, one item per range. Single keys are stored in a Map, and other ranges in an interval tree. */
 import { EVERY_KEY_FROM, type Key, type KeyRange } from '../store/index.js';
 import { IntervalTree } from './interval-tree.js';
 

@@ -5,7 +5,7 @@ import type { KeyRange, StoreEvent } from '../store/index.js';
 export interface WatchOptions extends KeyRange {
   /** First revision to report, past or future. 0 starts at the store's next revision. */
   readonly startRevision: number;
-  /** Whether events must include `previous`. Events are shared between watchers, so they may include it even if this is false. */
+  /** Whether events must include the key's previous value. Watchers share events, so the value may be present even if this is false. */
   readonly previous: boolean;
   readonly noPut: boolean;
   readonly noDelete: boolean;
@@ -64,7 +64,7 @@ export interface Watcher {
 
 /** The owner of the hub. */
 export interface WatchHubOwner {
-  /** Asks for a call of poll() soon, because there is new work. It may be called from within any method of the hub or a watcher. */
+  /** Asks the owner to call poll() soon, because there is new work. Any method of the hub or of a watcher may call this. */
   requestTurn(): void;
   /** Reports an error that a sink has thrown. */
   faulted(error: unknown): void;
@@ -93,7 +93,7 @@ export const WATCH_LIMITS: WatchLimits = {
 
 export interface WatchStats {
   readonly watchers: number;
-  /** Number of watchers that catch up or are paused. */
+  /** Number of watchers that are catching up or paused. */
   readonly slowWatchers: number;
   /** Number of watchers that wait for poll(). */
   readonly pendingWatchers: number;

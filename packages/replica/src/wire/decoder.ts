@@ -20,13 +20,13 @@ const ENTRY_HEADER_BYTES_MIN = 2;
 const MEMBER_BYTES_MIN = 1;
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
-/** Sender and receiver of a frame, as the connection knows them. */
+/** A frame's sender and receiver. They come from the connection, not from the frame. */
 export interface FrameParties {
   readonly from: MemberId;
   readonly to: MemberId;
 }
 
-/** Throws a WireError for a frame that encodePeerMessage() does not write. */
+/** Decodes a frame. Throws a WireError unless the frame is valid output of encodePeerMessage(). */
 export function decodePeerMessage(platform: Platform, frame: Uint8Array, parties: FrameParties): PeerMessage {
   const reader = new ByteReader(frame);
   const code = reader.u8();

@@ -27,7 +27,7 @@ interface EntriesBlock {
 export class PeerEncoder {
   readonly #platform: Platform;
   readonly #writer: ByteWriter;
-  /** Latest first. */
+  /** Cached blocks of encoded entries, most recent first. */
   #blocks: EntriesBlock[] = [];
 
   constructor(platform: Platform) {
@@ -197,14 +197,14 @@ function encodeEntries(platform: Platform, writer: ByteWriter, entries: readonly
     term = entry.term;
   }
   if (dataBytes < VIEW_BYTES_MIN) {
-    // A small block does not need an allocation of its own.
+    // The data is small, so append it to the writer's buffer instead of allocating a separate chunk.
     for (const { data } of entries) writer.bytes(data);
     return [writer.take()];
   }
   return gather(platform, writer.take(), entries);
 }
 
-/** Copies the table and small data into as few chunks as possible. Large data stays a view. */
+/** Copies the header table and small entries into as few chunks as possible. Large entries are passed through without copying. */
 function gather(platform: Platform, table: Uint8Array, entries: readonly Entry[]): readonly Uint8Array[] {
   let copiedBytes = table.length;
   for (const { data } of entries) if (data.length < VIEW_BYTES_MIN) copiedBytes += data.length;
@@ -235,7 +235,7 @@ function unknownMessage(message: never): RangeError {
   return new RangeError(`no such message: ${JSON.stringify(message)}`);
 }
 
-/** The index of a name in `names`, which is its code in a frame. */
+/** Returns the numeric code that encodes `name` in a frame: its index in `names`. */
 function codeOf<Name extends string>(names: readonly Name[], name: Name): number {
   const code = names.indexOf(name);
   if (code < 0) throw new RangeError(`a status ${name}; known are ${names.join(', ')}`);

@@ -1,4 +1,4 @@
-/** Bytes from a peer that are not valid in this version of the protocol. */
+/** Thrown if a peer sends bytes that are invalid in this version of the protocol. */
 export class WireError extends Error {
   constructor(message: string) {
     super(message);

@@ -116,7 +116,7 @@ export class Authors {
         throw new StoreCodecError('a block of authors is too short');
       }
       if (index > 0) authors.#begin();
-      // The first entry normally has a user. Relax that check at BLOCKS_MAX, because older blocks may have been dropped.
+      // The history normally starts with a named user. Skip that check if there are BLOCKS_MAX blocks: the start may have been dropped.
       authors.#take(block, revision + 1, blocks.length === BLOCKS_MAX);
     }
     return authors;
@@ -169,7 +169,7 @@ function entriesOf(platform: Platform, bytes: Uint8Array): Entries {
   return { starts, numbers, users };
 }
 
-/** Counts the revisions that are at most `revision` in a sorted list of length `count`. */
+/** Counts the entries that are <= `revision` in a sorted list of `count` revisions. */
 function countUpTo(count: number, revision: number, revisionAt: (index: number) => number): number {
   let low = 0;
   let high = count;

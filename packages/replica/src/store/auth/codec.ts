@@ -26,7 +26,7 @@ import type {
 } from './types.js';
 
 const TYPES: readonly PermissionType[] = ['read', 'write', 'readwrite'];
-/** A name's index is its code in the format. Never reorder the list; append new names. */
+/** A name's index in this list is its code in the binary format. Never reorder the list; append new names. */
 const CHANGES: readonly AuthChange['change'][] = [
   'enable',
   'disable',
@@ -203,7 +203,7 @@ export function readRights(reader: ByteReader, revision: number): LoadedRights {
   }
 }
 
-/** Throws a StoreCodecError for bytes that encodeAuthState() does not write. */
+/** Decodes users and roles. Throws a StoreCodecError unless the bytes are valid output of encodeAuthState(). */
 export function decodeAuthState(platform: Platform, bytes: Uint8Array): AuthState {
   const reader = new ByteReader(platform, bytes, 0, bytes.length);
   const isEnabled = reader.boolean();

@@ -27,7 +27,7 @@ export class Rights {
     return this.#state;
   }
 
-  /** See Judge. */
+  /** Returns an error code if the request is denied, or undefined if it is allowed. */
   refusalOf(author: Author | undefined, demand: Demand): AuthErrorCode | undefined {
     return this.#judge.refusalOf(author, demand);
   }

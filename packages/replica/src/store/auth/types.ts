@@ -29,7 +29,7 @@ export interface Role {
   readonly permissions: readonly Permission[];
 }
 
-/** Never changed in place: frozen views share it. */
+/** Users, roles and auth settings. Treat the object as immutable, because frozen views of the store share it. */
 export interface AuthState {
   readonly isEnabled: boolean;
   /** Auth revision: starts at 1 and increases with every change except enabling authentication. */
