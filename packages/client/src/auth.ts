@@ -1,4 +1,4 @@
-/** Users, roles and their rights: `client.auth`. The calls need the role `root` once authentication is enabled. */
+/** `client.auth`: manages users, roles and permissions. Once authentication is enabled, these calls require the `root` role. */
 import { Buffer } from 'node:buffer';
 import { type Permission as PermissionMessage, type PermissionType, SERVICES } from '@quorate/proto';
 import { oneOf, text } from './arguments/kinds.js';

@@ -211,7 +211,7 @@ export class Calls {
     }
   }
 
-  /** Fetches a token. It has its own deadline, because other calls wait for the same token. */
+  /** Fetches an auth token. The request has its own deadline, because several calls may be waiting for the same token. */
   async #authenticate(
     connection: Connection,
     request: { readonly name: string; readonly password: string },
@@ -307,7 +307,7 @@ export class Calls {
   }
 }
 
-/** Maximum retries of a call with a new token. Concurrent changes to users can invalidate every new token. */
+/** Maximum retries with a new auth token. Without a limit, frequent changes to users could keep invalidating tokens forever. */
 const TOKEN_RENEWALS_MAX = 3;
 
 /** Starts a request on a connection, which may have closed since it was chosen. */

@@ -16,8 +16,8 @@ import type { ClientStream } from './stream.js';
 import { Watch, type WatchOptions } from './watch.js';
 
 /**
- * A client of one cluster of Quorate or etcd. It connects when you first use it, and its methods reject with a ClientError. Close the
- * client at the end: an open connection keeps the process alive.
+ * A client for a Quorate or etcd cluster. It connects on first use, and failed calls reject with a ClientError. Close the client when you
+ * are done, because an open connection keeps the process alive.
  */
 export class Client {
   readonly kv: Kv;
@@ -70,7 +70,7 @@ export class Client {
     return new Watch(this.#calls, options);
   }
 
-  /** Ends all calls, streams, watches and renewals of leases. Resolves when nothing keeps the process alive. Idempotent. */
+  /** Ends all calls, streams, watches and lease renewals. Resolves once the client no longer keeps the process alive. Idempotent. */
   async close(): Promise<void> {
     await Promise.all([this.#calls.close(), this.#keeper.close()]);
   }

@@ -5,7 +5,7 @@ import { Client } from './client.js';
 import { WireBackend } from './common/wire-backend.js';
 import { wireOf } from './remote-wire.js';
 
-/** A store that a client reaches over the network. */
+/** A Store that talks to a remote cluster through a Client. */
 export class ClientStore extends Store {
   /** The underlying client, for the rest of etcd's API: membership, maintenance and raw calls. */
   readonly client: Client;
@@ -27,8 +27,8 @@ export class ClientStore extends Store {
 }
 
 /**
- * Connects to a cluster of Quorate or etcd: `connect('10.0.0.1:2379,10.0.0.2:2379')`, or with the options of a Client. Rejects if no endpoint
- * answers.
+ * Connects to a Quorate or etcd cluster. Takes endpoints, as in `connect('10.0.0.1:2379,10.0.0.2:2379')`, or Client options. Rejects if no
+ * endpoint answers.
  */
 export async function connect(to: string | readonly string[] | ClientOptions): Promise<ClientStore> {
   const endpoints = typeof to === 'string' ? to.split(',').map((one) => one.trim()) : to;

@@ -3,7 +3,10 @@ import { Buffer } from 'node:buffer';
 import type { KeyValue as WireKeyValue } from '@quorate/proto';
 import type { KeyValue } from '@quorate/recipes';
 
-/** Converts a slice of a response to a Buffer. Slices up to half the response are copied, so that the response can be freed. */
+/**
+ * Converts part of a response to a Buffer. Copies the bytes if they are at most half of the response, so that the rest can be garbage
+ * collected.
+ */
 export function bufferOf(bytes: Uint8Array): Buffer {
   const isMostOfIt = bytes.byteLength * 2 > bytes.buffer.byteLength;
   return isMostOfIt ? Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength) : Buffer.from(bytes);

@@ -77,7 +77,7 @@ export class LeaseDeadlines implements LeaseClock {
     this.#deadlines.delete(id);
   }
 
-  /** Aborts the signals of the leases that have expired. Returns the number of leases that have expired so far. */
+  /** Aborts the signal of each expired lease. Returns the total number of leases that have expired so far. */
   endExpired(): number {
     const nowMs = performance.now();
     if (nowMs < this.#firstEndMs) return this.#endedCount;

@@ -1,6 +1,6 @@
 /**
- * Keeps all leases of a client alive over one stream. Like etcd's own clients, it renews each lease after a third of its time to live. If the
- * stream is lost or silent, it opens another one at the next endpoint and repeats the renewals, which does no harm.
+ * Keeps a client's leases alive over one stream, renewing each lease after a third of its TTL, as etcd's clients do. If the stream fails
+ * or goes silent, the renewals are resent to the next endpoint; duplicates are harmless.
  */
 import { type LeaseKeepAliveRequest, type LeaseKeepAliveResponse, SERVICES } from '@quorate/proto';
 import type { Calls } from './calls.js';

@@ -56,7 +56,7 @@ export class Leases {
     this.#keeper = keeper;
   }
 
-  /** Asks for a lease. The server may grant more than `ttlSeconds`, if its minimum is higher. */
+  /** Requests a lease. If `ttlSeconds` is below the server's minimum TTL, the server grants the minimum. */
   async grant(ttlSeconds: number, options?: GrantOptions): Promise<Lease> {
     const taken = optionsOf('grant', options, GRANT);
     const request = { TTL: count('ttlSeconds', ttlSeconds), ID: taken.id };

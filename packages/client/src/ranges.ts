@@ -15,7 +15,7 @@ import type { Calls } from './calls.js';
 import { ClientError } from './common/errors.js';
 import { keyValueOf } from './key-value.js';
 
-/** `linearizable`: the read sees every write acknowledged before it. `serializable`: it sees the member's state, which may be stale. */
+/** A `linearizable` read sees every write acknowledged before it began. A `serializable` read sees one member's possibly stale state. */
 export type Consistency = 'linearizable' | 'serializable';
 
 export interface ReadOptions extends CallOptions, Store.ReadOptions {}
@@ -31,7 +31,7 @@ export const GET: Table<GetOptions> = { ...GET_OPTIONS, ...CALL };
 export const RANGE: Table<RangeOptions> = { ...RANGE_OPTIONS, ...CALL };
 export const SCAN: Table<ScanOptions> = { ...SCAN_OPTIONS, ...CALL };
 
-/** Reads a range. `options` are already checked. */
+/** Reads a range. The caller must have validated `options`. */
 export async function readRange(calls: Calls, range: WireRange, options: RangeOptions): Promise<RangeResult> {
   const { consistency, revision, limit, keysOnly, countOnly, sort: order } = options;
   const request = {

@@ -1,4 +1,4 @@
-/** Classifies requests as reads or writes. As in etcd's clients, only reads are retried on another endpoint once sent. */
+/** Classifies requests as reads or writes. As in etcd's clients, a request that was already sent is retried only if it is a read. */
 import type { AlarmRequest, AnyMethod, MessageInit, TxnRequest } from '@quorate/proto';
 
 const READS: ReadonlySet<string> = new Set([

@@ -134,7 +134,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
   }
 
   #goesOnAfter(error: ClientError): boolean {
-    // The client has reached `callsMax`. An established watch keeps retrying instead of failing.
+    // If the client is at its `callsMax` limit, an established watch keeps retrying instead of failing.
     const isCrowdedOut = error.endpoint === undefined && error.grpcCode === GRPC_CODES.RESOURCE_EXHAUSTED;
     return isPassing(error) || (isCrowdedOut && this.#clusterId !== undefined) || this.#calls.renewsToken(error);
   }

@@ -18,7 +18,7 @@ export interface GrpcServerStats extends Readonly<Counters> {
   readonly connectionsRefused: number;
   /** Open calls. */
   readonly calls: number;
-  /** Memory of responses that clients have not read yet. */
+  /** Bytes of memory held by responses that clients have not read yet. */
   readonly bytesWaiting: number;
 }
 

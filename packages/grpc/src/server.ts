@@ -31,9 +31,8 @@ export class GrpcServer {
   }
 
   /**
-   * Takes over a `net.Socket`, or a `tls.TLSSocket` after its handshake (ALPN `h2`), that has no listener for its data. `head`: bytes that
-   * the caller has already read from the socket. `certificateName`: the common name in the client's verified certificate, for
-   * ServerCall.certificateName.
+   * Serves gRPC on a `net.Socket`, or on a `tls.TLSSocket` that has negotiated `h2`. The socket must have no `data` listener. `head` holds
+   * any bytes already read from the socket. `certificateName` is the common name in the client's verified certificate.
    */
   accept(socket: Socket, head?: Uint8Array, certificateName?: string): void {
     this.#connections.accept(socket, head, certificateName);

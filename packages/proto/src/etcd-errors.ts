@@ -1,6 +1,6 @@
 /**
- * Every error that an etcd v3 server returns: its gRPC code and its text, by which clients distinguish errors. The codes are those that
- * etcd sends, which differ from the ones in its source for a few errors.
+ * The gRPC code and message of every etcd v3 error. Clients tell errors apart by message. This table lists the codes that etcd actually
+ * sends, which in a few cases differ from those declared in its source.
  */
 import { GRPC_CODES, type GrpcCode, type GrpcCodeName } from './status.js';
 
@@ -96,7 +96,7 @@ const ROWS: Readonly<Record<string, readonly [code: GrpcCodeName, text: string]>
 /** The name of one of etcd's errors, such as `Compacted`. */
 export type EtcdErrorName = keyof typeof TABLE;
 
-/** Every error of etcd, by its name. */
+/** All etcd errors, indexed by name. */
 export const ETCD_ERRORS: Readonly<Record<EtcdErrorName, EtcdErrorEntry>> = Object.fromEntries(
   Object.entries(ROWS).map(([name, [code, text]]) => [name, { grpcCode: GRPC_CODES[code], text }]),
 ) as Record<EtcdErrorName, EtcdErrorEntry>;

@@ -32,7 +32,7 @@ export const METHODS_BY_PATH: ReadonlyMap<string, AnyMethod> = new Map(
   ALL_METHODS.map((method) => [method.path, method]),
 );
 
-/** Every method of the JSON gateway, by each of its paths. */
+/** The JSON gateway's methods, indexed by HTTP path. A method may have several paths. */
 export const METHODS_BY_HTTP_PATH: ReadonlyMap<string, AnyMethod> = new Map(
   ALL_METHODS.flatMap((method) => method.httpPaths.map((path) => [path, method] as const)),
 );

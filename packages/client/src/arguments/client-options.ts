@@ -16,7 +16,7 @@ export interface Credentials {
 export interface ClientOptions {
   /** Up to 64 endpoints: `host:port`, `http://host:port` or `https://host:port`. The client tries them in this order. */
   readonly endpoints: readonly string[];
-  /** Options for endpoints with https. */
+  /** TLS options for `https://` endpoints. */
   readonly tls?: TlsOptions;
   /** Credentials for a cluster with authentication enabled. */
   readonly auth?: Credentials;
@@ -81,7 +81,7 @@ const CLIENT: Table<ClientOptions> = {
 /** Validated client options, with defaults filled in. */
 export interface ClientConfig {
   readonly origins: readonly string[];
-  /** Options of connections over TLS. */
+  /** TLS connection options. */
   readonly security: ConnectionOptions;
   readonly auth: Credentials | undefined;
   readonly settings: Settings;

@@ -1,11 +1,11 @@
-/** Options of connections over TLS. */
+/** TLS connection options. */
 import { readFileSync } from 'node:fs';
 import { type ConnectionOptions, createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { invalidRequest } from '../common/errors.js';
 import { flag, shown, text, wrong } from './kinds.js';
 import type { Table } from './options.js';
 
-/** Options of node:tls for certificates and ciphers. */
+/** The node:tls options for certificates and ciphers. */
 type Trust =
   | 'ca'
   | 'cert'
@@ -32,7 +32,7 @@ export interface TlsOptions extends Pick<SecureContextOptions, Trust>, Pick<Conn
   readonly servername?: string;
 }
 
-/** Skips validation. Node.js validates these values when securityOf() passes them on. */
+/** A validator that accepts any value. Node.js validates these TLS options itself, when securityOf() loads them. */
 const asGiven = (_: string, value: unknown): never => value as never;
 
 export const TLS: Table<TlsOptions> = {

@@ -1,4 +1,4 @@
-/** Calls over fetch() to the JSON gateway, for browsers: they cannot speak gRPC. */
+/** Calls the JSON gateway with fetch(), because browsers cannot speak gRPC. */
 import {
   type AnyMethod,
   type Codec,
@@ -85,7 +85,10 @@ export class HttpCalls {
     }
   }
 
-  /** Sends the messages in one request and yields the responses. Always ends with an error, after which the caller must abort `signal`. */
+  /**
+   * Sends the messages in one request and yields the responses. The generator always ends by throwing; the caller must then abort
+   * `signal`.
+   */
   async *stream<Request, Response>(
     method: Method<Request, Response>,
     requests: readonly MessageInit<Request>[],

@@ -41,7 +41,7 @@ interface Stream {
 export class HttpWatches {
   readonly #calls: HttpCalls;
   readonly #streams = new Set<Stream>();
-  /** Watches whose start revision is being read. */
+  /** Watches waiting for a read of the store's current revision, which determines where they start. */
   readonly #starting = new Set<Subscriber>();
   /** Watches waiting to be assigned to a stream. */
   readonly #waiting = new Set<Subscriber>();
@@ -96,7 +96,7 @@ export class HttpWatches {
     this.#isUpdating = true;
     while (this.#hasChanged && this.#cancelRetry === undefined) {
       this.#hasChanged = false;
-      // Open a stream now, before the slow compaction checks: a watch without a start revision misses writes until it is created.
+      // A watch without a start revision misses writes until the server creates it. Open its stream before the slow compaction checks.
       if ([...this.#waiting].some((one) => one.request().startRevision === 0)) await this.#open();
       const streams = [...this.#streams];
       const compacted = await Promise.all(
@@ -135,7 +135,7 @@ export class HttpWatches {
             (error instanceof StoreError && ['compacted', 'timeout', 'busy'].includes(error.code)) ||
             (error instanceof ClientError && isPassing(error)),
         );
-    // Try the preceding revision first: the start revision may not exist yet, and browsers log every failed request.
+    // Probe the preceding revision first. The start revision may not exist yet, and a failed read would clutter the browser console.
     return (await isGone(Math.max(1, oldest.startRevision - 1))) && (await isGone(oldest.startRevision));
   }
 
@@ -214,7 +214,7 @@ export class HttpWatches {
 
   #isTransient(subscriber: Subscriber, error: unknown): boolean {
     if (!(error instanceof StoreError)) return false;
-    // `busy` may be transient: the replaced stream's watches may still count toward the server's watch limit.
+    // A `busy` error may be transient, because the server may still count the old stream's watches toward its limit.
     if (error.code === 'busy') return this.#established.has(subscriber);
     return (
       error.code === 'timeout' || (error instanceof ClientError && isPassing(error)) || this.#calls.renewsToken(error)

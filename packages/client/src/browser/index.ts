@@ -15,7 +15,7 @@ export { op, StoreError, when } from '@quorate/recipes';
 export { ClientError } from '../common/errors.js';
 export type { HttpOptions } from './http-calls.js';
 
-/** A store that a page reaches over HTTP. */
+/** A Store for browsers that talks to the cluster over HTTP. */
 export class BrowserStore extends Store {
   readonly #backend: WireBackend;
   readonly #calls: HttpCalls;

@@ -1,4 +1,4 @@
-/** The error class of the client. Each error has an outcome: whether the request may have been applied. */
+/** The client's error class. Each error's `outcome` says whether the request may have been applied. */
 import { type EtcdErrorName, etcdErrorNameOf, GRPC_CODES, type GrpcCode, type GrpcCodeName } from '@quorate/proto';
 import { type AnyErrorCode, type Outcome, StoreError } from '@quorate/recipes';
 
@@ -15,7 +15,7 @@ export class ClientError extends StoreError {
   readonly grpcCode: number;
   /** Name of the matching etcd error, such as `LeaseNotFound`. Undefined if the message is not a known etcd error. */
   readonly etcdName: EtcdErrorName | undefined;
-  /** Endpoint of the request, undefined if it was not sent. */
+  /** Endpoint that the request was sent to, or undefined if the request was never sent. */
   readonly endpoint: string | undefined;
   /** Oldest available revision. Set only when a watch failed because its start revision was compacted. */
   readonly compactRevision: number | undefined;
@@ -37,7 +37,7 @@ export class ClientError extends StoreError {
   }
 }
 
-/** Maps etcd errors to the codes that an embedded member uses. */
+/** Maps etcd error names to StoreError codes, so that remote and embedded stores report the same codes. */
 const CODES_BY_NAME: Partial<Record<EtcdErrorName, AnyErrorCode>> = {
   EmptyKey: 'key-empty',
   RequestTooLarge: 'request-too-large',
@@ -94,7 +94,7 @@ export interface CallFailure {
   readonly cause?: unknown;
 }
 
-/** Codes of errors that a server returns only if it did not apply the request. */
+/** Status codes that guarantee the server did not apply the request. */
 const REFUSALS: ReadonlySet<number> = new Set<GrpcCode>([
   GRPC_CODES.NOT_FOUND,
   GRPC_CODES.ALREADY_EXISTS,

@@ -1,4 +1,4 @@
-/** gRPC's frames: a byte for compression, four bytes for the length, then the message. */
+/** gRPC message framing. Each frame has a one-byte compression flag, a four-byte length, and then the message. */
 import { type Codec, GRPC_PREFIX_BYTES, type MessageInit, Writer } from '@quorate/proto';
 
 /** Encodes a message as a frame. Throws RangeError if it cannot be encoded. */

@@ -18,7 +18,7 @@ export interface GrpcCallOptions {
   /** Timeout in milliseconds, or undefined for none. */
   readonly timeoutMs: number | undefined;
   readonly messageBytesMax: number;
-  /** Called before data of the call is sent. */
+  /** Returns whether the call has been canceled. Checked just before the call's data is sent. */
   readonly isCanceled: () => boolean;
 }
 
@@ -158,7 +158,7 @@ export class GrpcCall {
   }
 }
 
-/** gRPC's status codes for HTTP statuses, from gRPC's http-grpc-status-mapping.md. */
+/** Maps HTTP statuses to gRPC status codes, as specified in gRPC's http-grpc-status-mapping.md. */
 const CODES_BY_HTTP_STATUS: ReadonlyMap<number, number> = new Map([
   [400, GRPC_CODES.INTERNAL],
   [401, GRPC_CODES.UNAUTHENTICATED],

@@ -1,6 +1,6 @@
 /**
- * Detects a dead connection, as gRPC's clients do: it pings after a time without data, and closes the connection if no data follows. Any data
- * counts, so a ping that is delayed by a large response does no harm.
+ * Detects dead connections: pings the server after a period of silence, and closes the connection if nothing comes back. Any incoming data
+ * counts as a reply, so a ping stuck behind a large response does not cause a timeout.
  */
 import type { Settings } from '../arguments/client-options.js';
 

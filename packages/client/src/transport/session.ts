@@ -30,7 +30,7 @@ export interface SessionOwner {
 export interface LeaseClock {
   /** Whether the client has ever been granted a lease. */
   readonly hasLeases: boolean;
-  /** Aborts the signals of the leases that have expired. Returns the number of leases that have expired so far. */
+  /** Aborts the signal of each expired lease. Returns the total number of leases that have expired so far. */
   endExpired(): number;
 }
 
@@ -118,7 +118,7 @@ export class Session {
     });
   }
 
-  /** Whether the session accepts new requests. Once the client has a lease, the session needs a Gate to check for lease expiry. */
+  /** Whether the session accepts new requests. Once the client has a lease, only sessions that check lease expiry (through a Gate) do. */
   get isOpen(): boolean {
     const isSafe = this.#isGated || !this.#owner.leaseClock.hasLeases;
     return isSafe && this.#http2 !== undefined && !this.#http2.closed && !this.#http2.destroyed;

@@ -3,13 +3,16 @@
 export interface GrpcServerOptions {
   /** Largest request message, before and after decompression. Default 2 MiB: etcd's 1.5 MiB request plus 512 KiB of overhead. */
   readonly messageBytesMax?: number;
-  /** Open connections; further ones are closed at once. Default 10,000. */
+  /** Maximum open connections. Additional connections are closed immediately. Default 10,000. */
   readonly connectionsMax?: number;
-  /** Open calls on one connection (SETTINGS_MAX_CONCURRENT_STREAMS). Default 65,536: a gateway may have many watches open, each a call. */
+  /**
+   * Maximum open calls per connection (SETTINGS_MAX_CONCURRENT_STREAMS). Default 65,536, because a gateway may open one call for each of
+   * its many watches.
+   */
   readonly callsPerConnectionMax?: number;
-  /** Bytes of a request's header fields, plus 32 for each field (RFC 9113 6.5.2). Default 1 MiB. */
+  /** Maximum decoded size of a request's headers, counting 32 extra bytes per field (RFC 9113 6.5.2). Default 1 MiB. */
   readonly headerListBytesMax?: number;
-  /** Encoded bytes of a request's headers, in all their frames. Default 1 MiB. */
+  /** Maximum encoded size of a request's headers, summed over all frames. Default 1 MiB. */
   readonly headerBlockBytesMax?: number;
   /** Bytes that a client may send on a call before the handler takes them (SETTINGS_INITIAL_WINDOW_SIZE). Default 256 KiB. */
   readonly callWindowBytes?: number;
@@ -23,8 +26,8 @@ export interface GrpcServerOptions {
   /** High-water mark of a call's send queue: send() returns false above it, and onDrain fires at half this size. Default 64 KiB. */
   readonly callQueueBytesHigh?: number;
   /**
-   * Bytes of unread responses per connection above which large responses are deferred. Default 4 MiB. Streams may queue eight times as much
-   * while the server is below half of `serverQueueBytesMax`.
+   * The server defers large responses while a connection has more than this many unread response bytes. Default 4 MiB. Streams may queue
+   * eight times this limit while the server's total is below half of `serverQueueBytesMax`.
    */
   readonly queueBytesMax?: number;
   /**
@@ -34,9 +37,9 @@ export interface GrpcServerOptions {
   readonly serverQueueBytesMax?: number;
   /** Timeout after which a call is aborted if its client has stopped reading the response. Default 60 s. */
   readonly unreadMs?: number;
-  /** Bytes in a socket's queue above which the server sends no DATA. Default 256 KiB. */
+  /** The server stops sending DATA frames while a socket's write queue exceeds this many bytes. Default 256 KiB. */
   readonly socketQueueBytesHigh?: number;
-  /** Bytes in a socket's queue above which the server stops reading from it. Default 1 MiB. */
+  /** The server stops reading from a socket while its write queue exceeds this many bytes. Default 1 MiB. */
   readonly socketQueueBytesMax?: number;
   /** Time for a new connection to send its preface and settings. Default 10 s. */
   readonly handshakeMs?: number;
@@ -45,7 +48,8 @@ export interface GrpcServerOptions {
   /** How long to wait for a reply to a keep-alive ping before closing the connection. Default 20 s, as in etcd. */
   readonly keepAliveTimeoutMs?: number;
   /**
-   * Minimum interval between client pings. Three violations with no response sent in between close the connection. Default 5 s, as in etcd.
+   * Minimum interval between client pings. Default 5 s, as in etcd. The server disconnects a client that pings too early three times
+   * without receiving a response in between.
    */
   readonly pingIntervalMsMin?: number;
   /** Rate limit for calls that a client cancels right after starting them. Default: a burst of 10,000, then 2,000 per second. */

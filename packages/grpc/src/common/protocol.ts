@@ -5,7 +5,7 @@ export const WINDOW_BYTES_MAX = 0x7fffffff;
 export const STREAM_ID_MAX = 0x7fffffff;
 /** Initial size of the stream and connection flow-control windows (RFC 9113 6.9.2). */
 export const INITIAL_WINDOW_BYTES = 65_535;
-/** The frame size that every endpoint accepts, and the largest that this server accepts (RFC 9113 4.2). */
+/** Default maximum frame size, which every HTTP/2 peer must accept (RFC 9113 4.2). This server rejects larger frames. */
 export const FRAME_BYTES_DEFAULT = 16_384;
 export const FRAME_BYTES_LARGEST = 16_777_215;
 /** A client's first bytes (RFC 9113 3.4). */
@@ -51,7 +51,7 @@ export const ErrorCode = {
   enhanceYourCalm: 11,
 } as const;
 
-/** An error of the whole connection (RFC 9113 5.4.1). The connection catches it, sends GOAWAY and ends. */
+/** A connection-level error (RFC 9113 5.4.1). The connection catches the error, sends GOAWAY and closes. */
 export class ConnectionError extends Error {
   readonly code: number;
   constructor(code: number, message: string) {
@@ -85,7 +85,7 @@ export function writeU32(bytes: Uint8Array, at: number, value: number): void {
   bytes[at + 3] = value;
 }
 
-/** Returns where the frame's payload begins. */
+/** Writes a frame header and returns the offset of the payload. */
 export function writeFrameHeader(
   bytes: Uint8Array,
   at: number,

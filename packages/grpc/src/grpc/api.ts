@@ -3,8 +3,8 @@ import type { GrpcStatus } from '../common/status.js';
 import type { Metadata, MetadataFields } from './metadata.js';
 
 /**
- * Why a call ended before its handler ended it: the client cancelled it, its deadline passed, its connection closed, the client broke the
- * protocol or exceeded a limit, or the server stops.
+ * Why a call was cancelled: a client cancellation, a missed deadline, a closed connection, a protocol or limit violation, or a server
+ * shutdown.
  */
 export type CancelReason = 'client' | 'deadline' | 'connection' | 'protocol' | 'stopping';
 
@@ -17,9 +17,9 @@ interface Call {
   readonly peer: string;
   /** Common name in the client's verified certificate, as given to accept(). */
   readonly certificateName: string | undefined;
-  /** Time at which the request's headers arrived, in milliseconds on the clock of `performance.now()`. */
+  /** When the request's headers arrived, as a `performance.now()` timestamp. */
   readonly startedMs: number;
-  /** Milliseconds on the clock of `performance.now()`; Infinity if the client sent no `grpc-timeout`. */
+  /** The call's deadline as a `performance.now()` timestamp, or Infinity if the client sent no `grpc-timeout`. */
   readonly deadlineMs: number;
   /** True if the call was cancelled before its handler finished. Any messages or status sent afterwards are dropped. */
   readonly isCancelled: boolean;

@@ -55,7 +55,7 @@ export interface Trailers {
   readonly metadata: MetadataFields | undefined;
 }
 
-/** Uses `private` instead of `#` names, which made each call about a tenth slower in Node.js 20. */
+/** This class uses `private` fields because `#` fields made calls about 10% slower in Node.js 20. */
 export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   readonly id: number;
   readonly head: RequestHead;
@@ -86,7 +86,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   isReady = false;
   readyPrevious: ServerCall | undefined = undefined;
   readyNext: ServerCall | undefined = undefined;
-  /** The encoded fields of the final status; undefined for OK without message and metadata. */
+  /** Encoded trailers, or undefined for a plain OK status with no message or metadata. */
   trailers: Uint8Array | undefined = undefined;
 
   // Receiving.
@@ -345,7 +345,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     if (this.head.method?.kind === 'unary' && this.roomHandler !== undefined) this.run(this.roomHandler, undefined);
   }
 
-  /** Runs a handler. An error that it throws ends only its own call. */
+  /** Runs a handler. If the handler throws, only this call fails. */
   private run<T>(fn: (argument: T) => void, argument: T): void {
     try {
       fn(argument);
@@ -373,7 +373,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     this.drainInbox();
   }
 
-  /** Delivers the whole messages in the inbox. */
+  /** Delivers all complete messages in the inbox. */
   private drainInbox(): void {
     // Re-entered from a handler that parse() is running. parse() will deliver the next message itself.
     if (this.isParsing) return;
@@ -393,7 +393,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     }
   }
 
-  /** Delivers the whole messages between `start` and `end`; returns where the first incomplete one begins. */
+  /** Delivers the complete messages between `start` and `end`. Returns the offset of the first incomplete message. */
   private parse(bytes: Buffer, start: number, end: number): number {
     const max = this.owner.limits.messageBytesMax;
     let from = start;

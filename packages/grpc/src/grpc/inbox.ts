@@ -1,6 +1,6 @@
 /**
- * Bytes that a call has received and cannot deliver yet: an incomplete message, or messages for a paused call. The buffer grows with the
- * received bytes, never with the length that a message's prefix announces.
+ * Buffers received bytes that cannot be delivered yet, because the message is incomplete or the call is paused. The buffer grows only as
+ * bytes arrive, so a client cannot force a large allocation by announcing a large message.
  */
 
 const CAPACITY_BYTES_MIN = 512;

@@ -15,7 +15,7 @@ function isReserved(name: string): boolean {
 export class Metadata {
   readonly #fields: readonly string[];
 
-  /** `fields`: name, value, name, value... */
+  /** `fields` is a flat list of alternating names and values. */
   constructor(fields: readonly string[]) {
     this.#fields = fields;
   }

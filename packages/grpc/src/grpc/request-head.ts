@@ -98,7 +98,7 @@ interface RequestFields {
   contentLength: number;
 }
 
-/** Reads the decoded fields; undefined if the request is malformed, which is a stream error (RFC 9113 8.1.1). */
+/** Parses a request's header fields. Returns undefined if the request is malformed; the stream must then be reset (RFC 9113 8.1.1). */
 export function parseRequestHead(fields: readonly string[], methods: MethodTable): RequestHead | undefined {
   const request: RequestFields = {
     method: undefined,
@@ -235,7 +235,7 @@ function isValue(value: string): boolean {
   return true;
 }
 
-/** Refuses requests that are not gRPC, with the texts and codes of grpc-go. */
+/** Rejects non-gRPC requests with the same messages and status codes as grpc-go. */
 function refuseProtocol(request: RequestFields, isTimeoutMalformed: boolean): Refusal | undefined {
   if (request.method !== 'POST') {
     const message = `Received a HEADERS frame with :method "${request.method}" which should be POST`;

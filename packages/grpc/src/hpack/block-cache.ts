@@ -1,6 +1,6 @@
 /**
- * Remembers decoded header blocks by their bytes, because clients send the same few blocks again and again. The same bytes mean the same
- * fields as long as the dynamic table does not change.
+ * Caches decoded header blocks, keyed by their encoded bytes, because clients send the same few blocks repeatedly. An entry is valid only
+ * until the HPACK dynamic table changes.
  */
 
 const ENTRIES_MAX = 8;
@@ -16,7 +16,7 @@ export class BlockCache<T> {
   #next = 0;
   #generation = 0;
 
-  /** Returns the value for these bytes, if it was added in the same generation of the dynamic table. */
+  /** Returns the cached value for this block, unless the dynamic table has changed since the value was added. */
   find(block: Uint8Array, start: number, end: number, generation: number): T | undefined {
     if (generation !== this.#generation) return undefined;
     const length = end - start;
@@ -26,7 +26,7 @@ export class BlockCache<T> {
     return undefined;
   }
 
-  /** Adds a block whose decoding has not changed the dynamic table. */
+  /** Caches a block. Call this only if decoding the block left the dynamic table unchanged. */
   add(block: Uint8Array, start: number, end: number, generation: number, value: T): void {
     if (end - start > BLOCK_BYTES_MAX) return;
     if (generation !== this.#generation) {

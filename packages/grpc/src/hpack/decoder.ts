@@ -98,7 +98,7 @@ export class HpackDecoder {
     return this.listBytes > this.#listBytesMax;
   }
 
-  /** Returns name, value, name, value... as latin1 strings. Throws a ConnectionError for a malformed block. */
+  /** Returns a flat list of alternating names and values, as latin1 strings. Throws a ConnectionError for a malformed block. */
   decode(block: Buffer, start: number, end: number): string[] {
     this.#block = block;
     this.#position = start;
@@ -133,7 +133,7 @@ export class HpackDecoder {
     if (this.listBytes <= this.#listBytesMax) this.#fields.push(name, value);
   }
 
-  /** Changes the table's size: only at the beginning of a block, and never above the announced size (RFC 7541 4.2, 6.3). */
+  /** Resizes the dynamic table. Throws if the update follows a field or exceeds the advertised maximum (RFC 7541 4.2, 6.3). */
   #resize(bytes: number): void {
     if (this.#hasField) throw malformed('table size update after a field');
     if (bytes > TABLE_BYTES_DEFAULT) throw malformed(`table size ${bytes} above ${TABLE_BYTES_DEFAULT}`);

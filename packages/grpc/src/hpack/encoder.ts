@@ -34,7 +34,7 @@ function string(bytes: number[], value: string): void {
   for (let at = 0; at < value.length; at++) bytes.push(value.charCodeAt(at) & 0xff);
 }
 
-/** Fields as literals without indexing; names and values are latin1. */
+/** Encodes fields as HPACK literals without indexing. Names and values must be latin1. */
 export function literalFields(fields: Iterable<readonly [name: string, value: string]>): Uint8Array {
   const bytes: number[] = [];
   for (const [name, value] of fields) {
@@ -85,7 +85,7 @@ export class ResponseEncoder {
     this.#mustUpdateSize = true;
   }
 
-  /** `:status: 200`, `content-type: application/grpc`. */
+  /** Encodes the standard response headers, `:status: 200` and `content-type: application/grpc`. */
   head(): Uint8Array {
     const block = this.#headBlock;
     if (block === HEAD_ADDED) {
@@ -95,7 +95,7 @@ export class ResponseEncoder {
     return this.begin(block);
   }
 
-  /** `grpc-status: 0`. */
+  /** Encodes the trailers of a successful call (`grpc-status: 0`). */
   okTrailers(): Uint8Array {
     const block = this.#okBlock;
     if (block === OK_ADDED) {

@@ -23,7 +23,7 @@ const CODE_BITS: readonly number[] = [
 const END_OF_STRING = 256;
 const CODE_BITS_MAX = 30;
 
-/** Parts of a table entry, from the low bits: the next state, whether a symbol ended, whether the bits are invalid, and the symbol. */
+/** Bit fields of a table entry, lowest first: the next state, a "symbol complete" flag, an "invalid input" flag, and the symbol. */
 const STATE_MASK = 0xffff;
 const HAS_SYMBOL = 0x10000;
 const IS_FAILURE = 0x20000;

@@ -46,7 +46,7 @@ export class PingRule {
   readonly #intervalMs: number;
   #lastMs = -Infinity;
   #strikes = 0;
-  /** Data was sent since the last ping, so the next ping is not penalized: clients use pings to estimate bandwidth. */
+  /** True if the server has sent data since the last ping. The next ping is then allowed, as clients ping to estimate bandwidth. */
   #isForgiven = false;
 
   constructor(intervalMs: number) {

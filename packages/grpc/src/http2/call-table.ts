@@ -11,8 +11,8 @@ import type { ServerCall } from '../grpc/call.js';
 const SLOTS_MIN = 8;
 
 /**
- * The odd factor of multiply-shift hashing (Dietzfelbinger et al., 1997), random so that no client can choose colliding ids. Without
- * hashing, ascending ids would fill one long run of slots, and searches would have to pass through it.
+ * The multiplier for multiply-shift hashing (Dietzfelbinger et al., 1997). It must be odd, and is random so that clients cannot choose
+ * colliding ids. Without hashing, ascending ids would fill one long run of slots and slow down lookups.
  */
 const FACTOR = Math.floor(Math.random() * 0x80000000) * 2 + 1;
 const HASH_BITS = 32;
@@ -67,7 +67,7 @@ export class CallTable {
     return highest;
   }
 
-  /** The slot of the id, or the empty slot where it belongs. */
+  /** Returns the slot that holds `streamId`, or the empty slot where the id would be inserted. */
   #find(streamId: number): number {
     const slots = this.#slots;
     const mask = slots.length - 1;

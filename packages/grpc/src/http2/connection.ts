@@ -73,16 +73,16 @@ const LINGER_TICKS = 2;
 /** Every call has some metadata, so metadata up to this size does not count towards `heldBytesMax`. */
 const FREE_HEAD_BYTES = 1024;
 
-/** Control frames added to the client's budget per DATA frame sent: a WINDOW_UPDATE each for the stream and the connection. */
+/** Each DATA frame sent earns the client this many control frames: one WINDOW_UPDATE for the stream and one for the connection. */
 const FRAMES_PER_DATA = 2;
 
-/** Cancelling a call at least this old is not rate-limited, because well-behaved clients cancel slow calls. */
+/** Calls older than this can be cancelled without counting against the rate limit. Well-behaved clients do cancel slow calls. */
 const CANCEL_FREE_MS = 10;
 
 /** A client cancellation within this many milliseconds of the deadline is treated as a timeout. */
 const DEADLINE_SLACK_MS = 20;
 
-/** Rate-limit cost of a SETTINGS frame that has to update calls: one extra frame is charged per CALLS_PER_IDLE_FRAME calls. */
+/** A SETTINGS frame counts as one extra frame against the rate limit for every CALLS_PER_IDLE_FRAME calls that it updates. */
 const CALLS_PER_IDLE_FRAME = 8;
 
 const TOO_MUCH_HELD: Refusal = {
@@ -128,7 +128,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   #heldBytes = 0;
   /** Number of written bytes already added to `counters.bytesWritten`. */
   #countedBytes = 0;
-  /** Calls that have sent their response while their client has not closed its side. */
+  /** Calls whose response is complete but whose client has not half-closed yet. */
   readonly #lingering = new CallQueue();
   /**
    * Number of RST_STREAM frames to exempt from the rate limit. Each call that ends without a client reset adds one, because a reset for
@@ -299,7 +299,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   dataSent(): void {
-    // Sending data refills the idle-frame budget. Sends triggered by SETTINGS do not, or a SETTINGS flood would never hit the limit.
+    // Sending data refills the client's control-frame budget. Skip the refill during SETTINGS, or a SETTINGS flood would pay for itself.
     if (!this.#isChangingWindows) this.#idleFrames.give(FRAMES_PER_DATA);
     // Allow another ping: grpc-go pings once per round trip during a long response to estimate bandwidth.
     this.#pings.forgive();
@@ -312,7 +312,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.#lingering.add(call);
   }
 
-  /** Removes a call whose stream both sides have closed. */
+  /** Removes a call after both sides have closed its stream. */
   complete(call: ServerCall): void {
     this.#remove(call, Ending.complete);
   }
@@ -324,8 +324,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   /**
-   * Resets a stream after a client protocol error. Charged to the cancellation budget, or a client could provoke resets to bypass that
-   * limit (CVE-2025-8671).
+   * Resets a stream after a client protocol error. The reset counts as a client cancellation, because a client could otherwise bypass the
+   * cancellation rate limit by provoking resets (CVE-2025-8671).
    */
   resetStream(call: ServerCall, code: number): void {
     this.control.resetStream(call.id, code);
@@ -444,8 +444,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   /**
-   * Ends the connection gracefully (RFC 9113 6.8): a GOAWAY asks the client to begin no more calls, and a ping follows it. Calls that
-   * arrive before the ping's acknowledgement are served. The connection ends with its last call.
+   * Shuts down gracefully (RFC 9113 6.8) by sending GOAWAY and then a ping. Calls that arrive before the ping's ACK are still served, and
+   * the connection closes when the last call ends.
    */
   drain(): void {
     if (this.#state !== 'open') return;

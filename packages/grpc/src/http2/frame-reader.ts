@@ -1,6 +1,6 @@
 /**
- * Finds the frames in a stream of chunks. A frame within one chunk is delivered without a copy; a frame that is split over chunks is
- * copied into a buffer of its own. There is at most one such buffer.
+ * Splits incoming chunks into HTTP/2 frames. A frame that fits in one chunk is delivered without copying. A frame that spans chunks is
+ * reassembled in a buffer, and only one such buffer exists at a time.
  */
 import { ConnectionError, ErrorCode, FRAME_HEADER_BYTES, readU24, readU31 } from '../common/protocol.js';
 

@@ -1,6 +1,6 @@
 /**
- * Puts header blocks together from HEADERS and CONTINUATION frames, and decodes them into requests. A block with the same bytes as an
- * earlier one need not be decoded again.
+ * Assembles header blocks from HEADERS and CONTINUATION frames, and decodes them into requests. A cache avoids decoding identical blocks
+ * twice.
  */
 
 import type { Limits } from '../common/options.js';

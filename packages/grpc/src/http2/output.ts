@@ -53,7 +53,7 @@ export class Output {
     this.#highWaterBytes = highWaterBytes;
   }
 
-  /** The client reads too slowly: no more DATA until the socket's `drain`. */
+  /** Whether the socket is backed up. If so, send no more DATA frames until the socket emits `drain`. */
   get isBlocked(): boolean {
     return this.#socket.writableNeedDrain && this.#socket.writableLength >= this.#highWaterBytes;
   }

@@ -1,6 +1,4 @@
-/**
- * Memory of queued messages on all connections. Each underlying buffer counts once, even if a thousand streams queue the same message.
- */
+/** Tracks the memory held by queued messages across all connections. A buffer counts only once, however many streams have queued it. */
 export class QueuedMemory {
   bytes = 0;
   readonly #users = new Map<ArrayBufferLike, number>();

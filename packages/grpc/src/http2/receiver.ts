@@ -41,9 +41,9 @@ export interface ReceiverOwner {
 }
 
 export class Receiver implements FrameSink {
-  /** The client's first frame, its SETTINGS, has arrived (RFC 9113 3.4). */
+  /** Whether the client's initial SETTINGS frame has arrived (RFC 9113 3.4). */
   hasSettings = false;
-  /** The highest id of a stream that the client has begun. */
+  /** The highest stream id that the client has opened. */
   lastStreamId = 0;
   readonly #owner: ReceiverOwner;
   readonly #blocks: HeaderBlocks;

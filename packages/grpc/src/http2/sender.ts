@@ -383,7 +383,7 @@ export class Sender implements CallSender {
   }
 }
 
-/** The encoded fields of the trailers; undefined for OK without message and metadata. */
+/** Encodes the trailers. Returns undefined for a plain OK status with no message or metadata. */
 function trailerFields({ code, message, metadata }: Trailers): Uint8Array | undefined {
   const isUsual = code === GrpcStatus.ok && message === '' && metadata === undefined;
   if (isUsual) return undefined;

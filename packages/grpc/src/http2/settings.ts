@@ -1,4 +1,4 @@
-/** SETTINGS frames (RFC 9113 6.5): writes the server's, and reads the client's. */
+/** Encodes the server's SETTINGS frame and parses the client's (RFC 9113 6.5). */
 import type { Limits } from '../common/options.js';
 import {
   ConnectionError,
@@ -20,7 +20,7 @@ export interface PeerSettings {
   readonly initialWindowBytes: number | undefined;
 }
 
-/** The payload of the server's first frame. */
+/** Builds the payload of the server's initial SETTINGS frame. */
 export function serverSettings(limits: Limits): Uint8Array {
   const entries: readonly (readonly [number, number])[] = [
     [Setting.maxConcurrentStreams, limits.callsPerConnectionMax],

@@ -1,4 +1,4 @@
-/** A message's codec: its wire format and its JSON behind one interface. */
+/** Codecs, which convert messages to and from both the protobuf wire format and JSON. */
 import { MessageJson } from '../json/codec.js';
 import type { JsonObject } from '../json/kinds.js';
 import { type JsonPart, JsonText } from '../json/text.js';
@@ -25,8 +25,8 @@ export interface Codec<T> {
    */
   decode(bytes: Uint8Array): T;
   /**
-   * Returns the message as a plain object for JSON.stringify, in the form of etcd's gateway. Throws MessageTooLargeError if the text
-   * would have more than about `lengthMax` characters, escapes not counted; by default there is no limit.
+   * Converts the message to a plain object for JSON.stringify, in the format of etcd's gateway. Throws MessageTooLargeError if the JSON
+   * would exceed roughly `lengthMax` characters, not counting escapes (default: no limit).
    */
   toJson(message: MessageInit<T>, lengthMax?: number): JsonObject;
   /** Serializes the message to JSON in parts. Long byte fields are not copied, so do not modify them until the parts are sent. */

@@ -5,7 +5,7 @@ export interface FieldDescriptor {
   readonly number: number;
   /** A scalar type such as `int64`, or the full name of a message or an enumeration. */
   readonly type: string;
-  /** Whether the value is an identifier: a bigint with all 64 bits. Other 64-bit fields are numbers, rounded beyond 2^53. */
+  /** Whether the field is decoded as an exact bigint, as ids are. Other 64-bit fields are decoded as numbers and rounded beyond 2^53. */
   readonly bigint?: true;
   /** Whether values beyond 2^53 are decoded as bigint, even though the field's TypeScript type is number. */
   readonly exact?: true;

@@ -54,7 +54,7 @@ class TextLength {
 
 type AnyMessage = Record<string, unknown>;
 
-/** Every MessageJson by the message's full name, for nested messages. */
+/** JSON converters indexed by full message name, used to look up the converter for a nested message. */
 const MESSAGE_JSONS = new Map<string, MessageJson>();
 
 export class MessageJson {
@@ -100,7 +100,7 @@ export class MessageJson {
     text.add(before === '{' ? '{}' : '}');
   }
 
-  /** Throws MessageTooLargeError if the text has more than about `lengthMax` characters, escapes not counted. */
+  /** Throws MessageTooLargeError if the JSON would exceed roughly `lengthMax` characters, not counting escapes. */
   checkLength(message: unknown, lengthMax: number): void {
     this.#measure(message, new TextLength(lengthMax));
   }

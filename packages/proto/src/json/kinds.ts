@@ -10,7 +10,7 @@ export interface JsonObject {
 }
 
 export interface JsonKind {
-  /** Protobuf's name of the type, for errors. */
+  /** The protobuf type name, used in error messages. */
   readonly name: string;
   /** Description of the accepted JSON, for errors. */
   readonly allowed: string;

@@ -24,7 +24,7 @@ interface Member {
   readonly value: JsonPlace;
 }
 
-/** A value in a valid JSON text. */
+/** The location of one value within a valid JSON document. */
 class JsonPlace {
   readonly #text: string;
   /** Maps the index of each opening bracket or brace to the index of its closing counterpart. */

@@ -43,7 +43,7 @@ export class Reader {
   #low = 0;
   #high = 0;
 
-  /** Starts to read `bytes`. Reset to EMPTY_BYTES afterwards, so that the reader does not keep them in memory. */
+  /** Starts reading `bytes`. Call reset(EMPTY_BYTES) afterwards, so that the input can be garbage collected. */
   reset(bytes: Uint8Array): void {
     this.#bytes = bytes;
     this.position = 0;
@@ -148,7 +148,7 @@ export class Reader {
     this.end = outer;
   }
 
-  /** Skips an unknown field. Throws, as etcd does, if the field number is in `known`: such a field has the wrong wire type. */
+  /** Skips an unknown field. If the field number is in `known`, the wire type must be wrong, so this throws, as etcd does. */
   skip(tag: number, known: readonly number[]): void {
     const number = tag >>> 3;
     const wireType = tag & 7;

@@ -10,7 +10,7 @@ import { MessageTooLargeError } from '../common/error.js';
 import { UTF8_ENCODER } from '../common/platform.js';
 import { MAX_DEPTH } from './reader.js';
 
-/** Bytes before each gRPC message: a flag for compression and the length. */
+/** Size of the prefix before each gRPC message, which holds a compression flag and the message length. */
 export const GRPC_PREFIX_BYTES = 5;
 
 const INITIAL_BYTES = 4096;
@@ -54,13 +54,13 @@ export class Writer {
   #references: Reference[] = [];
   #referencedBytes = 0;
 
-  /** Byte strings of `referencedBytesMin` bytes and more are not copied: do not change them before the message is sent. */
+  /** Byte strings of at least `referencedBytesMin` bytes are referenced, not copied. Do not modify them until the message is sent. */
   constructor(initialBytes: number = INITIAL_BYTES, referencedBytesMin: number = Number.POSITIVE_INFINITY) {
     this.#memory = new Uint8Array(initialBytes);
     this.#referencedBytesMin = referencedBytesMin;
   }
 
-  /** Whether some byte strings were not copied, so that only takeParts() returns the whole message. */
+  /** Whether any byte strings were referenced instead of copied. If so, use takeParts() to get the whole message. */
   get hasReferences(): boolean {
     return this.#references.length > 0;
   }

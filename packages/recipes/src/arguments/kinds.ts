@@ -35,7 +35,7 @@ export function wrong(name: string, value: unknown, allowed: string): StoreError
   return invalid(`${name} ${value === undefined ? 'is missing' : `is ${shown(value)}`}; allowed: ${allowed}`);
 }
 
-/** Returns a suggestion for a misspelt name, or an empty text. */
+/** Returns a suggestion for a misspelt name, or an empty string if no known name is close. */
 export function hint(given: string, known: readonly string[]): string {
   const near = nearest(given, known);
   return near === undefined ? '' : `; did you mean ${near}?`;
@@ -129,7 +129,7 @@ export const sharedBytes: Check<Uint8Array> = (name, value) => {
   );
 };
 
-/** Whether the array's memory was transferred to another thread. Such an array looks empty, and an empty prefix selects every key. */
+/** Whether the array's buffer was transferred to another thread. Such an array looks empty, so as a prefix it would select every key. */
 function isDetached(array: Uint8Array): boolean {
   try {
     array.values();

@@ -55,7 +55,7 @@ export type Selecting<Given, Options> = Options & { readonly [Name in Present<Gi
 /** The type of an argument that is one key or a selection. */
 export type SelectingKeys<Given> = Bytes | Selecting<Given, KeySelection>;
 
-/** A range in the form of etcd's requests. */
+/** A key range as it appears in etcd requests. */
 export interface KeyRange {
   readonly key: Uint8Array;
   /** End of the range, exclusive. Empty: only `key`. One zero byte: no end. */
@@ -67,7 +67,7 @@ const NOTHING = new Uint8Array(0);
 const ZERO = new Uint8Array(1);
 const EVERY_KEY: KeyRange = { key: ZERO, rangeEnd: ZERO };
 
-/** Checks of the selection's fields. */
+/** Validators for the key selection fields. */
 export const SELECTION: Table<SelectionOptions> = { key: bytes, prefix: bytes, from: bytes, to: bytes };
 
 const FIELDS = Object.keys(SELECTION) as readonly Field[];
@@ -106,7 +106,7 @@ export function rangeOfKeys(owner: string, keys: unknown): KeyRange {
 
 /** Returns the range of all keys that start with the prefix. */
 export function prefixRange(prefix: Uint8Array): KeyRange {
-  // The end is the smallest key after those with the prefix: increment the last byte below 0xff and drop the rest.
+  // To get the first key past the prefix, increment the last byte that is below 0xff and drop the bytes after it.
   const last = prefix.findLastIndex((byte) => byte < 0xff);
   if (last < 0) return prefix.length === 0 ? EVERY_KEY : { key: prefix, rangeEnd: ZERO };
   // Copy: slice() of a Buffer would share its memory.

@@ -1,4 +1,4 @@
-/** The error class of a store, in the same process or over the network. */
+/** The error class shared by embedded and remote stores. */
 
 /**
  * Whether a failed request was applied. `rejected`: it was not. `unknown`: it may have been, or may still be. `invalid`: it was not,

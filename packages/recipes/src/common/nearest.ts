@@ -1,6 +1,6 @@
 /** Finds the known name that is nearest to a misspelt one. */
 
-/** Returns Levenshtein's distance of two names. */
+/** Returns the Levenshtein distance between two names. */
 export function editDistance(left: string, right: string): number {
   let previous = Array.from({ length: right.length + 1 }, (_, index) => index);
   for (let row = 1; row <= left.length; row += 1) {

@@ -1,7 +1,7 @@
 /** Helpers for listening to and combining AbortSignals. */
 import { StoreError } from './errors.js';
 
-/** Undefined in browsers, which have no listener limit to raise. */
+/** The node:events module, used to raise listener limits. Undefined in browsers, which have no such limit. */
 const events: { setMaxListeners(count: number, target: EventTarget): void } | undefined =
   globalThis.process?.getBuiltinModule?.('node:events');
 

@@ -30,7 +30,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   #values = new Map<string, Value>();
   #refused = new Map<string, StoreError>();
   readonly #closed = new AbortController();
-  /** Calls of current() that wait for changes. */
+  /** Callbacks that wake pending current() calls when the cache changes. */
   #waiting: (() => void)[] = [];
   /** Store revision that the cache reflects. */
   #revision = 0;
@@ -121,7 +121,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
       ...call,
     });
     const lastPut = keyValues[0]?.modRevision ?? 0;
-    // After the latest put is applied, the cache can only be missing deletes. It is then up to date if its key count matches the store's.
+    // Once the cache has the latest put, only deletes can be missing. Equal key counts in cache and store then prove that none are.
     const isCurrent = (): boolean =>
       this.#revision >= revision || (this.#revision >= lastPut && this.#keys === count && this.#revision > 0);
     while (!isCurrent()) {

@@ -1,4 +1,4 @@
-/** Values as bytes, text, JSON, or JSON that a schema checks. */
+/** Codecs that store values as bytes, text, JSON or schema-validated JSON. */
 import { type Bytes, textOf } from '../arguments/kinds.js';
 import { invalid, StoreError } from '../common/errors.js';
 import { jsonOf } from '../common/json.js';
@@ -12,7 +12,7 @@ export interface Codec<Input, Output> {
   absent?(): Promise<Output | undefined>;
   /** Validates an already decoded value, where possible. Rejects if decode() could never return `value`. */
   checkOutput?(value: unknown): Promise<void>;
-  /** Rejects if an update copied a field from `old` that the schema would transform a second time. `next` is the encoded new value. */
+  /** Rejects if the encoded new value `next` copies a field from `old` and the schema would transform that field a second time. */
   checkUpdate?(old: unknown, next: Bytes): Promise<void>;
 }
 

@@ -5,7 +5,7 @@
 
 type Path = readonly string[];
 
-/** Returns the path of a field that `json` has copied from `old`, and that changes with each pass through the schema. */
+/** Looks for a field that was copied from `old` into `json` and that the schema changes on every parse. Returns the field's path. */
 export async function transformedTwice(
   old: unknown,
   json: string,

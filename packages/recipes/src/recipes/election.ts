@@ -45,12 +45,12 @@ export interface Leader {
 const LEAD: Table<LeadOptions> = { ttlMs: TURN.ttlMs, ...CALL, as: text };
 const LEADER: Table<LeaderOptions> = CALL;
 
-/** Maximum depth to which the `cause` chain of an error is searched. */
+/** Maximum number of `cause` links to follow when inspecting an error. */
 const CAUSES_MAX = 8;
 
 /**
- * Runs `work` whenever this process leads, and again after leadership was lost and won back. Resolves when `work` has ended by itself, the
- * signal was aborted or the store was closed. Rejects with the errors of `work`.
+ * Runs `work` each time this process becomes the leader. Resolves when `work` finishes while still leading, the signal is aborted, or the
+ * store is closed. Rejects if `work` throws.
  */
 export async function lead(store: BasicStore, name: string, work: LeaderWork, options?: LeadOptions): Promise<void> {
   const { signal, deadlineMs, as = store.processName, ...turn } = optionsOf('lead', options, LEAD);

@@ -77,7 +77,7 @@ export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
   }
 }
 
-/** Applies events to the state, one revision after the other. */
+/** Applies events to the state, one revision at a time. */
 function* changes(
   state: Map<string, KeyValue>,
   events: readonly WatchEvent[],

@@ -1,4 +1,4 @@
-/** Store operations of a queue worker: claiming jobs and recording their results. See queue.ts for the key layout. */
+/** The writes that a queue worker makes to claim jobs and record their results. See queue.ts for the key layout. */
 import { textOf } from '../arguments/kinds.js';
 import { StoreError } from '../common/errors.js';
 import { linked } from '../common/signals.js';
@@ -32,7 +32,7 @@ export interface WorkedQueue<Type> {
 export interface Claim {
   readonly id: string;
   readonly job: StoredJob;
-  /** Key of the claim. */
+  /** The key that marks the job as taken by this worker. */
   readonly key: string;
   /** Revision at which the claim was created. */
   readonly revision: number;

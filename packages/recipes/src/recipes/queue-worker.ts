@@ -1,4 +1,4 @@
-/** A worker of a queue: see queue.ts for the keys. */
+/** A queue worker, which claims and runs jobs. See queue.ts for the key layout. */
 
 import { CALL } from '../arguments/call-options.js';
 import { callback, optionsOf, storedTime, type Table, textOf, wholeNumber } from '../arguments/kinds.js';
@@ -73,7 +73,7 @@ class Worker<Type> {
   readonly #waiting = new Set<string>();
   /** Jobs that this worker is claiming or running, by id. */
   readonly #running = new Map<string, Promise<void>>();
-  /** Revision of this worker's latest known claim on each job that still exists. */
+  /** Maps each job id to the revision at which this worker last claimed the job. An entry is removed when its job is deleted. */
   readonly #claimed = new Map<string, number>();
   /** The queue's keys as last reported by the watch. */
   #state: State = new Map();
@@ -119,7 +119,7 @@ class Worker<Type> {
     if (this.#problem !== undefined) throw this.#problem.error;
   }
 
-  /** Updates the list of jobs without a claim or a delay. */
+  /** Updates the set of ready jobs, which are those neither claimed nor delayed. */
   #see({ state, events }: Change): void {
     const prefix = `${this.#queue.name}/`;
     this.#state = state;
@@ -139,7 +139,7 @@ class Worker<Type> {
       this.#state.get(idOf(octets(`${this.#queue.name}/${kind}/${id}`)));
     const [job, claim] = [find('jobs'), find('claims')];
     if (job === undefined) this.#claimed.delete(id);
-    // A claim request from this worker may succeed after timing out. The job still counts as ready, as no other worker can claim it.
+    // This worker may own a claim without knowing, if its request timed out. Treat that job as ready, since no other worker can run it.
     const isFree =
       claim === undefined || (claim.lease === this.#leaseId && claim.createRevision > (this.#claimed.get(id) ?? 0));
     if (job !== undefined && isFree && find('delays') === undefined) this.#waiting.add(id);

@@ -33,14 +33,14 @@ export interface QueueOptions<Type> {
   readonly retryAfterMs?: number;
   /** Maximum attempts per job. Jobs that use up their attempts are listed by failed(). Default: 5. */
   readonly attempts?: number;
-  /** Time for which the ids of done jobs are remembered, in milliseconds. Default: an hour. */
+  /** How long the ids of completed jobs are kept for deduplication, in milliseconds. Default: one hour. */
   readonly rememberMs?: number;
 }
 
 export interface NewJobOptions extends CallOptions {
   /** Deduplication id. Adding the same id again is a no-op until `rememberMs` after the job is done. Default: a random UUID. */
   readonly id?: string;
-  /** Time before the job can begin, in milliseconds. etcd counts in whole seconds and rounds up. */
+  /** Delay in milliseconds before the job may start. On etcd, the delay is rounded up to whole seconds. */
   readonly delayMs?: number;
 }
 

@@ -17,7 +17,7 @@ import { type Turn, takeTurn } from './turns.js';
 export interface ScheduleOptions {
   /** Time zone of the pattern, such as `Europe/Berlin`. Default: UTC, as the zones of processes may differ. */
   readonly timeZone?: string;
-  /** Time after which another process takes over if this one dies, in milliseconds. Default: 10,000. */
+  /** Milliseconds until another process takes over if this process dies. Default: 10,000. */
   readonly ttlMs?: number;
   /** Timeout in milliseconds for first reaching the store. Later outages are waited out. Default: no limit. */
   readonly deadlineMs?: number;
@@ -29,7 +29,7 @@ export interface ScheduleOptions {
 
 /** One scheduled run. Also acts as a lock: pass it to writes as `fence`, and stop when `signal` is aborted. */
 export interface Run extends Turn {
-  /** Time for which the run was planned. */
+  /** The run's scheduled start time. */
   readonly plannedAt: Date;
 }
 

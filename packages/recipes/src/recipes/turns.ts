@@ -178,7 +178,7 @@ async function enter(
   const ends = linked(signal, lease.signal);
   let turn: Turn | undefined;
   try {
-    // The key belongs to this lease alone, so the write can be repeated after a lost answer.
+    // The key is unique to this lease, so the write is safe to retry after a lost response.
     const txn = store
       .txn()
       .when(when.absent(key))

@@ -1,4 +1,4 @@
-/** Typed values: one key whose value is bytes, text, JSON, or JSON that a schema checks. */
+/** Typed access to a single key, as bytes, text, JSON or schema-validated JSON. */
 
 import { CALL } from '../arguments/call-options.js';
 import { type Bytes, callback, key as keyOf, optionsOf, type Table, textOf } from '../arguments/kinds.js';

@@ -40,7 +40,7 @@ export class BasicStore {
     onAbort(backend.closed, () => this.#closing.abort(backend.closed.reason));
   }
 
-  /** Aborted when close() is called, or the store has stopped by itself. Work in the background ends then. */
+  /** Aborted when close() is called or the store stops on its own. Background tasks must then end. */
   get closing(): AbortSignal {
     return this.#closing.signal;
   }

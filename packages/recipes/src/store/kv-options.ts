@@ -1,4 +1,4 @@
-/** Options and results of `store.kv`, with the checks of the options. */
+/** Option types, result types and option validators for `store.kv`. */
 import { CALL, type CallOptions } from '../arguments/call-options.js';
 import { type Check, count, flag, oneOf, optionsOf, type Table, wholeNumber } from '../arguments/kinds.js';
 import { SELECTION, type SelectionOptions } from '../arguments/selection.js';
@@ -8,8 +8,8 @@ import { GUARDS, type Guards } from './writes.js';
 
 export interface ReadOptions extends CallOptions {
   /**
-   * `linearizable` (default): the read sees every write that was acknowledged before it. `serializable`: it sees the state of one member, which
-   * may be stale.
+   * A `linearizable` read (the default) sees every write acknowledged before it began. A `serializable` read sees one member's possibly
+   * stale state.
    */
   readonly consistency?: 'linearizable' | 'serializable';
 }

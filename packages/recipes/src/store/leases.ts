@@ -18,7 +18,7 @@ export interface TimeToLiveOptions extends CallOptions {
   readonly keys?: boolean;
 }
 
-/** A lease of this process. Its keys are deleted when it ends. */
+/** A lease held by this process. Attached keys are deleted when the lease ends. */
 export interface Lease extends AsyncDisposable {
   readonly id: bigint;
   /** TTL granted by the store, in seconds. May be longer than requested. */
@@ -68,8 +68,8 @@ export class Leases {
   }
 
   /**
-   * Like grant(), but reports an `unknown` outcome as `rejected`, for callers that have not written anything yet. This is safe because a
-   * lease whose response was lost has no keys and simply expires.
+   * Like grant(), but reports an `unknown` outcome as `rejected`. Use it before any other write: even if the lease was granted, it has no
+   * keys and simply expires.
    */
   async unused(options: GrantOptions & { readonly ttlMs: number }): Promise<Lease> {
     try {

@@ -31,7 +31,10 @@ const ASK_AGAIN_MS = 60_000;
 /** Maximum backoff in milliseconds after a write conflict. */
 const PAUSE_MS_MAX = 50;
 
-/** Saves a computed value under a second key in the same transaction: the result of operation `of` is appended to the value of put `in`. */
+/**
+ * Asks the transaction to save a computed value under a second key. `of` is the operation that computes the value, and `in` is the put
+ * whose value it is appended to.
+ */
 export interface Note {
   readonly in: Operation;
   readonly of: Operation;
@@ -61,7 +64,7 @@ interface Plain {
   readonly value?: Uint8Array;
 }
 
-/** Computes a put's new value. Throws for invalid input even in an untaken branch, as the client cannot know which branch will run. */
+/** Computes a put's new value. Invalid input throws in either transaction branch, as the client cannot know which branch will run. */
 function computed(put: Put, present: KeyValue | undefined): Uint8Array | undefined {
   const computation = COMPUTATIONS[put.change ?? 'SET'];
   if (computation === undefined) return undefined;
@@ -131,8 +134,8 @@ export class Updates {
         const isUnknown =
           error instanceof StoreError && error.outcome !== 'unknown' && UNKNOWN_TO_SERVER.test(error.message);
         if (!isUnknown) throw error;
-        // Remember that the server lacks the extensions. Do not cache cluster version errors: new clusters upgrade quickly, and retrying is
-        // harmless.
+        // Remember that the server lacks the extensions, unless it only needs a newer cluster version. A new cluster reaches that version
+        // quickly, and asking again is harmless.
         if (!error.message.includes('cluster version')) this.#askAgainMs = this.#backend.clock.nowMs() + ASK_AGAIN_MS;
       }
     }

@@ -23,8 +23,8 @@ export interface Fence {
 
 export interface Guards {
   /**
-   * Lock or leadership that guards the write. If the lock or leadership has been lost, the store rejects the write with `lock-lost`.
-   * Passing `undefined` is the same as omitting the option: the write is not fenced.
+   * A lock (or leadership) that must still be held; otherwise the store rejects the write with `lock-lost`. Passing `undefined` is the
+   * same as omitting the option: the write is not fenced.
    */
   readonly fence?: Fence;
   /**
