@@ -13,7 +13,7 @@ import { basicOf, type Callers, textOf } from './callers.js';
 export interface AuditEntry {
   /** Undefined for an anonymous caller. */
   readonly user: string | undefined;
-  /** The name in a Basic header whose password was not accepted, if that user exists. */
+  /** The user name from a failed Basic login. Set only if that user exists. */
   readonly claimedUser?: string | undefined;
   /** host:port of the client. */
   readonly address: string;
@@ -119,7 +119,7 @@ function listOf(list: readonly unknown[]): readonly unknown[] | undefined {
 
 /** Reopens the file for each batch of lines, so the file can be rotated at any time and logging resumes after the disk was full. */
 export class AuditLog implements Audit {
-  /** Lines that could not be written since the start. */
+  /** Number of lines lost since startup because they could not be written. */
   linesLost = 0;
   readonly #target: string;
   readonly #failed: (error: Error) => void;
@@ -153,7 +153,7 @@ export class AuditLog implements Audit {
     this.#writing ??= this.#write();
   }
 
-  /** Resolves when everything is written or lost. */
+  /** Resolves once every buffered line has been written or dropped. */
   async close(): Promise<void> {
     await this.#writing;
   }
@@ -175,7 +175,7 @@ export class AuditLog implements Audit {
     this.#writing = undefined;
   }
 
-  /** Drains the buffer. If lines were dropped, prepends a newline (the file may end mid-line) and a record of how many. */
+  /** Drains the buffer. If lines were dropped, prepends a record with their count, on a new line because the file may end mid-line. */
   #take(): string {
     const time = new Date().toISOString();
     const gap = this.#gap === 0 ? '' : `\n${JSON.stringify({ time, lostLines: this.#gap })}\n`;

@@ -1,4 +1,4 @@
-/** Reads QUORATE_AUTH_TOKEN and its keys, which have the form of etcd's --auth-token. */
+/** Parses QUORATE_AUTH_TOKEN, which uses the syntax of etcd's --auth-token, and loads the key files that it names. */
 import { readFile } from 'node:fs/promises';
 import type { AuthConfig } from '../config/auth-settings.js';
 import { parseDurationMs } from '../config/duration.js';

@@ -9,7 +9,7 @@
 const FREE = 5;
 const WAIT_MS_MIN = 1_000;
 const WAIT_MS_MAX = 5 * 60_000;
-/** Failures from one address before logins from there are slowed down. */
+/** Failed logins allowed per address before all logins from that address are delayed. */
 const FREE_OF_ADDRESS = 20;
 const PAUSE_MS = 1_000;
 /** The failure count resets after this long without a failed login. */

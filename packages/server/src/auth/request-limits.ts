@@ -1,7 +1,8 @@
 /**
  * Rate limits per user and per address. A caller may burst up to one second's worth of requests.
  *
- * The only state per caller is a timestamp: when its requests so far would finish at the allowed rate. Rejected requests do not count.
+ * Each caller has one timestamp, which advances by 1/rate for every accepted request. A request is rejected if the timestamp would get
+ * more than a second ahead of the clock.
  */
 import type { Callers, Credentials } from './callers.js';
 
@@ -44,7 +45,7 @@ class Pace {
 }
 
 export class RequestLimits {
-  /** Requests refused since the start. */
+  /** Number of requests rejected since startup, by type of limit. */
   readonly refused = { user: 0, address: 0 };
   readonly #callers: Callers;
   readonly #users: Pace | undefined;

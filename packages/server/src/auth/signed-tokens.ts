@@ -33,7 +33,7 @@ export class SignedTokens {
     this.#nowMs = nowMs;
   }
 
-  /** `user` must exist. */
+  /** Issues a token for `user`, who must exist. */
   issue(auth: AuthState, user: string): string {
     const claims = [
       user,
@@ -45,7 +45,7 @@ export class SignedTokens {
     return `${text}.${signature(auth.tokenKey, text).toString('base64url')}`;
   }
 
-  /** The user of a valid token. */
+  /** Returns the token's user, or undefined if the token is invalid or expired. */
   userOf(auth: AuthState, token: string): string | undefined {
     if (auth.tokenKey !== this.#key) {
       // Compare the bytes: loading a snapshot replaces the key with an equal copy.

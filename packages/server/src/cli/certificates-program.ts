@@ -1,4 +1,4 @@
-/** Options of `quorate certificates`. Its code is loaded when it runs. */
+/** Defines the options of `quorate certificates`. The implementation is loaded on demand. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { CliIo } from './io.js';
 

@@ -25,7 +25,7 @@ export function credentialsOf(flags: UserFlag, { env }: Pick<CliIo, 'env'>): Cre
   throw new CliFailure(EXIT.usage, `--user is name:password; the password may also be in QUORATE_PASSWORD`);
 }
 
-/** A name cannot contain a colon, a password can. */
+/** Splits `user:password` at the first colon, because only the password may contain colons. */
 export function splitUser(text: string): { readonly user: string; readonly password: string | undefined } {
   const colon = text.indexOf(':');
   if (colon === -1) return { user: text, password: undefined };

@@ -1,4 +1,4 @@
-/** Finds the certificates that earlier runs of `quorate certificates` left in a folder, so that a renewal keeps their hosts and validity. */
+/** Reads a folder's existing certificates, so that `quorate certificates` can renew them with the same hosts and validity period. */
 import { X509Certificate } from 'node:crypto';
 import { readdir, readFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -12,13 +12,13 @@ export const CA_NAME = 'Quorate CA';
 export interface Issued {
   readonly kind: 'member' | 'client' | 'other';
   readonly issuer: string;
-  /** Whether the certificate may be replaced without being named on the command line. */
+  /** Whether the certificate is included when the user renews all certificates instead of naming specific ones. */
   readonly isRenewable: boolean;
   readonly hosts: readonly string[];
   readonly days: number;
 }
 
-/** Certificates by the name of their file without `.crt`. Damaged files are left out, so that a new certificate can replace them. */
+/** Returns the certificates, keyed by file name without `.crt`. Skips damaged files, so that new certificates can replace them. */
 export async function issuedIn(dir: string): Promise<ReadonlyMap<string, Issued>> {
   const files = (await readdir(dir)).toSorted();
   const issued = new Map<string, Issued>();

@@ -13,7 +13,7 @@ import { CliFailure, type CliIo, EXIT } from './io.js';
 /** Delay before telling the user that the command is waiting for standard input. */
 const SILENCE_MS = 1_000;
 
-/** An error of the gateway, with gRPC's code. */
+/** An error response from the JSON gateway, with its gRPC status code. */
 interface GatewayFailure {
   readonly code: number;
   readonly message: string;
@@ -33,7 +33,7 @@ const ELSEWHERE: ReadonlySet<string> = new Set([
   'too many calls under way',
 ]);
 
-/** `value`: an argument, or bytes from another source. */
+/** Writes a key. A string `value` is treated as a command-line argument and converted back to its original bytes. */
 export async function put(context: Context, key: string, value: string | Buffer, createOnly: boolean): Promise<void> {
   const keyBytes = keyOf(key);
   const bytes = typeof value === 'string' ? bytesOfArgument(value) : value;
@@ -85,7 +85,7 @@ export async function get(context: Context, key: string, options: GetOptions): P
   }
   const shown = options.raw ? value : Buffer.concat([value, Buffer.from('\n')]);
   if (context.io.outBytes === undefined) context.io.out(shown.toString());
-  // run-program.ts reports errors of standard output.
+  // Ignore write errors here: run-program.ts reports them at exit.
   else await context.io.outBytes(shown).catch(() => {});
 }
 

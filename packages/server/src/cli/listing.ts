@@ -92,7 +92,7 @@ async function* withExpiry(store: ClientStore, found: AsyncIterable<KeyValue>): 
   yield* await lookUp(group);
 }
 
-/** Number of characters that are written at once. */
+/** Output is buffered and written in chunks of about this many characters. */
 const WRITE_CHARS = 64 * 1024;
 
 /** Prints one line per key, with backpressure from standard output. Returns the number of keys. */
@@ -117,7 +117,7 @@ async function printLines<Item>(
     }
     if (text !== '') await write();
   } catch (error) {
-    // run-program.ts reports errors of standard output, such as a reader that has closed the pipe.
+    // Ignore write errors, such as a closed pipe: run-program.ts handles them at exit.
     if (error instanceof StoreError) throw error;
   }
   return count;
@@ -153,7 +153,7 @@ function entryOf(line: string, number: number): Entry {
   try {
     fields = Object(JSON.parse(line)) as Readonly<Record<string, unknown>>;
   } catch {
-    // A line that is not JSON has no fields, and is refused below.
+    // Ignore invalid JSON here: the field checks below reject the line.
   }
   const [key, value] = ['key', 'value'].map((name) => {
     const [text, base64] = [fields[name], fields[`${name}Base64`]];

@@ -34,7 +34,7 @@ export function openWith(open: (options: OpenOptions) => Promise<Member>): OpenM
   };
 }
 
-/** `:21001` means every interface, in IPv4 and IPv6 if this machine has both. */
+/** Adds the wildcard host to an address such as `:21001`. Uses `[::]` if this machine has IPv6, otherwise `0.0.0.0`. */
 function withHost(address: string): string {
   if (!address.startsWith(':')) return address;
   const hasIpv6 = Object.values(networkInterfaces()).some((addresses) => addresses?.some(isIpv6));

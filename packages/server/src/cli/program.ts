@@ -1,4 +1,4 @@
-/** Options and help of the command line. The code of each command is in its own file, which is loaded when the command runs. */
+/** Defines the CLI's options and help text. Each command is implemented in a separate file that is loaded on demand. */
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
 import { QUORATE_VERSION } from '../common/version.js';
 import { flagName, type Setting, type SettingKey, settingKeys, settings } from '../config/settings.js';

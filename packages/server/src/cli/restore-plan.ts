@@ -1,5 +1,5 @@
 /**
- * Computes the cluster that a backup is restored into, from the flags of `etcdctl snapshot restore`. Every member runs the same command
+ * Derives the restored cluster's configuration from flags that match `etcdctl snapshot restore`. Every member runs the same command
  * with its own name and the same file, and computes the same ids.
  */
 import { type RestoredMember, type SnapshotSummary, type StaticMember, staticIds } from '@quorate/replica';
@@ -30,7 +30,7 @@ export type SavedPosition = Pick<SnapshotSummary, 'clusterId' | 'memberId' | 'in
 
 const PEER_URL_DEFAULT = 'http://localhost:2380';
 
-/** Throws a CliFailure with EXIT.usage. */
+/** Plans the restore. Throws a CliFailure with EXIT.usage if the flags are invalid. */
 export function planRestore(flags: RestoreFlags, saved: SavedPosition): RestorePlan {
   const { name, bumpRevision, markCompacted } = flags;
   if (bumpRevision > 0 !== markCompacted) {

@@ -33,7 +33,7 @@ export interface ServeModules {
   readonly openStandalone: OpenStandalone;
 }
 
-/** Resolves when the server was asked to stop and has stopped. Rejects with a CliFailure otherwise. */
+/** Runs the server and resolves after a requested shutdown. Rejects with a CliFailure if the server stops for any other reason. */
 export async function serve(io: CliIo, options: ServeOptions, load: () => Promise<ServeModules>): Promise<void> {
   const { flags, envFile } = options;
   const result = parseConfig({ flags, env: io.env, envFile, readFile, memberIn, isTerminal: isatty(2) });
@@ -63,7 +63,7 @@ function forcing(modules: ServeModules): ServeModules {
 
 export interface RunOptions {
   readonly etcdOptions?: EtcdOptions;
-  /** Called when the member serves clients. */
+  /** Called once the member is ready to serve clients. */
   readonly onReady?: (log: Log) => void;
   /** Like `onReady`, but the callback receives the host:port that serves clients. */
   readonly onServing?: (address: string) => void;
@@ -181,7 +181,7 @@ function readFile(file: string): string | undefined {
   }
 }
 
-/** Reads the name from the folder's identity file. */
+/** Reads the member's name from the identity file in its data folder. */
 function memberIn(dir: string): string | undefined {
   try {
     const { name } = JSON.parse(readFileSync(path.join(dir, 'identity.json'), 'utf8')) as { readonly name?: unknown };

@@ -48,7 +48,7 @@ export function readFileStream(file: string): SavedState {
   return createReadStream(file) as AsyncIterable<Buffer>;
 }
 
-/** Turns errors of reading or restoring into failures that name the file. */
+/** Converts read and restore errors into CLI failures that include the file name. */
 export async function understood<T>(file: string, work: Promise<T>): Promise<T> {
   try {
     return await work;
@@ -65,7 +65,7 @@ function isSystemError(error: unknown): error is NodeJS.ErrnoException {
   return error instanceof Error && 'code' in error && 'syscall' in error;
 }
 
-/** Rejects if the file is a backup of etcd, or not a regular file. */
+/** Rejects if the file is an etcd backup or is not a regular file. */
 export async function refuseForeign(file: string): Promise<void> {
   if (!(await understood(file, stat(file))).isFile()) {
     throw new CliFailure(

@@ -104,7 +104,7 @@ function summaryTable(summary: SnapshotSummary): string {
   ]);
 }
 
-/** Turns errors of the client into a message and an exit code. */
+/** Converts a client error into a message and an exit code. */
 export function clientFailure(error: unknown): unknown {
   if (!(error instanceof ClientError)) return error;
   const code: ExitCode =

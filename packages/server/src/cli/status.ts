@@ -20,7 +20,7 @@ export interface MemberRow {
   readonly problem: string | undefined;
 }
 
-/** Rows of the table, and lines about problems below it. */
+/** The status table's rows, and the problem descriptions to print below the table. */
 interface Report {
   readonly rows: readonly MemberRow[];
   readonly remarks: readonly string[];

@@ -1,4 +1,4 @@
-/** Options and help of the commands built on the client library's recipes: see listing.ts, holding.ts and transaction.ts. */
+/** Defines the options and help text for the commands in listing.ts, holding.ts and transaction.ts. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { type ClientOptions, clientCommand, examples, parseDuration } from './client-command.js';
 import type { ElectOptions, HoldOptions } from './holding.js';

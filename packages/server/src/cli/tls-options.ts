@@ -1,6 +1,6 @@
 /**
- * Certificates of the commands that call a cluster, named as in etcdctl. They come from options, from variables, or from the folder that
- * `quorate certificates` has made.
+ * TLS options for commands that connect to a cluster, named as in etcdctl. Certificate paths come from flags, environment variables or a
+ * folder created by `quorate certificates`.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';

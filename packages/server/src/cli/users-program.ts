@@ -1,4 +1,4 @@
-/** Options and help of `quorate user`, `quorate role` and `quorate auth`. Their code is loaded when they run. */
+/** Defines the options and help text for `quorate user`, `role` and `auth`. The implementations are loaded on demand. */
 import { type Command, Option } from 'commander';
 import { type ClientOptions, clientCommand, examples } from './client-command.js';
 import type { CliIo } from './io.js';

@@ -1,4 +1,4 @@
-/** Ids of members in hexadecimal, like etcd's tools and metrics. */
+/** Formats and looks up member ids. Ids are shown in hexadecimal, as in etcd's tools and metrics. */
 import type { MemberInfo } from '@quorate/replica';
 
 export function memberIdText(id: number): string {

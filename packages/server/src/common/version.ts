@@ -1,4 +1,4 @@
-/** Versions of Quorate, and of the etcd whose API it serves. */
+/** Quorate's own version, and the etcd version that Quorate is compatible with. */
 import { existsSync, readFileSync } from 'node:fs';
 
 /** Reads the version from the nearest package.json above this file. The depth differs between bundled and unbundled builds. */

@@ -30,7 +30,7 @@ export interface ConfigSources {
   readonly envFile?: string | undefined;
   /** Returns the file's text, or undefined if there is no such file. Throws if the file cannot be read. */
   readonly readFile: (path: string) => string | undefined;
-  /** Returns the name of the member whose data is in a folder, or undefined. Default: no folder has data. */
+  /** Returns the member name stored in a data folder, or undefined if there is none. By default, every folder counts as empty. */
   readonly memberIn?: (dir: string) => string | undefined;
   /** Whether logs go to a terminal. If so, the default log format is text. */
   readonly isTerminal?: boolean;
@@ -137,7 +137,7 @@ function namesIn(values: Readonly<Record<string, string | undefined>>, pattern: 
     .toSorted();
 }
 
-/** False for variables that Kubernetes sets for a service called quorate, such as QUORATE_PORT_8888_TCP_ADDR. */
+/** Whether the user set this variable. False for variables that Kubernetes injects, such as QUORATE_PORT_8888_TCP_ADDR. */
 function isTyped(name: string): boolean {
   return !/_SERVICE_(?:HOST|PORT(?:_\w+)?)$|_PORT(?:_\d+_(?:TCP|UDP|SCTP)(?:_(?:PROTO|PORT|ADDR))?)?$/.test(name);
 }
@@ -257,7 +257,7 @@ function derive(
   return config;
 }
 
-/** Checks settings against each other. Settings that were refused are undefined here, and their checks are skipped. */
+/** Checks that the settings are consistent with each other. Skips settings that failed to parse. */
 function checkRelations(config: Partial<Config>, errors: string[], warnings: string[]): void {
   const { heartbeatIntervalMs, electionTimeoutMs, raftTimeoutMs, keyBytesMax, valueBytesMax, bodyBytesMax } = config;
   if (heartbeatIntervalMs !== undefined && electionTimeoutMs !== undefined) {

@@ -23,7 +23,7 @@ const NAME = /^(?!(["'`]).*\1$)[^\s,\p{Cc}]{1,128}$/u;
  */
 export const KEY_BYTES_CEILING: number = 64 * 1024;
 export const VALUE_BYTES_CEILING: number = 8 * MEBIBYTE;
-/** JSON may write one byte of a key or value as `\u0000`. */
+/** Worst-case JSON expansion: a single byte may be escaped as six characters, such as `\u0000`. */
 export const JSON_BYTES_PER_BYTE_MAX = 6;
 
 /** The validated settings. If SERVER_ADDRESS has port 0, `advertiseAddress` is '' because the port is not known yet. */

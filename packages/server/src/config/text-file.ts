@@ -1,10 +1,10 @@
-/** Decodes text files in UTF-8 and UTF-16, which Windows programs call Unicode, with or without a byte order mark. */
+/** Decodes UTF-8 and UTF-16 text files, with or without a byte order mark. Windows programs often save text as UTF-16. */
 
 const UTF8_MARK = [0xef, 0xbb, 0xbf];
 const UTF16_LE_MARK = [0xff, 0xfe];
 const UTF16_BE_MARK = [0xfe, 0xff];
 
-/** Bytes that are not UTF-8 become U+FFFD: see isDecoded(). */
+/** Decodes a file's contents. Invalid bytes become U+FFFD, which isDecoded() detects. */
 export function decodeTextFile(bytes: Buffer): string {
   if (begins(bytes, UTF8_MARK)) return bytes.toString('utf8', UTF8_MARK.length);
   // Without a byte order mark, detect UTF-16 by the zero byte in its first character, which is assumed to be ASCII.
@@ -22,7 +22,7 @@ function begins(bytes: Buffer, mark: readonly number[]): boolean {
   return mark.every((byte, index) => bytes[index] === byte);
 }
 
-/** TextDecoder strips the byte order mark. */
+/** Decodes with TextDecoder, which also strips the byte order mark. */
 function decode(encoding: string, bytes: Buffer): string {
   return new TextDecoder(encoding).decode(bytes);
 }

@@ -30,7 +30,7 @@ function parseUrl(text: string): Url | string {
   return { text, address: formatAddress(address), isSecure: scheme === 'https' };
 }
 
-/** etcd listens on IP addresses and localhost only, because other names may change their address. */
+/** Returns an error message unless the host is an IP address or localhost. etcd refuses to listen on any other host name. */
 export function bindProblem({ text, address }: Url): string | undefined {
   const { host } = parseAddress(address) as Address;
   const isIp = /^\d{1,3}(\.\d{1,3}){3}$/.test(host) || host.includes(':');

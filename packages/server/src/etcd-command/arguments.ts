@@ -15,7 +15,7 @@ export type Arguments =
 /** Maps each flag that was set to its value, already validated against the flag's type. */
 export type FlagValues = ReadonlyMap<string, string>;
 
-/** Variables that are not flags of etcd. */
+/** Known ETCD_* environment variables that do not correspond to a flag. */
 const OTHER_VARIABLES: ReadonlySet<string> = new Set(['ETCD_UNSUPPORTED_ARCH']);
 
 export function readArguments(argv: readonly string[], env: Readonly<Record<string, string | undefined>>): Arguments {

@@ -10,7 +10,7 @@ import { notifyReady } from './notify.js';
 import { planServer, type UrlDoubt } from './plan.js';
 import { haveSameAddresses } from './same-addresses.js';
 
-/** Every data folder of a member has this file. */
+/** A folder contains member data if this file exists in it. */
 const IDENTITY_FILE = 'identity.json';
 
 /** Resolves with the exit code: 0, 1 for values that etcd refuses, or 2 for invalid flags. */

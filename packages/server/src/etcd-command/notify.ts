@@ -10,7 +10,7 @@ const TIMEOUT_MS = 5_000;
 export function notifyReady(env: Readonly<Record<string, string | undefined>>, failed: (reason: string) => void): void {
   if ((env['NOTIFY_SOCKET'] ?? '') === '') return;
   execFile('systemd-notify', ['--ready', `--pid=${process.pid}`], { env: { ...env }, timeout: TIMEOUT_MS }, (error) => {
-    // Deno passes undefined instead of null.
+    // Do not compare with null: on success, Deno passes undefined.
     if (error) failed(error.message);
   });
 }

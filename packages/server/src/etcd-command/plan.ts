@@ -163,8 +163,8 @@ function isSame(kind: string, value: string, normal: string): boolean {
 }
 
 /**
- * Refuses quotes, comments and carriage returns, which `docker run --env-file` leaves in values and which would end up in names and paths.
- * Members that already have data with such names still start.
+ * Rejects names and paths that contain quotes, comments or carriage returns, as left behind by `docker run --env-file`. Skips the check
+ * if the member already has data, so that existing members still start.
  */
 function requireMeaning(reader: Reader, hasData: boolean): void {
   if (hasData) return;
@@ -263,7 +263,7 @@ function readTimes(reader: Reader): Pick<Config, 'heartbeatIntervalMs' | 'electi
   if (electionTimeoutMs > ELECTION_MAX_MS) {
     reader.errors.push(`--election-timeout[${election}] is too long, and should be set less than ${ELECTION_MAX_MS}ms`);
   }
-  // Time limit of a request in etcd [E15].
+  // Compute the request timeout with etcd's formula [E15].
   return { heartbeatIntervalMs, electionTimeoutMs, raftTimeoutMs: REQUEST_MS + 2 * electionTimeoutMs };
 }
 

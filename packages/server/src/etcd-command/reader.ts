@@ -1,4 +1,4 @@
-/** Reads the values of etcd's flags by their types, and gathers errors and warnings. */
+/** Provides typed access to etcd's flags, and collects errors and warnings. */
 import { boolean } from '../config/kinds.js';
 import { bindProblem, parseUrls, type Url } from '../config/urls.js';
 import type { FlagValues } from './arguments.js';

@@ -40,7 +40,7 @@ function portsOf(urls: readonly string[]): string {
     .join();
 }
 
-/** `url` was accepted by parseUrls(). */
+/** Extracts the host and port from a URL that parseUrls() has already validated. */
 function addressOf(url: string): Address {
   return parseAddress(url.replace(/^https?:\/\//i, '')) as Address;
 }

@@ -56,7 +56,7 @@ export class CallCount {
   }
 }
 
-/** Header with the version of etcd's clients. */
+/** The request header in which etcd clients send their version. */
 export const CLIENT_VERSION_HEADER = 'client-api-version';
 const VERSION = /^[\w.+-]{1,32}$/;
 /** Maximum number of versions that are counted separately. Clients can send any text, so further versions count as unknown. */
@@ -69,7 +69,7 @@ export interface VersionCount {
   streams: number;
 }
 
-/** Calls by the version of their client. */
+/** Counts calls by client version. */
 export class ClientVersions {
   readonly #counts = new Map<string, VersionCount>();
   #last: VersionCount = this.#of(UNKNOWN_VERSION);

@@ -78,13 +78,13 @@ export class EtcdEndpoint {
     return this.#options.settings.requestBytesMax + RECEIVE_SLACK_BYTES;
   }
 
-  /** Bytes on gRPC connections since the start. */
+  /** Total bytes read and written on gRPC connections since startup. */
   get grpcBytes(): { readonly read: number; readonly written: number } {
     const stats = this.#server?.stats();
     return { read: stats?.bytesRead ?? 0, written: stats?.bytesWritten ?? 0 };
   }
 
-  /** Revision of users and roles; 1 before attach(). */
+  /** The revision of the auth state (users and roles), or 1 until attach() is called. */
   get authRevision(): number {
     return this.#rights?.().auth.revision ?? 1;
   }
@@ -120,7 +120,7 @@ export class EtcdEndpoint {
     this.gateway.serve(this.#services);
   }
 
-  /** `head`: the bytes that were read so far. */
+  /** Takes over a gRPC connection. `head` contains the bytes already read from the socket. */
   accept(socket: Socket, head: Buffer): void {
     if (this.#server === undefined || this.#isStopping) socket.destroy();
     else this.#server.accept(socket, head, new Peer(socket).certificateName);

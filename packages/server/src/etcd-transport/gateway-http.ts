@@ -1,9 +1,9 @@
 /**
- * HTTP for the JSON gateway: headers as gRPC metadata, cancelled and expired calls (`Grpc-Timeout`), errors, and bodies.
+ * The JSON gateway's HTTP layer. Maps headers to gRPC metadata, handles cancellation and `Grpc-Timeout`, reads bodies and formats errors:
  *
  *     {"error":"etcdserver: key is not provided","code":3,"message":"etcdserver: key is not provided"}
  *
- * Newer gateways call an error's text `message`, older ones `error`. Clients read either, so both are there [E45].
+ * Newer etcd gateways put the error text in `message`, and older ones in `error`. Quorate sends both, as clients may read either [E45].
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -130,7 +130,7 @@ export function timeoutOf({ headers }: IncomingMessage): number | RpcFailure | u
   const match = typeof header === 'string' ? /^(\d{1,8})([HMSmun])$/.exec(header) : null;
   if (match === null) return { code: GRPC_CODES.INVALID_ARGUMENT, message: `invalid grpc-timeout: ${String(header)}` };
   const unitMs = { H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 1e-3, n: 1e-6 }[match[2] as 'H'];
-  // A timer can wait for 24 days at most.
+  // Cap the timeout at setTimeout()'s maximum of about 24 days. A longer timer would fire immediately.
   return Math.min(Number(match[1]) * unitMs, 0x7fffffff);
 }
 
@@ -138,7 +138,7 @@ export function errorBody({ code, message }: RpcFailure): Buffer {
   return Buffer.from(JSON.stringify({ error: message, code, message }));
 }
 
-/** The last line of a stream that failed, with the field names of newer and older gateways. */
+/** Formats the error line that ends a failed stream. Includes the field names of both old and new etcd gateways. */
 export function streamErrorLine({ code, message }: RpcFailure): string {
   const status = httpStatusOf(code);
   const error = { code, message, grpc_code: code, http_code: status };

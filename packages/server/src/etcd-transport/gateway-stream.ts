@@ -25,7 +25,7 @@ import { type CutResult, JsonObjects } from './json-objects.js';
 import { JsonSender, type UnreadAnswers } from './json-sender.js';
 
 export interface GatewayStreamOptions {
-  /** Length of the largest message in the body, as JSON. */
+  /** Maximum size of one JSON message in the request body, in bytes. */
   readonly messageBytesMax: number;
   readonly unread: UnreadAnswers;
   /** Whether the server is stopping, in which case the connection closes after the response. */
@@ -93,7 +93,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     this.#drained = listener;
   }
 
-  /** Begins to read the body of a stream with many messages. */
+  /** Starts reading messages from the request body of a bidirectional stream. */
   listen(): void {
     this.#incoming.on('data', (chunk: Buffer) => this.#read(chunk));
     this.#incoming.once('end', () => {
@@ -106,7 +106,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     });
   }
 
-  /** Delivers the only message of a server stream. */
+  /** Passes the single request of a server-streaming call to the handler. */
   deliver(message: unknown): void {
     this.#hasReceived = true;
     this.#run(() => this.#receive(message));
@@ -234,7 +234,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     writeHead(this.#outgoing, status, undefined, this.#options.isLast());
   }
 
-  /** An exception of the handler ends the stream, not the process. */
+  /** Runs a handler callback. If the callback throws, ends the stream instead of crashing the process. */
   #run(act: () => void): void {
     if (this.#isDone) return;
     try {

@@ -181,7 +181,7 @@ export class Gateway {
     }
   }
 
-  /** Reads the only message of a call. */
+  /** Reads and decodes the request of a call that takes a single message. */
   #receive(
     codec: Codec<unknown>,
     incoming: IncomingMessage,

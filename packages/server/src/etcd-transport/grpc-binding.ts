@@ -285,7 +285,7 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
     this.#call.end((failure?.code ?? GrpcStatus.ok) as GrpcStatus, failure?.message, trailersOf(failure));
   }
 
-  /** Delivers the only message of a server stream. */
+  /** Passes the single request of a server-streaming call to the handler. */
   deliver(bytes: Uint8Array): void {
     const message = decoded(this.#request, bytes, STREAM_MALFORMED, (failure) => this.#refuse(failure));
     if (message === undefined || this.#isEnded) return;

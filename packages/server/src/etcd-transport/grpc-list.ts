@@ -23,7 +23,7 @@ const PART_BYTES = 64 * 1024;
 /** Maximum size of a response that is encoded in a single pass. All calls share the buffer, because gRPC copies from it. */
 const SHORT_BYTES_MAX = 256 * 1024;
 const shared = nodePlatform.allocate(SHORT_BYTES_MAX);
-/** Longest message in Protocol Buffers. */
+/** Maximum size of a protobuf message. */
 const MESSAGE_BYTES_MAX = 2 ** 31 - 1;
 
 /** A part of a response: encoded fields, or the results of a range. */
@@ -40,7 +40,7 @@ export class GrpcList {
   #part: Uint8Array = shared;
   #partBytes = 0;
 
-  /** `ended` is called once, before the end of the call. */
+  /** Calls `ended` once with the gRPC status, just before the call finishes. */
   constructor(call: UnaryCall, list: List, ended: (code: GrpcStatus) => void) {
     this.#call = call;
     this.#list = list;
@@ -142,7 +142,7 @@ export class GrpcList {
     return true;
   };
 
-  /** Appends the walk's current key-value pair and returns its encoded size. */
+  /** Appends the iterator's current key-value pair and returns its encoded size. */
   #add(walk: RangeWalk): number {
     const bytes = keyValueBytes(walk);
     if (bytes > PART_BYTES) {
@@ -196,11 +196,11 @@ export class GrpcList {
 const RESPONSES = 0x1a;
 const RESPONSE_RANGE = 0x0a;
 
-/** Lays out the response as encoded fields, with each walk as a placeholder for its results. */
+/** Lays out the response as a list of encoded fields. Each range iterator is a placeholder for that range's results. */
 function piecesOf({ header, walks, succeeded }: List, resultBytes: readonly number[]): Piece[] {
   if (succeeded === undefined)
     return [RangeResponse.encode({ header }), ...walks.flatMap((walk) => [walk, tailOf(walk)])];
-  // Headers inside a transaction have only the revision [E13].
+  // As in etcd, the headers of a transaction's nested responses contain only the revision [E13].
   const head = RangeResponse.encode({ header: { revision: header.revision } });
   const responses = walks.flatMap((walk, index): Piece[] => {
     const tail = tailOf(walk);

@@ -32,7 +32,7 @@ export function sendJsonList(
   };
   const beginRange = (): void => {
     if (!isTransaction) return;
-    // Headers inside a transaction have only the revision [E13].
+    // As in etcd, the headers of a transaction's nested responses contain only the revision [E13].
     const own = fieldsOf({ header: { revision: header.revision } });
     sender.send([text(`${index > 0 ? ',' : ''}{"response_range":{`), ...own]);
   };
@@ -86,7 +86,7 @@ export function sendJsonList(
   slicedWork.add(next, connection);
 }
 
-/** The message without its braces. */
+/** Encodes the message as JSON without the enclosing braces. */
 function fieldsOf(message: MessageInit<RangeResponse>): readonly JsonPart[] {
   return cut(RangeResponse.toJsonParts(message), 1, 1);
 }

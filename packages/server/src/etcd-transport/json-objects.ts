@@ -1,7 +1,7 @@
 /**
  * Cuts a stream of bytes into JSON objects, which may follow each other with or without white space and may be split anywhere. Only braces
- * and strings are examined; the parser finds other errors. JSON's structure is ASCII, so parts of longer characters cannot be mistaken for
- * it.
+ * and strings are examined; the parser finds other errors. Scanning raw bytes is safe, because multi-byte UTF-8 characters never
+ * contain ASCII bytes.
  */
 
 import { GatheredBytes } from '../listen/gathered-bytes.js';
@@ -33,7 +33,7 @@ export class JsonObjects {
     return this.#depth === 0;
   }
 
-  /** Calls `onObject` for every object that ends in this chunk. After any result but 'ok', push nothing more. */
+  /** Calls `onObject` for every object that ends in this chunk. Call it again only if it returned 'ok'. */
   push(chunk: Uint8Array): CutResult {
     let start = 0;
     for (let at = 0; at < chunk.length; at += 1) {

@@ -5,7 +5,7 @@
 import type { ServerResponse } from 'node:http';
 import type { JsonPart } from '@quorate/proto';
 
-/** Bytes that are converted to base64 at once. A multiple of three, so that the results can be joined. */
+/** Chunk size for base64 encoding. Must be a multiple of three, so that the encoded chunks can be concatenated without padding. */
 const SLICE_BYTES = 49_152;
 /** A client that reads nothing for this long counts as stalled. */
 const STANDSTILL_MS = 2000;
@@ -86,7 +86,7 @@ export class JsonSender {
   /** Whether the response times out if the client stops reading. False for watches. */
   readonly #isTimed: boolean;
   #parts: JsonPart[] = [];
-  /** Index of the first part that is not completely written, and the written length of that part. */
+  /** Current write position: the index of a queued part, and the offset within that part. */
   #at = 0;
   #offset = 0;
   #isEnding = false;

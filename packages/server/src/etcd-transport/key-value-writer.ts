@@ -12,7 +12,7 @@ const VERSION = 0x20;
 const VALUE = 0x2a;
 const LEASE = 0x30;
 
-/** Encoded size of the walk's current key-value pair, including its tag and length. */
+/** Encoded size of the range iterator's current key-value pair, including its tag and length. */
 export function keyValueBytes(walk: RangeWalk): number {
   const body = bodyBytes(walk);
   return 1 + varintBytes(body) + body;
@@ -27,7 +27,7 @@ function bodyBytes({ key, record, operation }: RangeWalk): number {
   return record.hasLease ? bytes + 1 + int64Bytes(record.lease) : bytes;
 }
 
-/** Writes the walk's current key-value pair, and returns the offset after it. There must be room for keyValueBytes(). */
+/** Writes the range iterator's current key-value pair and returns the next offset. `into` must have room for keyValueBytes() bytes. */
 export function writeKeyValue(into: Uint8Array, offset: number, walk: RangeWalk): number {
   const { key, record, operation } = walk;
   let at = offset;

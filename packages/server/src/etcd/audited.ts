@@ -6,7 +6,7 @@ import { THROTTLED } from './login-failures.js';
 import type { CallContext, Duplex, RpcFailure, Served } from './service.js';
 import { authorizationOf } from './services-by-caller.js';
 
-/** Methods that change nothing. They are recorded only when they are refused. */
+/** Read-only methods, which are audited only when access is denied. */
 const READS: ReadonlySet<string> = new Set([
   'Range',
   'RangeStream',

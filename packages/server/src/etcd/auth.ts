@@ -1,4 +1,4 @@
-/** Service Auth: users, roles and logins [E39]. rights.ts says who may call what. */
+/** Implements etcd's Auth service: users, roles and logins [E39]. rights.ts lists the permission that each method requires. */
 import { randomBytes } from 'node:crypto';
 import { GRPC_CODES, type Permission as PermissionMessage, type PermissionType, SERVICES } from '@quorate/proto';
 import type { AuthChange, AuthState, Permission } from '@quorate/replica/internal';

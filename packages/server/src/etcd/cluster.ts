@@ -1,4 +1,4 @@
-/** The service Cluster: [E33] to [E35]. */
+/** Implements etcd's Cluster service, which manages membership ([E33] to [E35]). */
 import {
   type Member,
   type MemberAddRequest,
@@ -29,7 +29,7 @@ export function memberMessage(member: MemberInfo): Member {
   };
 }
 
-/** Ids of members are safe integers. A larger id belongs to no member. */
+/** Converts a 64-bit member id to a number. An id above the safe integer range becomes 0, which matches no member. */
 export function memberIdOf(id: bigint): number {
   return id > BigInt(Number.MAX_SAFE_INTEGER) ? 0 : Number(id);
 }

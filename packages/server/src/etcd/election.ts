@@ -1,4 +1,4 @@
-/** Service Election, package v3electionpb: the oldest candidate is the leader. */
+/** Implements etcd's Election service (v3electionpb). The candidate that joined first is the leader. */
 import {
   type CampaignRequest,
   type CampaignResponse,
@@ -89,7 +89,7 @@ export class ElectionService {
     });
   }
 
-  /** Resigning without being the leader is no error. */
+  /** Gives up leadership. Also succeeds if the caller is not the leader. */
   #resign({ leader }: ResignRequest, reply: Reply<ResignResponse>): void {
     if (leader === undefined) {
       reply.fail(etcdFailure('MissingElectionLeader'));

@@ -3,7 +3,7 @@ import { ResponseHeader } from '@quorate/proto';
 import type { MemberDoor } from '@quorate/replica';
 import { varintBytes, writeVarint } from '@quorate/replica/internal';
 
-/** Creates headers. The ids of cluster and member are converted to 64-bit integers once. */
+/** Creates response headers. Caches the cluster id and member id as 64-bit integers. */
 export class Headers {
   readonly #door: MemberDoor;
   readonly #clusterId: bigint;
@@ -23,7 +23,7 @@ export class Headers {
     return this.#memberId;
   }
 
-  /** Encodes an answer that consists of a header only, like that of most puts. The bytes are valid until the next call. */
+  /** Encodes a header-only response, which is all that most puts return. The bytes are valid until the next call. */
   answer(revision: number): Uint8Array {
     const { raftTerm } = this.#door.header;
     const revisionAt = 2 + this.#identities.length;

@@ -1,4 +1,4 @@
-/** The service KV: [E1] to [E16]. */
+/** Implements etcd's KV service ([E1] to [E16]). */
 import {
   type CompactionRequest,
   type CompactionResponse,
@@ -266,7 +266,7 @@ function checkStreamable(operation: RangeOperation): void {
   }
 }
 
-/** Wraps a handler so that a thrown refusal becomes the answer. */
+/** Wraps a handler to catch `Refused` errors and send them to the client. */
 function refusing<Request, Message>(handler: UnaryHandler<Request, Message>): UnaryHandler<Request, Message> {
   return (request, call, reply) => {
     try {

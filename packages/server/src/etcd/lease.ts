@@ -1,4 +1,4 @@
-/** Service Lease: [E27] to [E30]. */
+/** Implements etcd's Lease service ([E27] to [E30]). */
 import {
   type LeaseGrantRequest,
   type LeaseGrantResponse,
@@ -166,7 +166,7 @@ class KeepAlive {
         this.#end(storeFailure(result.value.code));
         return;
       }
-      // For an unknown lease the time to live is 0, and not an error [E29].
+      // For an unknown lease, respond with a TTL of 0 instead of an error [E29].
       const TTL = result.value.kind === 'lease' ? result.value.ttlSeconds : 0;
       this.#answers.set(number, { header: this.#owner.headers.now(), ID, TTL });
       this.#send();

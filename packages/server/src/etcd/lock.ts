@@ -1,4 +1,4 @@
-/** Service Lock, package v3lockpb. A lock lasts as long as its key. */
+/** Implements etcd's Lock service (v3lockpb). A lock is held until its key is deleted. */
 import { type LockRequest, type LockResponse, SERVICES, type UnlockRequest, type UnlockResponse } from '@quorate/proto';
 import { Candidacy } from './candidacy.js';
 import { deletionOf, failed } from './candidates.js';

@@ -1,4 +1,4 @@
-/** Service Maintenance. */
+/** Implements etcd's Maintenance service. */
 import {
   type AlarmMember,
   type AlarmRequest,
@@ -74,7 +74,7 @@ export class MaintenanceService {
         ...(leaderId === 0 ? [etcdFailure('NoLeader').message] : []),
         ...alarms.map(({ member, alarm }) => `memberID:${member} alarm:${ALARM_TYPES[alarm]} `),
       ],
-      // History counts as in use. Otherwise etcd's clients would advise a defragmentation, which does nothing here.
+      // Report all space as in use, including history. Otherwise etcd tools would recommend defragmentation, which is a no-op here.
       dbSizeInUse: dbSize,
       isLearner: status.role === 'learner',
       storageVersion: ETCD_CLUSTER_VERSION,

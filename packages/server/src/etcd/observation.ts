@@ -56,7 +56,7 @@ export class Observation {
     });
   }
 
-  /** There is no leader: waits for the first candidate. */
+  /** Waits for the first candidate to join an election that has no leader. */
   #await(): void {
     const range = { key: candidatesOf(this.#name), rangeEnd: endOf(this.#name), noPut: false, noDelete: true };
     this.#watch(range, ([event]) => {

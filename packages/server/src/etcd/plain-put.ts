@@ -30,12 +30,12 @@ const MORE_BYTES = 2;
  *     request            0a key-length key 12 value-length value
  *     command       head(4) key-length key    value-length value
  *
- * So the command is a copy of the request, with the key moved over the tag after it.
+ * So this function copies the request, shifts the key by one byte to overwrite the value's tag, and writes the command's head in front.
  */
 export function plainPutCommand(request: Uint8Array): Uint8Array | undefined {
   if (request[0] !== KEY_TAG) return undefined;
   const keyBytes = readVarint(request, 1, request.length);
-  // The ordinary path refuses empty keys.
+  // Leave empty keys to the ordinary path, which rejects them.
   if (keyBytes <= 0) return undefined;
   const keyEnd = 1 + varintBytes(keyBytes) + keyBytes;
   if (request[keyEnd] !== VALUE_TAG) return undefined;

@@ -1,7 +1,7 @@
 /**
  * The right that each method needs while authentication is enabled. The server fails to start if a method is missing here.
  *
- * docs/users.md has the same table for users.
+ * docs/users.md documents the same permissions.
  */
 import type { AlarmRequest, AuthRoleGetRequest, AuthUserGetRequest, LeaseTimeToLiveRequest } from '@quorate/proto';
 import type { Demand } from '@quorate/replica/internal';

@@ -41,7 +41,7 @@ export interface CallContext {
   onCancel(listener: () => void): void;
 }
 
-/** The content of a RangeResponse, or of the TxnResponse to a transaction of ranges. */
+/** The data for a RangeResponse, or for a TxnResponse if the transaction contains only range reads. */
 export interface List {
   readonly header: ResponseHeader;
   /** One iterator per range, created in the current event loop turn. Only transactions have several ranges. */
@@ -94,7 +94,7 @@ export interface Duplex<Request, Response> {
   /** Whether the send buffer of this stream or its connection is full. Wait for onDrain() before creating a large message. */
   readonly isFull: boolean;
   onDrain(listener: () => void): void;
-  /** Delivers no messages until resume(). Flow control stops a client that keeps sending. */
+  /** Pauses message delivery until resume() is called. Meanwhile, flow control throttles a client that keeps sending. */
   pause(): void;
   resume(): void;
   /** Ends the stream after the queued messages, as OK or with a failure. */

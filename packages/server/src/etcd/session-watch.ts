@@ -21,7 +21,7 @@ import {
   revisionsOf,
 } from './watch-events.js';
 
-/** Maximum number of revisions in one answer to a watch that catches up. */
+/** Maximum number of revisions per response while a watch is catching up. */
 const GATHERED_REVISIONS_MAX = 1000;
 /**
  * Maximum bytes of keys and values in one catch-up response, unless a single revision has more. etcd has no such limit, but many gRPC

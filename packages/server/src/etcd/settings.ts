@@ -1,4 +1,4 @@
-/** The etcd settings that its services use. */
+/** Settings for the etcd services. */
 
 export interface EtcdSettings {
   /** Maximum number of operations in a transaction [E10], at most TXN_OPERATIONS_CEILING. */
@@ -7,7 +7,7 @@ export interface EtcdSettings {
   readonly requestBytesMax: number;
   /** The election timeout in milliseconds. The shortest lease is one and a half times that [E27]. */
   readonly electionMs: number;
-  /** Interval of progress notices to idle watchers that asked for them, in milliseconds [E23]. */
+  /** Milliseconds between progress notifications for idle watches that set `progress_notify` [E23]. */
   readonly progressIntervalMs: number;
 }
 

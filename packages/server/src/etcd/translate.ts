@@ -229,7 +229,7 @@ export function txnMessage(response: StoreTxnResponse, header?: ResponseHeader):
   };
 }
 
-/** Headers inside a transaction have only the revision [E13]. */
+/** Converts one of a transaction's nested responses. As in etcd, its header contains only the revision [E13]. */
 function responseOp(response: Response): ResponseOp {
   const { kind } = response;
   if (kind !== 'range' && kind !== 'put' && kind !== 'delete' && kind !== 'txn') {

@@ -4,7 +4,7 @@ import type { WatchEvent } from '@quorate/replica';
 import { REFERENCED_BYTES_MIN } from './service.js';
 import { keyBytes, keyValueMessage } from './translate.js';
 
-/** Events, encoded as the field of a WatchResponse. */
+/** Watch events, encoded as the `events` field of a WatchResponse. */
 export interface EncodedEvents {
   readonly parts: readonly Uint8Array[];
   readonly bytes: number;
@@ -52,7 +52,7 @@ export function encodedBatches(batches: readonly (readonly WatchEvent[])[], with
   return joined(batches.flatMap((events) => encodedEvents(events, withPrevious).parts));
 }
 
-/** Bytes of keys and values. */
+/** Returns the total size of the events' keys and values, in bytes. */
 export function bytesOf(events: readonly WatchEvent[]): number {
   let bytes = 0;
   for (const { keyValue, previous } of events) {

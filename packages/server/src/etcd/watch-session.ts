@@ -33,7 +33,7 @@ export class WatchSession implements WatchOwner {
   readonly stream: Duplex<WatchRequest, WatchResponse>;
   readonly fail: (failure: RpcFailure) => void;
   readonly #watches = new Map<number, SessionWatch>();
-  /** Ids of watches that compaction ended. Like in etcd, they stay reserved until the client cancels them. */
+  /** Ids of watches that were ended by compaction. As in etcd, an id stays reserved until the client cancels that watch. */
   readonly #ended = new Set<number>();
   #nextId = 0;
   /** Watches blocked by a full stream, in the order in which they resume. */
@@ -81,7 +81,7 @@ export class WatchSession implements WatchOwner {
     const id = watchId === 0 ? this.#freeId() : watchId;
     // Do not retain the request's byte fields: they would pin the whole receive buffer.
     const { prevKv, fragment, progressNotify } = request;
-    // Send this before any event, even if the stream is full.
+    // Confirm the new watch before sending any of its events, even if the stream is full.
     this.#send({ watchId: id, created: true });
     if (this.#isClosed) return;
     const options = {
@@ -97,7 +97,7 @@ export class WatchSession implements WatchOwner {
     if (progressNotify) this.#scheduleProgress();
   }
 
-  /** Reasons to refuse a watch [E18], in etcd's order. */
+  /** Returns the reason to reject a new watch, if any. Runs the checks in the same order as etcd [E18]. */
   #refusal(key: string, rangeEnd: string | undefined, startRevision: number, id: number): string | undefined {
     if (startRevision < 0) return NEGATIVE_START;
     if (rangeEnd !== undefined && rangeEnd !== EVERY_KEY_FROM && key >= rangeEnd) return EMPTY_RANGE;

@@ -1,4 +1,4 @@
-/** Service Watch, [E18] to [E24]: one session for each stream. */
+/** Implements etcd's Watch service ([E18] to [E24]). Each stream gets its own session. */
 import { SERVICES, type WatchRequest, type WatchResponse } from '@quorate/proto';
 import { etcdFailure } from './errors.js';
 import type { EtcdOwner } from './owner.js';

@@ -1,6 +1,6 @@
 /**
- * Decides who may join the cluster over HTTP. A newcomer proves that it belongs here with the certificate of a member, or with the join token that
- * all members share (QUORATE_JOIN_TOKEN).
+ * Decides who may join the cluster over HTTP. A new member authenticates with either a member certificate or the shared join token
+ * (QUORATE_JOIN_TOKEN).
  */
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
 import * as answers from '../listen/responses.js';

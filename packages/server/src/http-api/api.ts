@@ -255,7 +255,7 @@ function oneKey(request: HttpRequest, segment: string, query: string, keys: KeyC
 }
 
 function get(request: HttpRequest, act: () => Answer): Answer {
-  // etcd's 405 has this body.
+  // Use the same body as etcd's 405 response.
   return request.method === 'GET' ? act() : answers.textError(405, 'Method Not Allowed', { allow: 'GET' });
 }
 

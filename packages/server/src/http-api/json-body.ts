@@ -17,7 +17,7 @@ export function decodeStringFields<Name extends string>(
 ): StringFields<Name> | undefined {
   if (body === undefined || body.length === 0) return undefined;
   const text = asText(body);
-  // Go's decoder has the same limit.
+  // Limit the nesting depth, as Go's JSON decoder does.
   const value = isNestedTooDeep(text) ? undefined : parseFirstValue(text);
   if (value === null) return {};
   if (typeof value !== 'object' || Array.isArray(value)) return undefined;

@@ -24,7 +24,7 @@ const PUT_FIELDS = ['value'] as const;
 const LINEARIZABLE: ReadOptions = { consistency: 'linearizable' };
 const SERIALIZABLE: ReadOptions = { consistency: 'serializable' };
 
-/** A key's history returns at most this many of the newest changes. */
+/** Maximum number of changes in a key history response. Older changes are omitted. */
 const CHANGES_MAX = 1000;
 
 export class KeyCalls {

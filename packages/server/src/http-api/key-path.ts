@@ -14,7 +14,7 @@ export function decodeKeySegment(segment: string): string | Buffer | undefined {
   }
 }
 
-/** node:http decodes unencoded bytes above 127 as latin1, one character per byte. */
+/** Whether the segment is pure ASCII. If not, it contains raw bytes that node:http has decoded as latin1 rather than UTF-8. */
 function isAscii(segment: string): boolean {
   for (let index = 0; index < segment.length; index += 1) if (segment.charCodeAt(index) > 0x7f) return false;
   return true;

@@ -29,7 +29,7 @@ export class Connections {
   /** node:http's original `connection` listener. */
   readonly #serveByNode: (socket: Socket) => void;
   readonly #plain: Set<PlainConnection> = new Set();
-  /** Connections without a request so far. node:http does not count them as idle and would wait for a first request. */
+  /** Connections that have not sent a request yet. Tracked here because node:http does not close them as idle at shutdown. */
   readonly #fresh: Set<Socket> = new Set();
   readonly #pipelines: Pipelines = new Pipelines();
 
@@ -123,7 +123,7 @@ export class Connections {
   }
 }
 
-/** Answers clients that close their side after the request, such as shell scripts. Node.js does not document this property. */
+/** Sets the undocumented `httpAllowHalfOpen`, so that a client that half-closes after sending its request still gets the response. */
 function answerHalfClosed(server: Server): void {
   (server as Server & { httpAllowHalfOpen: boolean }).httpAllowHalfOpen = true;
 }

@@ -56,7 +56,7 @@ function allowPage(outgoing: ServerResponse, origin: string): void {
   outgoing.setHeader('vary', 'origin');
 }
 
-/** The path of a target; proxies send the absolute form, `http://host/key/a`. */
+/** Strips the scheme and host from a request target. Proxies send absolute URLs such as `http://host/key/a`. */
 export function originForm(target: string): string {
   if (target.startsWith('/')) return target;
   const scheme = target.indexOf('://');

@@ -1,9 +1,9 @@
 /** Detects the protocol of a connection, so that one port serves HTTP/1.1, HTTP/2 and TLS. */
 import type { Socket } from 'node:net';
 
-/** The beginning of HTTP/2's preface (RFC 9113 3.4). No request of HTTP/1.1 begins like this. */
+/** The beginning of HTTP/2's preface (RFC 9113 3.4). No HTTP/1.1 request starts with these bytes. */
 const PREFACE_START = Buffer.from('PRI ', 'latin1');
-/** Type of the first record of TLS: a handshake (RFC 8446 5.1). */
+/** The first byte of a TLS connection, which is the record type for a handshake (RFC 8446 5.1). */
 const TLS_HANDSHAKE = 0x16;
 
 export type Protocol = 'http1' | 'http2' | 'tls';

@@ -34,7 +34,7 @@ export class OwnHosts {
   }
 }
 
-/** The host of `host:port`, where the port may be missing. */
+/** Extracts the host from `host` or `host:port`. */
 export function hostOf(authority: string): string {
   return parseAddress(authority)?.host ?? authority.replace(/^\[(.*)\]$/, '$1');
 }

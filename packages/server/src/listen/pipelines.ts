@@ -27,7 +27,7 @@ export class Pipelines {
     if (!pipeline.isBusy) this.#run(socket, pipeline, { outgoing, begin });
     else if (pipeline.waiting.length < PIPELINED_MAX) pipeline.waiting.push({ outgoing, begin });
     else if (pipeline.waiting.length === PIPELINED_MAX) pipeline.waiting.push({ outgoing, begin: refuse });
-    // Requests after the refusal get no answer.
+    // Drop any further requests, because the connection closes after the rejection.
   }
 
   #of(socket: Socket): Pipeline {

@@ -47,7 +47,7 @@ export class PlainConnection {
     socket.setTimeout(owner.idleMs);
   }
 
-  /** `head`: the bytes that were read so far. */
+  /** Starts serving the connection. `head` contains the bytes already read from the socket. */
   begin(head: Buffer): void {
     this.#onData(head);
   }
@@ -106,7 +106,7 @@ export class PlainConnection {
     if (isLast) socket.destroySoon();
     else if (this.#isPipelined) this.#handOver();
     else if (!isTaken) {
-      // Read no further requests of a client that does not read its answers.
+      // Apply backpressure: stop reading requests until the client has read the pending responses.
       socket.pause();
       socket.once('drain', () => socket.resume());
     }

@@ -152,7 +152,7 @@ const STATUS_BY_CODE = {
   removed: 503,
 } as const satisfies Record<ErrorCode, number>;
 
-/** Errors whose text differs in the key API. */
+/** Key API responses that replace the default message for these error codes. */
 const TEXT_BY_CODE: Partial<Record<ErrorCode, HttpResponse>> = {
   'no-leader': NO_LEADER,
   'outcome-unknown': OUTCOME_UNKNOWN,

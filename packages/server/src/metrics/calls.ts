@@ -7,7 +7,7 @@ import type { Labels, MetricRow, Sample } from './scraped.js';
 export interface CallStats {
   readonly counts: CallCounts;
   readonly authRevision?: number;
-  /** Bytes on gRPC connections. */
+  /** Total bytes read and written on gRPC connections. */
   readonly grpcBytes: { readonly read: number; readonly written: number };
 }
 
@@ -24,7 +24,7 @@ const CODE_NAMES: readonly string[] = Object.keys(GRPC_CODES).map((name) =>
 
 const MAINTENANCE = 'etcdserverpb.Maintenance';
 
-/** etcd's names of the requests that go to the store, by method. */
+/** Maps each gRPC method that accesses the store to etcd's name for the request type. */
 const REQUEST_TYPES: ReadonlyMap<string, string> = new Map([
   ['Range', 'Range'],
   ['Put', 'Put'],

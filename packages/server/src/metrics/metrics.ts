@@ -78,7 +78,7 @@ export class Metrics {
   readonly #scrapes: Scrapes = { underWay: 0, successes: 0, failures: 0 };
 
   readonly #hasProcess: boolean;
-  /** Resolves when the metrics of the process have values. Undefined before the first scrape. */
+  /** Resolves once the process metrics have their first values. Undefined before the first scrape. */
   #begun: Promise<void> | undefined;
 
   /** `process: false` omits the process-wide metrics: memory, CPU, garbage collection and event loop. */

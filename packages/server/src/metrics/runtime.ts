@@ -213,7 +213,7 @@ function octets(name: string): number {
   return Number(values[names.indexOf(name)] ?? 0);
 }
 
-/** Empty if the file cannot be read. */
+/** Returns the file's contents, or '' if the file cannot be read. */
 function contentOf(path: string): string {
   try {
     return readFileSync(path, 'latin1');

@@ -38,7 +38,7 @@ export class LeaseMirror {
     return this.#leases.size;
   }
 
-  /** Returns and clears the flag that the target lost a lease, in which case the keys must be compared again. */
+  /** Returns whether the target has lost a lease since the last call. If so, the caller must compare the keys again. */
   takeLoss(): boolean {
     const hasLost = this.#hasLost;
     this.#hasLost = false;
@@ -119,7 +119,7 @@ export class LeaseMirror {
       this.#leases.delete(id);
       return;
     }
-    // The source rounds the remaining time down.
+    // Add a second, because the source rounds the remaining time down.
     const sourceEndsMs = performance.now() + (remainingSeconds + 1) * 1000;
     if (sourceEndsMs <= lease.endsMs) return;
     const ttlSeconds = await persistently(() => this.#target.leases.keepAliveOnce(id));

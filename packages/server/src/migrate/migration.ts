@@ -178,7 +178,7 @@ export class Migration {
     pace.lookedMs = performance.now();
   }
 
-  /** Lists the source's keys that the target needs, and deletes those that only the target has. */
+  /** Lists the source keys that must be copied, and deletes the keys that exist only in the target. */
   async #list(revision: number, batch: Batch): Promise<Pick<ReturnType<Difference['finish']>, 'leased' | 'others'>> {
     const { source, target } = this.#options;
     const there = new Map<string, TargetKey>();

@@ -1,4 +1,4 @@
-/** Counts and hashes keys, values and leases in order of keys, to compare two clusters. */
+/** Counts and hashes a cluster's keys, values and leases in key order, so that two clusters can be compared. */
 import { createHash } from 'node:crypto';
 import type { Client } from '@quorate/client';
 import { isMark } from './target.js';

@@ -25,7 +25,7 @@ export interface Founder {
   readonly instance: string;
 }
 
-/** The answer of one join address. */
+/** The result of contacting one join address. */
 export interface FounderAnswer {
   readonly kind: Answer;
   /** The member at the address, if `kind` is `empty`. */

@@ -8,7 +8,7 @@
  *     3 members, this one is empty, node2 and node3 are down     unknown: both may belong to a cluster
  */
 
-/** The answer of one join address. */
+/** The result of contacting one join address. */
 export type Answer =
   /** The address is this member's own. */
   | 'self'

@@ -42,7 +42,7 @@ export class LineOutput {
     this.#onLost = onLost;
   }
 
-  /** Lines lost since the start. */
+  /** Number of log lines dropped since startup. */
   get linesLost(): number {
     return this.#linesLost;
   }

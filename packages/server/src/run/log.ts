@@ -52,7 +52,7 @@ export function logLinesLost(): number {
   return output?.linesLost ?? 0;
 }
 
-/** All logs of the process share one output. */
+/** Returns a function that writes a line to standard error. All loggers in the process share one output buffer. */
 function writeToStandardError(onLost: (lines: number) => void): (line: string) => void {
   const only = output ?? new LineOutput(standardError(), onLost);
   if (output === undefined) process.on('exit', () => only.writeLast());

@@ -22,7 +22,7 @@ const COPY =
 const COPIED = `nothing to do if it has moved. ${COPY}`;
 const MORE_MEMORY = 'raise QUORATE_QUOTA_BYTES (--quota-backend-bytes of quorate-etcd)';
 const MORE_HEAP = 'give keys and leases more room in the JavaScript heap (NODE_OPTIONS=--max-old-space-size=MEGABYTES)';
-/** A no-space alarm below this fraction of the quota means that the JavaScript heap is full. */
+/** If the no-space alarm fires while the store uses less than this fraction of its quota, the cause is a full JavaScript heap. */
 const HEAP_SIGN = 0.8;
 const LOST_MAJORITY =
   'start the others again; if they are lost for good, save a snapshot from a remaining member and restore it, or let that member continue alone (docs/lost-majority.md)';
@@ -176,7 +176,7 @@ export class MemberWatch {
     }
   }
 
-  /** Logs changed addresses. They can mean that a copy of a data folder was started: the other members then use the address of the copy. */
+  /** Logs changes to member addresses. A change can mean that someone started a second process on a copy of a member's data folder. */
   #lookAtAddresses({ members }: MemberStatus): void {
     for (const { id, name, peerAddress } of members) {
       const former = this.#addresses.get(id);

@@ -12,7 +12,7 @@ import { isFlagGiven } from './v8-flags.js';
 const BY_BYTES: readonly string[] = [
   // Optimization threshold, in bytes of bytecode executed per function. V8's default is 67,584.
   '--interrupt-budget=8192',
-  // The compiler's time grows with the code that it copies: the first pass of each loop, and callees of up to 460 bytes, 920 in all.
+  // Reduce compile time by disabling loop peeling and inlining less. By default, V8 inlines up to 460 bytes per callee and 920 in total.
   '--no-turbo-loop-peeling',
   '--max-inlined-bytecode-size=200',
   '--max-inlined-bytecode-size-cumulative=500',

@@ -1,4 +1,4 @@
-/** Keeps connections from using up the limit on open files: a member that cannot open the next file of its log stops. */
+/** Prevents connections from exhausting the file descriptor limit. A member stops if it cannot open a new log file. */
 import { readFileSync } from 'node:fs';
 
 /** File descriptors reserved for the log, snapshots, peers and the runtime. This is several times what they need. */

@@ -1,6 +1,6 @@
-/** Checks the version of Node.js. This file imports nothing, because an older Node.js cannot load what the programs import. */
+/** Checks the Node.js version. This file has no imports, so that it still loads on unsupported versions. */
 
-/** Range in npm's notation, the same as in every package.json. */
+/** Supported Node.js versions as a semver range. Must match `engines` in every package.json. */
 export const NODE_VERSIONS = '^20.19 || >=22.2';
 
 /** Returns an error message, or undefined if the version is supported. */

@@ -4,7 +4,7 @@ import type { TlsOptions } from '@quorate/replica';
 import type { Config } from '../config/settings.js';
 
 export interface ClientPort extends Omit<TlsOptions, 'plain'> {
-  /** Whether the common name of a certificate is a user's name. */
+  /** Whether a client certificate's common name is used as the user name. */
   readonly namesUsers: boolean;
   /** Access for clients without TLS: none, only probes and metrics, or full. */
   readonly plain: 'refused' | 'probes' | 'allowed';
@@ -27,7 +27,7 @@ export interface TlsPlan {
   readonly selfSigned?: { readonly clients: boolean; readonly members: boolean; readonly days: number };
 }
 
-/** Names of the files in a folder that `quorate certificates` has made. */
+/** Names of the files that `quorate certificates` creates. */
 export const FOLDER_FILES = {
   ca: 'ca.crt',
   caKey: 'ca.key',

@@ -20,7 +20,7 @@ export interface ServerTlsOptions {
   /** Host names and addresses to put in self-signed certificates. */
   readonly hosts: readonly string[];
   readonly isProbe: (path: string) => boolean;
-  /** Notified of certificate reloads on the client port. The member reports those of the peer port. */
+  /** Listener for certificate reloads on the client port. The member itself reports reloads on the peer port. */
   readonly listener: TlsListener;
   /** Called when a certificate of the client port is about to expire. */
   readonly onExpiry: (expiry: Expiry) => void;
