@@ -12,7 +12,7 @@ import { Standalone } from './member/standalone.js';
 export type { MovableClock, TestNetwork } from './embedded/test-process.js';
 
 export interface TestStoreOptions extends TestNetwork {
-  /** Seed of everything that is random. Default: 1. */
+  /** Seed for all random choices. Default: 1. */
   readonly seed?: number;
   /** Date at which the clock starts. Default: the first moment of 2030 in UTC. */
   readonly startDate?: Date;
@@ -23,7 +23,7 @@ interface Shared {
   readonly clock: ProcessClock;
   readonly random: () => number;
   readonly network: TestNetwork;
-  /** Number of processes so far. */
+  /** Number of simulated processes created so far. */
   processes: number;
 }
 

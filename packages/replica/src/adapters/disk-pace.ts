@@ -1,5 +1,5 @@
 /**
- * Average duration of recent writes, which tells whether the disk is quick enough for the main thread to wait for it (docs/decisions/0004).
+ * Tracks the average duration of recent writes, to decide whether the main thread may block on the disk (docs/decisions/0004).
  *
  * The average is exponentially weighted. A failing disk is usually slow before it hangs, so the main thread has stopped waiting by then.
  */
@@ -7,7 +7,7 @@
 /** A disk is quick if its average write takes less than this, in milliseconds. */
 const QUICK_WRITE_MS = 0.4;
 
-/** Average in milliseconds before the first write. */
+/** Assumed write duration in milliseconds, until the first write has been measured. */
 const UNKNOWN_MS = 10;
 const WEIGHT: number = 1 / 16;
 

@@ -12,7 +12,7 @@ class LoopTimer implements Timer {
   }
 
   start(delayMs: number): void {
-    // Timers of Node.js drop fractions of a millisecond.
+    // Round up, because Node.js timers drop fractions of a millisecond.
     const wholeMs = Math.ceil(delayMs);
     if (this.#timeout !== undefined && this.#delayMs === wholeMs) {
       this.#timeout.refresh();

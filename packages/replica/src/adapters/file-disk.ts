@@ -57,8 +57,8 @@ export interface DiskWaiting {
 }
 
 /**
- * Flags for a write and sync in one call, which saves about a fifth of the latency of a short write. Linux only: elsewhere O_DSYNC is missing
- * or promises less than fdatasync.
+ * Open flags that make each write also sync, which cuts a short write's latency by about a fifth. Linux only: elsewhere O_DSYNC is
+ * missing or weaker than fdatasync.
  */
 const SYNCED_WRITES: number | undefined =
   process.platform === 'linux' ? constants.O_RDWR | constants.O_DSYNC : undefined;

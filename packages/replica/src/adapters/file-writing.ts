@@ -2,7 +2,7 @@
 import { fdatasync, write, writev } from 'node:fs';
 import { later, soon } from './timers.js';
 
-/** Callback of the functions of node:fs. Node.js passes null for no error, Deno undefined. */
+/** A node:fs callback. On success, Node.js passes null as the error and Deno passes undefined. */
 export type FileCallback = (error?: Error | null) => void;
 
 /** Maximum number of buffers per writev() call: IOV_MAX on Linux and macOS. */

@@ -16,13 +16,13 @@ export interface Claim {
   readonly pid: number;
   /** Start time of the process, from /proc; '' on systems without /proc. */
   readonly startTime: string;
-  /** Id of the machine's present boot, from /proc; '' on systems without /proc. */
+  /** The machine's current boot id, from /proc; '' on systems without /proc. */
   readonly boot: string;
   /** Name of the machine or container. Claims of version 0.1.0 lack this field and the next two. */
   readonly host?: string;
   /** True if only one machine can mount the folder's file system. */
   readonly isLocal?: boolean | undefined;
-  /** True if the claim has a lock in the kernel. */
+  /** True if the claim's owner also took a kernel lock. */
   readonly isHeld?: boolean;
 }
 
@@ -94,7 +94,7 @@ export async function stateOf(folder: string, name: string, own: Claim): Promise
   };
 }
 
-/** State of a claim whose kernel lock is not held on this machine. */
+/** Decides whether a claim's owner is dead or may be running elsewhere, given that nothing on this machine holds its kernel lock. */
 function stateByLock(claim: Claim, own: Claim): ClaimState {
   const isSameKernel = claim.boot === own.boot && (own.boot !== '' || claim.host === own.host);
   const isLocalToBoth = claim.isLocal === true && own.isLocal === true;
@@ -146,7 +146,7 @@ function startTimeOf(pid: number): string {
   return statOf(pid)[START_TIME_FIELD] ?? '';
 }
 
-/** Fields of /proc/<pid>/stat from the third on; none if the file does not exist. */
+/** Returns the fields of /proc/<pid>/stat, starting with the third. Empty if the file does not exist. */
 function statOf(pid: number): readonly string[] {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');

@@ -31,7 +31,7 @@ export interface FolderLock extends Tenure {
 export interface LockOptions {
   /** Called once if another process takes over the folder. The caller must then stop using the folder. */
   readonly lost?: (error: DiskError) => void;
-  /** Milliseconds after which an unrenewed claim may be revoked, if its owner's liveness cannot be checked. Default: 10 s. */
+  /** Milliseconds to wait for a possibly live owner to renew its claim before taking over the folder. Default: 10 s. */
   readonly stillMs?: number;
 }
 
@@ -132,7 +132,7 @@ class ClaimedFolder implements FolderLock {
     });
   }
 
-  /** Throws if a live process claims the folder, and removes stale claims. If an owner's liveness is unknown, waits for a renewal first. */
+  /** Throws if a live process claims the folder, and removes stale claims. If unsure about an owner, waits to see whether it renews. */
   async refuseOthers(stillMs: number): Promise<void> {
     const others = claimsIn(this.#folder).filter((name) => name !== this.#name);
     const unknown: string[] = [];

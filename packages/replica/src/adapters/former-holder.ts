@@ -22,7 +22,10 @@ export class FormerHolders implements ForeignClaims {
     this.#ownClaim = ownClaim;
   }
 
-  /** Fingerprints a claim by its mtime and those of the log files, because version 0.1.0 writes its log but never renews its claim. */
+  /**
+   * Fingerprints a claim by its mtime. Includes the log files' mtimes, because version 0.1.0 writes its log but never renews
+   * its claim.
+   */
   signOf(claim: string): string | undefined {
     const renewed = modifiedMs(join(this.#folder, claim));
     if (renewed === undefined) return undefined;

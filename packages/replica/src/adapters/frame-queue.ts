@@ -35,7 +35,7 @@ export class FrameQueue {
     return this.#frames.length - this.#head;
   }
 
-  /** Appends a frame and returns the number of older frames dropped to make room. */
+  /** Appends a frame. Returns how many older frames were dropped to make room. */
   push(frame: QueuedFrame): number {
     this.#frames.push(frame);
     this.#bytes += frame.bytes;
@@ -61,7 +61,7 @@ export class FrameQueue {
     return frame;
   }
 
-  /** Drops all frames and returns their number. */
+  /** Drops all frames and returns how many there were. */
   clear(): number {
     const dropped = this.length;
     this.#frames = [];

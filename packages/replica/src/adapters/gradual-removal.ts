@@ -11,7 +11,7 @@ import { close, fstat, ftruncate, open, unlink } from 'node:fs';
 import type { FileCallback } from './file-writing.js';
 import { later } from './timers.js';
 
-/** Bytes freed at a time, and the pause in milliseconds after each: 200 MiB per second. */
+/** Bytes freed per step, and the pause in milliseconds between steps. Together they free 200 MiB per second. */
 const PIECE_BYTES: number = 4 * 1024 * 1024;
 const PAUSE_MS = 20;
 

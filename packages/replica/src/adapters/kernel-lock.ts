@@ -13,7 +13,7 @@ export interface KernelLock {
   release(): void;
 }
 
-/** O_EXLOCK and O_NONBLOCK on macOS and the BSDs. On Windows UV_FS_O_EXLOCK, which stops all others from opening the file. */
+/** Flags that make open() lock the file: UV_FS_O_EXLOCK on Windows, O_EXLOCK and O_NONBLOCK on macOS and the BSDs. */
 const LOCK_FLAGS = process.platform === 'win32' ? 0x1000_0000 : 0x20 | 0x4;
 /** Maximum length of a Unix socket path. Longer paths are silently truncated. */
 const SOCKET_PATH_BYTES_MAX = 103;
@@ -65,7 +65,7 @@ async function isSocketHeld(folder: string, name: string): Promise<boolean> {
           connection.destroy();
           resolve(true);
         });
-        // Errors that are not in FREE, such as a full backlog or a denied permission, mean that the lock may be held.
+        // Assume that the lock is held after any error not listed in FREE, such as a full backlog or a denied permission.
         connection.once('error', ({ code }: NodeJS.ErrnoException) => resolve(!FREE.has(code ?? '')));
       }),
   );

@@ -25,7 +25,7 @@ export interface Listening<AnyListener extends Listener> {
   readonly servers: readonly AnyListener[];
 }
 
-/** Errors for an address that this machine does not have, or of a family that it does not support. A host name may include such addresses. */
+/** Errors that mean an address or its family is unavailable on this machine. A host name may resolve to such addresses. */
 const NOT_HERE: ReadonlySet<string | undefined> = new Set(['EADDRNOTAVAIL', 'EAFNOSUPPORT', 'EINVAL']);
 /** Maximum number of attempts to find a port that is free on all of the host's addresses. */
 const PORTS_TRIED_MAX = 20;

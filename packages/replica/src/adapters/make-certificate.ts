@@ -1,6 +1,5 @@
 /**
- * Makes certificates (RFC 5280), which Node.js can only read. Keys are on the curve P-256: a handshake with them takes a fraction of the time that RSA
- * needs.
+ * Creates X.509 certificates (RFC 5280), since Node.js can only read them. Uses P-256 keys, which make handshakes much faster than RSA.
  */
 import { createHash, createPrivateKey, generateKeyPairSync, randomBytes, sign, X509Certificate } from 'node:crypto';
 import { isIP, isIPv4 } from 'node:net';
@@ -46,7 +45,7 @@ const ECDSA_SHA256 = element(SEQUENCE, objectId('1.2.840.10045.4.3.2'));
 const RSA_SHA256 = element(SEQUENCE, objectId('1.2.840.113549.1.1.11'), element(0x05));
 const TRUE = element(0x01, Buffer.from([0xff]));
 
-/** Without `issuer` the certificate signs itself. */
+/** Creates a certificate, which is self-signed if `issuer` is omitted. */
 export function makeCertificate(request: CertificateRequest, issuer?: KeyPair): KeyPair {
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const signingKey = issuer === undefined ? privateKey : createPrivateKey(issuer.key);
@@ -142,7 +141,7 @@ function serialNumber(): Buffer {
   return element(INTEGER, bytes);
 }
 
-/** Dates from 2050 on have four digits for the year. */
+/** Encodes an ASN.1 time. Years from 2050 on need four digits instead of two. */
 function time(atMs: number): Buffer {
   const digits = new Date(atMs).toISOString().replaceAll(/[-:T]|\.\d+/g, '');
   return digits < '2050'

@@ -1,4 +1,4 @@
-/** Runs operations on the same path in order, and operations on different paths in parallel. The real and the simulated disk share it. */
+/** Runs operations on the same path in order, and those on different paths in parallel. Used by both the real and the simulated disk. */
 interface Operation {
   readonly paths: readonly string[];
   readonly start: (finished: () => void) => void;

@@ -41,7 +41,7 @@ function latin1(bytes: Uint8Array, start: number, end: number): string {
   return text;
 }
 
-/** Size of the shared blocks from which small arrays are allocated. Neighbours, such as log entries, usually have similar lifetimes. */
+/** Size of the shared blocks from which small arrays are allocated. Arrays in a block, such as log entries, tend to be freed together. */
 const BLOCK_BYTES = 64 * 1024;
 const SMALL_BYTES_MAX = 4 * 1024;
 let block = new ArrayBuffer(BLOCK_BYTES);

@@ -5,7 +5,7 @@
 import { type Element, elementsOf, GENERALIZED_TIME, INTEGER, SEQUENCE, UTC_TIME } from './der.js';
 
 export interface Revocations {
-  /** Serial numbers in the form of serialOf(). */
+  /** Serial numbers of the revoked certificates, normalised by serialOf(). */
   readonly serials: ReadonlySet<string>;
   /** When the next revocation list is due; undefined if not specified. */
   readonly nextUpdateMs: number | undefined;

@@ -17,7 +17,7 @@ const COPY_BYTES_MAX = 4096;
 /** Maximum size of the reusable buffer for reassembling split frames. Large enough for a snapshot chunk. */
 const REUSED_BYTES_MAX: number = 320 * 1024;
 
-/** `length`: longer than allowed; `checksum`: damaged. */
+/** Why a frame was rejected: it is too long (`length`) or corrupt (`checksum`). */
 export type FrameErrorCode = 'length' | 'checksum';
 
 export class FrameError extends Error {
@@ -29,7 +29,7 @@ export class FrameError extends Error {
   }
 }
 
-/** An empty frame; the CRC-32 of no bytes is 0. */
+/** A keepalive is an empty frame. Its header is all zeros, because the CRC-32 of an empty payload is 0. */
 export const KEEPALIVE_FRAME: Uint8Array = new Uint8Array(FRAME_HEADER_BYTES);
 
 /** Encodes frames into few buffers: small chunks are copied together, large ones are not copied. */

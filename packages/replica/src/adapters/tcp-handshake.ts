@@ -53,7 +53,7 @@ const VIEW_MAGIC: readonly number[] = [0x51, 0x52, 0x54, 0x34]; // "QRT4"
 const ENVELOPE_BYTES = 12;
 /** Maximum body size of a cluster view. Enough for several hundred members. */
 export const VIEW_BYTES_MAX: number = 64 * 1024;
-/** Reasons by their code in the answer's body; 0 means accepted. */
+/** Refusal reasons, indexed by their wire code. Code 0 means that the connection was accepted. */
 const REFUSALS: readonly (RefusalReason | undefined)[] = [
   undefined,
   'version',
@@ -160,7 +160,7 @@ export function decodeQuery(body: Uint8Array): number | undefined {
   return about;
 }
 
-/** Encodes the answer to a query. Throws a RangeError beyond VIEW_BYTES_MAX. */
+/** Encodes the response to a membership query. Throws a RangeError if the response exceeds VIEW_BYTES_MAX. */
 export function encodeView(platform: Platform, json: Uint8Array): Uint8Array {
   const writer = new ByteWriter(platform);
   writer.varint(QUERY_VERSION);
@@ -177,7 +177,7 @@ export function decodeView(body: Uint8Array): Uint8Array | undefined {
 /** Gathers the first bytes of a connection until a handshake message is complete. */
 export class HandshakeReader {
   readonly #platform: Platform;
-  /** Message kinds whose magic still matches the bytes received so far. */
+  /** The message kinds that are still possible, given the magic bytes received so far. */
   #sides: readonly HandshakeSide[];
   #gathered: Uint8Array = new Uint8Array(0);
 

@@ -77,7 +77,7 @@ export class TcpInbound {
     });
   }
 
-  /** Hello of the accepted member. */
+  /** The peer's handshake message; undefined until the peer has been accepted. */
   get hello(): Hello | undefined {
     return this.#hello;
   }

@@ -15,7 +15,7 @@ export interface TcpLimits {
   readonly handshakeTimeoutMs: number;
   /** Interval between keepalives on idle connections, and between the receiver's acknowledgements. */
   readonly keepaliveMs: number;
-  /** Time without any byte after which a connection counts as dead, in either direction. */
+  /** A connection is considered dead after this many milliseconds of silence in either direction. */
   readonly silenceMs: number;
   /** Initial reconnect backoff. Doubles with each failure up to backoffMaxMs, with 50% jitter. */
   readonly backoffFirstMs: number;

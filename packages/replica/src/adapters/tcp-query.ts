@@ -18,7 +18,7 @@ import { TCP_LIMITS } from './tcp-limits.js';
 import { type HostPort, listenAt, plainTransport, type Transport } from './tcp-sockets.js';
 import { forget, later } from './timers.js';
 
-/** Asks the process at `address` and resolves with the bytes of its view. Rejects if no valid answer comes in time. */
+/** Fetches the encoded cluster view from the peer at `address`. Rejects if no valid response arrives in time. */
 export function askPeer(
   platform: Platform,
   address: string,

@@ -9,11 +9,11 @@ export interface HostPort {
 
 /** How members connect to each other. */
 export interface Transport {
-  /** Connects to host:port. Data written meanwhile is sent afterwards. Throws like parseAddress(). */
+  /** Connects to host:port, buffering writes until the connection is open. Throws a RangeError if the address is invalid. */
   dial(address: string): Socket;
-  /** Makes a server that does not listen yet. */
+  /** Creates a server without starting to listen. */
   server(onSocket: (socket: Socket) => void, connectionsMax: number): Server;
-  /** Round trips until a dialled connection can be used. */
+  /** Number of round trips needed to establish an outbound connection. */
   readonly connectRoundTrips: number;
   /** Closes accepted connections that have not been passed to `onSocket` yet. */
   closeGreeting(): void;
@@ -56,7 +56,7 @@ export function resetIfOwn(socket: Socket, address: string): void {
   else socket.resetAndDestroy();
 }
 
-/** Makes a server that does not listen yet. */
+/** Creates a server without starting to listen. */
 export function socketServer(onSocket: (socket: Socket) => void, connectionsMax: number): Server {
   const server = createServer({ noDelay: true }, onSocket);
   server.maxConnections = connectionsMax;

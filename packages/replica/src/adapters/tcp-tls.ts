@@ -55,7 +55,7 @@ export class TlsTransport implements Transport {
     const socket = connect({
       host,
       port,
-      // SNI allows only names.
+      // Send SNI only for host names, because it does not allow IP addresses.
       ...(isIP(host) === 0 && { servername: host }),
       secureContext: dialling,
       rejectUnauthorized: options.verifyServers ?? true,
@@ -111,7 +111,7 @@ function isAboutTls({ code }: NodeJS.ErrnoException): boolean {
 
 function ignore(): void {}
 
-/** The first byte shows whether the other member speaks TLS. */
+/** Serves a connection as TLS or plain TCP, depending on its first byte. */
 function servePlainToo(socket: Socket, acceptor: TlsAcceptor, onSocket: (socket: Socket) => void): void {
   const timer = later(() => socket.destroy(), TCP_LIMITS.handshakeTimeoutMs).unref();
   const read = (): void => {

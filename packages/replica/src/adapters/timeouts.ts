@@ -1,4 +1,4 @@
-/** Waiting with a time limit. */
+/** Helpers for waiting with a timeout. */
 import { forget, later } from './timers.js';
 
 /** Maximum delay of a Node.js timer. A timer with a longer delay fires after one millisecond. */

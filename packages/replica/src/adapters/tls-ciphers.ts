@@ -1,6 +1,6 @@
 /**
- * Cipher suites under the names that IANA, Go and etcd's flags use, and OpenSSL's names for them. Suites without forward secrecy or with CBC are
- * missing on purpose.
+ * Maps IANA cipher suite names, which Go and etcd also use, to OpenSSL names. Suites that use CBC or lack forward secrecy are
+ * deliberately left out.
  */
 
 const SUITES: ReadonlyMap<string, string> = new Map([
@@ -17,7 +17,7 @@ const SUITES: ReadonlyMap<string, string> = new Map([
   ['TLS_CHACHA20_POLY1305_SHA256', 'TLS_CHACHA20_POLY1305_SHA256'],
 ]);
 
-/** Every allowed name. */
+/** The names of all allowed cipher suites. */
 export const CIPHER_SUITES: readonly string[] = [...SUITES.keys()];
 
 /** Converts suite names to an OpenSSL cipher list. Throws a RangeError for names that are not in CIPHER_SUITES. */

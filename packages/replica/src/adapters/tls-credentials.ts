@@ -60,12 +60,12 @@ export class TlsCredentials {
     return credentials;
   }
 
-  /** Reads the files of all ports of this process again. */
+  /** Reloads the TLS files for every port in this process. */
   static async reloadAll(): Promise<void> {
     await Promise.all([...OPEN.values()].map((credentials) => credentials.reload()));
   }
 
-  /** Options of a server's context. */
+  /** Secure context options for inbound connections. */
   get server(): SecureContextOptions {
     return this.#loaded.server;
   }
@@ -94,7 +94,7 @@ export class TlsCredentials {
     return this.#loaded.expiry;
   }
 
-  /** Time at which a newer revocation list should have arrived. */
+  /** When the loaded revocation list is due to be replaced. */
   get revocationsUntilMs(): number | undefined {
     return this.#loaded.revocations?.nextUpdateMs;
   }
@@ -109,7 +109,7 @@ export class TlsCredentials {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Reads the files again. Never rejects: a problem is counted, reported, and leaves the old files in use. */
+  /** Reloads the files and never rejects. On failure, counts and reports the error and keeps the previous credentials. */
   reload(): Promise<void> {
     this.#reloading = this.#reloading.then(() => this.#reload());
     return this.#reloading;

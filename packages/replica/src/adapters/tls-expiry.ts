@@ -1,4 +1,4 @@
-/** Warns of certificates that expire soon: at the start, whenever new ones are read, and then once a day. */
+/** Warns about certificates that will expire soon. Checks at startup, after each reload, and once a day. */
 import { forget, repeatedly } from './timers.js';
 import type { TlsCredentials } from './tls-credentials.js';
 

@@ -25,9 +25,9 @@ export interface TlsOptions {
   readonly verifyServers?: boolean;
   /** Lowest version of TLS. Default: TLSv1.2. */
   readonly minVersion?: 'TLSv1.2' | 'TLSv1.3';
-  /** Highest version of TLS. Default: the highest that Node.js knows. */
+  /** Maximum TLS version. Default: the highest that Node.js supports. */
   readonly maxVersion?: 'TLSv1.2' | 'TLSv1.3';
-  /** Names such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256. Default: those of Node.js. */
+  /** Allowed cipher suites, such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256. Default: Node.js's default suites. */
   readonly cipherSuites?: readonly string[];
   /** `allowed`: connections without TLS are served too, so that a running cluster can migrate to TLS. Default: `refused`. */
   readonly plain?: 'refused' | 'allowed';

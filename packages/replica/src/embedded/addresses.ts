@@ -4,7 +4,7 @@ import type { OpenOptions } from '../arguments/options.js';
 
 export interface ClusterOptions extends Omit<OpenOptions, 'cluster'> {
   /**
-   * Founds a cluster from the peer addresses (host:port) of all members. Open every member with the same list, which must include its
+   * Creates a cluster from the peer addresses (host:port) of all members. Open every member with the same list, which must include its
    * `peer.advertise` or `peer.listen`. A majority is enough to start. To set member names or a token, pass a StaticCluster.
    */
   readonly cluster?: readonly string[] | NonNullable<OpenOptions['cluster']>;

@@ -43,7 +43,7 @@ export async function declareAuth(member: Member, options: AuthOptions, versionW
       if (!(error instanceof QuorateError)) throw error;
       if (error.code === 'configuration-refused') refusal = error;
       else if (!TRANSIENT.has(error.code)) throw error;
-      // Apply the version deadline to transient errors too: another member may have timed out and stopped, leaving no quorum.
+      // Time out on transient errors too while the cluster version is too old: another member may have given up, leaving no quorum.
       const lacksVersion = error === refusal || (member.cluster.status().clusterVersion ?? 0) < AUTH_VERSION;
       if (lacksVersion && performance.now() >= deadlineMs) throw refusal ?? error;
     }
@@ -75,7 +75,7 @@ async function apply(member: Member, { rootPassword, roles = [], users = [] }: A
     for (const role of user.roles ?? []) await auth.grantRole(user.name, role);
   }
   await auth.enable();
-  // A linearizable read, so that this member enforces the rights when open() resolves.
+  // Do a linearizable read, so that this member already enforces the permissions when open() resolves.
   await auth.status();
 }
 

@@ -23,7 +23,7 @@ import {
 import type { Limits, Kv as MemberKvCalls, Selecting as MemberSelecting, WriteOptions } from '../api/api.js';
 import type { Command, Response } from '../store/index.js';
 
-/** Options of writes in a member. */
+/** Options for put() on an in-process member. */
 export type MemberPutOptions = PutOptions & {
   /** Limits for this write alone. Cannot be combined with `fence`, `once`, `ttlMs`, `lease`, `keepLease` and `previous`. */
   readonly limits?: Limits;

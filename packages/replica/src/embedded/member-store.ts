@@ -13,7 +13,7 @@ import { checkRanges, declareAuth } from './declared-auth.js';
 import { MemberKv } from './kv.js';
 import { MemberAuth } from './member-auth.js';
 
-/** Longest time that close() waits for work in the background, in milliseconds. */
+/** Maximum milliseconds that close() waits for background work. */
 const LEAVING_MS = 2_000;
 
 /** A store backed by a member running in this process, alone or as part of a cluster. */

@@ -20,7 +20,7 @@ export class TestClock implements Clock {
   #activity = 0;
   #advancing: Promise<void>;
 
-  /** The clock does not advance until `ready` resolves. `expiry` expires leases and reports the next lease deadline. */
+  /** The clock does not advance until `ready` resolves. The `expiry` argument expires leases and reports the next lease deadline. */
   constructor(
     startDateMs: number,
     ready: Promise<unknown>,

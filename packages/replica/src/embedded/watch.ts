@@ -128,7 +128,7 @@ class Mailbox {
     this.#wake();
   }
 
-  /** Resolves with undefined at the end. */
+  /** Resolves with the next batch, or with undefined once the stream has ended. */
   async take(): Promise<WatchBatch | undefined> {
     while (this.#batches.length === 0 && this.#end === undefined) {
       await new Promise<void>((resolve) => {

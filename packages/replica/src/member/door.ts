@@ -1,4 +1,4 @@
-/** The callback interface of a running member: see MemberDoor in api/api.ts. */
+/** Implements MemberDoor (api/api.ts), the callback-based interface to a running member. */
 import { NO_MEMBER } from '@quorate/raft';
 import { isVoter } from '@quorate/raft/internal';
 import { nodePlatform } from '../adapters/platform.js';

@@ -39,8 +39,8 @@ import { slicedWork } from './sliced-work.js';
 /** The member behind a StoreKv: either replicated or standalone. */
 export interface StoreOwner {
   /**
-   * Applies a command. Refusals by the store resolve as a response; other failures reject with a QuorateError. Keeps none of the command's
-   * bytes.
+   * Applies a command, without retaining its buffers. Resolves with an error response if the store refuses the command, and rejects with
+   * a QuorateError on other failures.
    */
   execute(command: Command): Promise<Response>;
   /** Resolves once store() satisfies the requested consistency. */
@@ -167,7 +167,7 @@ export async function inSlices(store: Store, operation: RangeOperation, signal?:
   return { revision, more: walk.more, count: walk.count, keyValues };
 }
 
-/** Puts if the key's create or mod revision equals `operand`; 0 means that the key does not exist. */
+/** Builds a transaction that puts the value only if the key's create or mod revision equals `operand` (0 for a missing key). */
 function putIf(key: Bytes, target: 'create' | 'mod', operand: number, value: Bytes): TxnOperation {
   const at = toKey('key', key);
   return {
@@ -178,7 +178,7 @@ function putIf(key: Bytes, target: 'create' | 'mod', operand: number, value: Byt
   };
 }
 
-/** Returns the response if it has this kind. Throws refusals by the store as QuorateErrors. */
+/** Returns the response if it has the expected kind. Throws a QuorateError if the store refused the command. */
 export function expected<K extends Response['kind']>(response: Response, kind: K): Extract<Response, { kind: K }> {
   if (response.kind === 'error') throw storeError(response);
   if (response.kind !== kind) throw new Error(`assertion failed: a ${kind} was answered as a ${response.kind}`);
@@ -187,7 +187,7 @@ export function expected<K extends Response['kind']>(response: Response, kind: K
 
 const ASCII = /^[\0-\x7f]*$/;
 
-/** The store's form of a key: a string with one char per byte. */
+/** Converts a key to the store's representation: a string with one char per byte. */
 export function toKey(name: string, given: Bytes): Key {
   const key = bytes(name, given);
   if (typeof key === 'string') return ASCII.test(key) ? key : Buffer.from(key, 'utf8').toString('latin1');

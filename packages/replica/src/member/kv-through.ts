@@ -1,4 +1,4 @@
-/** Builds the `kv` API on a MemberDoor, so that servers can restrict it to one user's permissions. */
+/** Builds the `kv` API on a member's callback interface (MemberDoor), so that servers can restrict the API to one user's permissions. */
 import type { Kv, MemberDoor } from '../api/api.js';
 import { settler } from '../api/member-errors.js';
 import type { Store } from '../store/index.js';

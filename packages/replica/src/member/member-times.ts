@@ -4,7 +4,7 @@ import type { AppliedMetrics, MemberMetrics, WorkMetrics } from '../api/api.js';
 import type { CommandKind, Work, WorkListener } from '../replica/state/work-meter.js';
 import { doubling, Histogram } from './histogram.js';
 
-/** 50 µs to 1.6 s: a turn under load takes a few hundred microseconds. */
+/** Buckets from 50 µs to 1.6 s. Under load, one turn of the replica's loop takes a few hundred microseconds. */
 const TURN_BOUNDS_SECONDS = doubling(0.00005, 16);
 const APPLY_BOUNDS_SECONDS = doubling(0.0001, 20);
 /** Commands that take longer count as slow. */

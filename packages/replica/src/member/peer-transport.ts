@@ -11,7 +11,7 @@ export interface PeerTransport {
   readonly close: () => void;
 }
 
-/** Rejects with a QuorateError that names the file which cannot be used. */
+/** Creates the transport for peer connections. If a TLS file is unusable, rejects with a QuorateError that names the file. */
 export async function peerTransport(options: TlsOptions | undefined, trace: Tracer): Promise<PeerTransport> {
   if (options === undefined) return { transport: plainTransport, close: () => {} };
   // Imported lazily, because loading node:tls takes several milliseconds.

@@ -41,7 +41,7 @@ export interface RunningOptions extends MemberSettings {
   /** See ReplicaOptions. */
   readonly isPeerSecure: boolean | undefined;
   readonly clientAddress: string;
-  /** Undefined for a cluster of one, which opens no port. */
+  /** The address to listen on for peers. Undefined for a single-member cluster, which opens no port. */
   readonly listen: string | undefined;
   readonly alsoListen: readonly string[];
   readonly transport: Transport;
@@ -250,7 +250,7 @@ export class RunningMember implements Member, StoreOwner {
   }
 }
 
-/** Commands that cannot be encoded, such as too deeply nested transactions, are refused as the caller's mistake. */
+/** Encodes a command. Throws `invalid-argument` if that is impossible, for example when transactions are nested too deeply. */
 function encoded(command: Command): Uint8Array {
   try {
     return encodeCommand(nodePlatform, command);

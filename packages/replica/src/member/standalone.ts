@@ -46,7 +46,7 @@ export function openStandalone(options?: StandaloneOptions): Member {
 
 const MEMBER_ID = 1;
 const IDS = { clusterId: MEMBER_ID, memberId: MEMBER_ID } as const;
-/** Milliseconds between two searches for expired leases [E28]. */
+/** Milliseconds between checks for expired leases [E28]. */
 const EXPIRY_INTERVAL_MS = 500;
 
 /** An in-memory member. `nowMs` is the clock used for lease expiry. */
@@ -266,7 +266,7 @@ export class Standalone implements Member, StoreOwner {
   }
 }
 
-/** Refuses every change, because there is no cluster. */
+/** The cluster API of a standalone store. Refuses all membership changes. */
 class AloneCluster implements Cluster {
   readonly status: () => MemberStatus;
 

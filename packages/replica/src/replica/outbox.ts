@@ -33,7 +33,7 @@ export class Outbox {
     this.spares = new SpareHeartbeats(owner.rounds, send);
   }
 
-  /** Sends or postpones a Ready's messages, except those that must wait for persistence. */
+  /** Sends or postpones the messages in Raft's output (a Ready), except those that must wait for the log write. */
   sendReady({ messages, committedEntries }: Ready, nowTick: number): void {
     if (messages.length === 0) return;
     // Never delay the commit notice for a configuration change: the next change is blocked until all members have seen this one.

@@ -1,5 +1,5 @@
 /**
- * Writes each Ready of Raft to the log, and sends its messages once it is durable.
+ * Writes each batch of Raft output (a Ready) to the log, and sends the batch's messages once the write is durable.
  *
  *     write(ready) --> wal: one write and one sync --> send messagesAfterPersist, call raft.persisted
  *

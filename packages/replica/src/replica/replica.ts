@@ -80,7 +80,7 @@ export class Replica implements NetworkInput {
   #state: StateMachine;
   readonly #persistence: Persistence;
   readonly #outbox: Outbox;
-  /** The leader that the owner was last notified of. */
+  /** The leader most recently reported to the owner. */
   #leader: MemberId = NO_MEMBER;
   readonly #firstElection: FirstElection;
   #nowTick = 0;
@@ -225,7 +225,7 @@ export class Replica implements NetworkInput {
     this.#router.submit({ kind: 'admin', operation, done, deadlineTick: this.#deadline() });
   }
 
-  /** Calls `done` when reading the state is linearizable. */
+  /** Calls `done` once a read of the local state would be linearizable. */
   read(done: ReadDone): void {
     const refusal = this.#refusal();
     if (refusal !== undefined) {
@@ -410,7 +410,7 @@ export class Replica implements NetworkInput {
     this.turns.readsServed += pending - this.#reads.pending;
   }
 
-  /** Replaces the whole state by a snapshot that has arrived. */
+  /** Replaces the whole state with a snapshot received from the leader. */
   #install(index: number): ArrivedSnapshot {
     const arrived = this.#snapshots.takeArrived(index);
     this.#state = arrived.state;

@@ -19,7 +19,7 @@ export class TurnMeter {
   readonly #trace: Tracer;
   readonly #observe: (milliseconds: number) => void;
   #begunMs = 0;
-  // Work of the present turn.
+  // Counters for the work done in the current turn.
   entriesAppended = 0;
   entriesApplied = 0;
   messagesSent = 0;
@@ -27,12 +27,12 @@ export class TurnMeter {
   snapshotBytes = 0;
   watchEvents = 0;
   keysSwept = 0;
-  /** Milliseconds spent waiting for the disk. With -0, V8 expects fractions, and keeps its compiled turn loop when the first one comes. */
+  /** Milliseconds spent waiting for the disk. Starts at -0 so that V8 stores a double and does not deoptimise on the first fraction. */
   diskMs = -0;
   slowTotal = 0;
   #isRunning = false;
   #quietTurns = 0;
-  /** End of the last turn with work. */
+  /** When the last non-idle turn ended. */
   #workedMs = 0;
 
   /** `observe` is called with the duration of every turn. */

@@ -30,7 +30,7 @@ import type { SnapshotHeader } from '../wal/snapshot-header.js';
 import { SavedStateReader } from './saved-state.js';
 
 export interface SnapshotSummary {
-  /** Ids of the cluster and member that the state comes from. */
+  /** Ids of the cluster and the member where the backup was taken. */
   readonly clusterId: number;
   readonly memberId: number;
   readonly index: number;
@@ -41,9 +41,9 @@ export interface SnapshotSummary {
   readonly leases: number;
   /** Hash of the keys and their history; equal to a member's hash at that revision. */
   readonly hash: number;
-  /** Length of the stream in bytes, with its SHA-256. */
+  /** Size of the backup in bytes, including its SHA-256 digest. */
   readonly bytes: number;
-  /** True if the stream ended with its SHA-256, which was checked. */
+  /** True if the backup ended with a SHA-256 digest, which has been verified. */
   readonly hasDigest: boolean;
 }
 
@@ -176,7 +176,7 @@ class Target {
     await this.#close();
   }
 
-  /** Removes all that was written, so that a second try finds an empty folder. */
+  /** Deletes everything written so far, so that a retry starts with an empty folder. */
   async abort(): Promise<void> {
     const { dir } = this.#plan;
     await this.#close(async ({ lock }) => {

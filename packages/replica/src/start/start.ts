@@ -1,4 +1,4 @@
-/** Carries out the steps of a member's start (replica/boot/boot.ts): disk operations, the caller's `join`, and questions to other members. */
+/** Performs the I/O for a member's boot steps (replica/boot/boot.ts): disk operations, the `join` callback and peer queries. */
 import { nodePlatform } from '../adapters/platform.js';
 import { askPeer, QueryListener } from '../adapters/tcp-query.js';
 import { parseAddress, type Transport } from '../adapters/tcp-sockets.js';
@@ -22,7 +22,7 @@ export interface StartOptions extends Pick<OpenOptions, 'join' | 'signal'> {
   readonly listen: readonly string[];
 }
 
-/** Rejects with the first error of a step, which ends the start. */
+/** Runs the boot sequence. Stops and rejects as soon as a step fails. */
 export async function start(booting: Booting<Booted>, options: StartOptions): Promise<Booted> {
   const listener = new StartListener(options.listen, options.transport);
   try {

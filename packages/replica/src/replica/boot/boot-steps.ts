@@ -15,7 +15,7 @@ export type BootStep =
   | { readonly kind: 'join'; readonly request: JoiningMember }
   /** Waits up to `forMs` for a connection from a cluster that already has this member. The result is a Caller, or undefined. */
   | { readonly kind: 'await-caller'; readonly forMs: number }
-  /** Waits `pauseMs`, then fetches the peers' cluster views. Also starts serving `own` as the local view. The result is a Consulted. */
+  /** Waits `pauseMs`, then queries the peers about their cluster, answering their queries with `own`. The result is a Consulted. */
   | ({ readonly kind: 'consult'; readonly pauseMs: number } & Question);
 
 export type BootAnswer = undefined | JoinAnswer | Caller | Consulted;
@@ -33,7 +33,7 @@ export interface JoiningMember {
 
 export type JoinAnswer =
   | ({ readonly kind: 'joined' } & Joined)
-  /** There is no cluster: this member founds one, alone or with the members on the list. */
+  /** No cluster exists yet, so this member creates one, alone or with the members in `list`. */
   | { readonly kind: 'found'; readonly list?: FoundingList }
   /** The `join` callback returned nothing: either no cluster exists, or the cluster's response was lost. */
   | { readonly kind: 'nothing' };
@@ -48,7 +48,10 @@ export interface FoundingList {
   readonly clusterId: number;
   /** The listed members. One of them has this member's name. */
   readonly members: readonly FoundingMember[];
-  /** `new`: the members found the cluster together. `existing`: the cluster has added this member by its peer URLs. */
+  /**
+   * `new` if the listed members create the cluster together; `existing` if a running cluster has already added this member's
+   * peer URLs.
+   */
   readonly state: 'new' | 'existing';
 }
 
@@ -66,7 +69,7 @@ export interface Question {
 }
 
 export interface Consulted {
-  /** Answers, by the id of the member that gave them. */
+  /** The peers' responses, keyed by member id. */
   readonly views: ReadonlyMap<number, PeerView>;
   /** Why other members did not answer. */
   readonly problems: string;
@@ -75,7 +78,7 @@ export interface Consulted {
 /** The identity and initial state of a member that starts from an empty data folder. */
 export interface Membership {
   readonly identity: Identity;
-  /** The first entries of its log. */
+  /** The initial log entries. */
   readonly batch: WalBatch | undefined;
   /** Members to connect to until the log contains the configuration. */
   readonly peers: readonly PeerAddress[];
@@ -87,7 +90,7 @@ export function written(begin: (done: DiskDone) => void): BootStep {
   return { kind: 'write', begin };
 }
 
-/** The member must not start from this folder, or not with these options. */
+/** Thrown when the data folder or the options make it unsafe or invalid to start the member. */
 export class StartRefused extends Error {
   readonly failure: Failure;
 

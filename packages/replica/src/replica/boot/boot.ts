@@ -1,7 +1,7 @@
 /**
  * A member's boot sequence, written as a generator. It yields steps, and its owner performs the I/O for each.
  *
- *   does the folder belong to a member? --(no)--> found a cluster, join one, or found one together with others
+ *   does the folder belong to a member? --(no)--> create a cluster, alone or with others, or join one
  *          |                                               |
  *          +--(yes)--------------------------> read snapshot and log -> the member may send messages
  *
@@ -44,7 +44,7 @@ export interface BootOptions
   readonly forceNewCluster: boolean;
   /** Overrides of FOUNDING_TIMES, for simulations. */
   readonly times?: Partial<FoundingTimes>;
-  /** Versions that this member speaks; default VERSIONS. */
+  /** Protocol versions that this member supports. Default: VERSIONS. */
   readonly versions?: Versions | undefined;
 }
 
@@ -62,7 +62,7 @@ export interface Booted {
   readonly recovered: RecoveredState;
 }
 
-/** Milliseconds to wait for a cluster that has just added this member to connect. Peers redial within a second (tcp-limits.ts). */
+/** Milliseconds to wait for a connection, in case a cluster has just added this member. Peers redial within a second (tcp-limits.ts). */
 const CALLER_MS = 1_500;
 /** Number of random hexadecimal groups in an instance id, which identifies a data folder. */
 const INSTANCE_PARTS = 4;
@@ -117,7 +117,7 @@ function* claimFolder(name: string, { disk, platform, random }: BootSeams): Boot
   return present;
 }
 
-/** Joins or founds a cluster for a member whose data folder is empty. */
+/** Joins or creates a cluster for a member whose data folder is empty. */
 function* findMembership(options: BootOptions, seams: BootSeams, identity: Identity): Booting<Membership> {
   for (;;) {
     const membership = yield* findOnce(options, seams, identity);
@@ -125,7 +125,7 @@ function* findMembership(options: BootOptions, seams: BootSeams, identity: Ident
   }
 }
 
-/** Makes one attempt. Returns undefined if the member list from `join` was out of date. */
+/** Makes one attempt to join or create a cluster. Returns undefined if the member list from `join` was out of date. */
 function* findOnce(options: BootOptions, seams: BootSeams, identity: Identity): Booting<Membership | undefined> {
   const { beginning, name, peerAddress, clientAddress, times } = options;
   if (beginning.kind === 'listed') return yield* meetListed(seams, identity, beginning.list(), times);
@@ -155,7 +155,7 @@ function* refuseIfKnown(): Booting<void> {
   );
 }
 
-/** Founds a cluster with one member. */
+/** Creates a single-member cluster. */
 function found(
   { name, peerAddress, clientAddress }: BootOptions,
   { random }: BootSeams,

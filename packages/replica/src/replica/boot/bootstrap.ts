@@ -24,14 +24,14 @@ export interface FolderSeams {
   readonly platform: Platform;
 }
 
-/** The founder's own entry in the list of members. */
+/** The details that a cluster's creator records about itself in the member list. */
 export interface Founder {
   readonly name: string;
   readonly peerAddress: string;
   readonly clientAddress: string;
 }
 
-/** The first entry of a cluster with one member, already committed: the configuration that contains the founder. */
+/** Builds the first log entry of a single-member cluster: a committed configuration that contains only that member. */
 export function foundingBatch(memberId: MemberId, founder: Founder, instance: string): WalBatch {
   const member = { id: memberId, ...founder, instance, promoteWhenCaughtUp: false };
   const data = encodeConfigChange({

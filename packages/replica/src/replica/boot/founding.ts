@@ -55,7 +55,7 @@ export interface Joining {
   readonly members: readonly KnownMember[];
 }
 
-/** Looks up this member's id by its peer URLs in the existing cluster that has added it. */
+/** Finds the member id that an existing cluster has assigned to this member, by matching peer URLs. */
 export function judgeJoining(plan: JoiningPlan, views: readonly PeerView[], isLastCall: boolean): Verdict<Joining> {
   const informed = views.filter((view) => view.isMember && view.members.length > 0);
   const [first] = informed;

@@ -51,8 +51,8 @@ interface ListedSeams {
 }
 
 /**
- * Founds or joins a cluster with the listed members. Throws a StartRefused if that is not allowed. Returns undefined if the list came from
- * `join` and is stale; the caller then requests a new list.
+ * Creates or joins a cluster with the listed members. Throws a StartRefused if that is not allowed. Returns undefined if the list came
+ * from `join` and is stale; the caller then requests a new list.
  */
 export function* meetListed(
   seams: ListedSeams,
@@ -70,7 +70,7 @@ export function* meetListed(
   const others = members.filter(({ id }) => id !== self.id).map(toPeer);
   if (state === 'existing') {
     const plan = { peerUrls: self.peerUrls, listed: members.map(({ peerUrls }) => peerUrls) };
-    // Cluster id 0 tells the peers that this member is joining a cluster, not founding one.
+    // Cluster id 0 tells the peers that this member is joining a cluster, not creating one.
     const question = { others, about: 0, own: viewOf(0, self.id) };
     const joining = yield* consult(seams, times, question, (views, elapsedMs) =>
       judgeJoining(plan, views, elapsedMs >= times.joinLastCallMs),

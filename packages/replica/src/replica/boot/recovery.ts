@@ -29,7 +29,7 @@ export interface RecoverySeams {
   readonly trace: Tracer;
 }
 
-/** Other work may run at each yield. Throws a WalError if the folder has lost acknowledged data. */
+/** Recovers the state from the data folder, yielding so that other work can run. Throws a WalError if acknowledged data is missing. */
 export function* recover(seams: RecoverySeams, options: WalOptions): Generator<void, RecoveredState> {
   const [snapshot] = listSnapshots(seams.disk);
   const state = yield* loadSnapshot(seams, options, snapshot);
@@ -82,7 +82,7 @@ function* loadSnapshot(
   }
 }
 
-/** Buffers the most recently applied entries, discarding older ones as long as LOG_MEMORY_BYTES remain. */
+/** Buffers the most recently applied entries, keeping just enough to cover LOG_MEMORY_BYTES. */
 class RecentEntries {
   /** Non-empty batches of consecutive entries, oldest first. */
   readonly #runs: { readonly run: EntryRun; readonly bytes: number }[] = [];

@@ -1,5 +1,5 @@
 /**
- * `--force-new-cluster`: the entries that make one member, with all its data, the only member of its cluster.
+ * Implements `--force-new-cluster`: builds the log entries that remove all other members, while this member keeps its data.
  *
  * All entries in the log count as committed. An acknowledged write is in the logs of a majority, but its index may be above the
  * commit index that this member knew; cutting the log there, as etcd does, could lose it. Entries that were never committed may

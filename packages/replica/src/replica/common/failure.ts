@@ -7,7 +7,7 @@ export type FailureCode =
   /** No leader was known for an election timeout. */
   | 'no-leader'
   | 'not-leader'
-  /** The leader was lost, or the time ran out, before the answer came. */
+  /** The leader was lost or the request timed out before a response arrived. */
   | 'outcome-unknown'
   /** A read timed out, or a change timed out before it was proposed. */
   | 'timeout'
@@ -24,7 +24,7 @@ export type FailureCode =
   /** Only learners can be promoted. */
   | 'not-a-learner'
   | 'too-many-learners'
-  /** The new quorum would need more members than have been started. */
+  /** Too few members have started to form the new quorum. */
   | 'not-enough-started'
   /** Too few members are connected for a safe change. */
   | 'unhealthy'

@@ -1,4 +1,4 @@
-/** Checks JSON that another member has sent, possibly of another release. */
+/** Validates JSON received from other members, which may run a different release. */
 
 export type Check = (value: unknown) => boolean;
 
@@ -13,13 +13,13 @@ export const isFlag: Check = (value) => typeof value === 'boolean';
 export const isInteger: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
 export const areTexts: Check = (value) => Array.isArray(value) && value.every(isText);
 
-/** Undefined if the bytes are not JSON of this shape. */
+/** Parses and validates JSON. Returns undefined if the JSON is malformed or does not match `shape`. */
 export function shaped<T>(bytes: Uint8Array, shape: Shape<T>): T | undefined {
   const value = parsed(bytes);
   return hasShape(value, shape) ? (value as T) : undefined;
 }
 
-/** Undefined if the bytes are not JSON. */
+/** Parses JSON. Returns undefined if it is malformed. */
 export function parsed(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(new TextDecoder().decode(bytes));

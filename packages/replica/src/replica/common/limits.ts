@@ -26,7 +26,7 @@ export const LOG_MEMORY_STEP_BYTES: number = 1 * MiB;
 export const SNAPSHOT_WINDOW_CHUNKS: number = 8;
 /** Bytes of a snapshot serialised per turn. */
 export const SNAPSHOT_SLICE_BYTES: number = 256 * KiB;
-/** Bytes of a snapshot serialised per tick: about a fifth of a member's time, so that requests are hardly delayed. */
+/** Maximum snapshot bytes serialised per tick. This takes about a fifth of a member's time, so requests are hardly delayed. */
 export const SNAPSHOT_BYTES_PER_TICK_MAX: number = 256 * KiB;
 /** Log size below which no snapshot is taken (snapshot-taker.ts). */
 export const SNAPSHOT_LOG_BYTES_MIN: number = 32 * MiB;
@@ -34,17 +34,17 @@ export const SNAPSHOT_LOG_BYTES_MIN: number = 32 * MiB;
 export const LEARNERS_MAX = 1;
 /** Keys examined per tick to free compacted versions. */
 export const SWEEP_KEYS_PER_TICK: number = 2_000;
-/** Maximum number of leases plus keys that one log entry expires. Applying such an entry takes 1 to 2 ms. */
+/** Maximum number of leases and keys, combined, to expire in one log entry. Applying a full entry takes 1 to 2 ms. */
 export const EXPIRED_AT_ONCE_MAX = 250;
-/** Interval at which cluster time is checkpointed in the log. A full cluster restart extends leases by about this much at most. */
+/** Milliseconds between checkpoints of cluster time in the log. Restarting all members extends leases by up to about one interval. */
 export const TIME_MARK_MS = 5_000;
 /** Overhead in bytes charged to the quota for each put, on top of its key and value [E38]. */
 export const QUOTA_PUT_OVERHEAD_BYTES = 256;
-/** Fraction of the quota below which the no-space alarm ends by itself. */
+/** The no-space alarm clears automatically once usage falls below this fraction of the quota. */
 export const QUOTA_CLEAR = 0.9;
 /** If the store is already too large for its quota, the quota is raised to this multiple of the store's size. */
 export const QUOTA_GROWTH = 1.1;
-/** Maximum number of events delivered or keys visited per turn for watchers that are catching up. */
+/** Limits the catch-up work for lagging watchers: the maximum number of events delivered or keys visited per turn. */
 export const WATCH_SLICE = 2_000;
 
 /** Upper bound of the random initial read context. Leaves room to count upwards without reaching 2^53. */
@@ -59,9 +59,9 @@ export interface ReplicaLimits {
   /** Maximum number of appends in flight to one follower (Raft thesis 10.2.1). */
   readonly inflightMessagesMax: number;
   readonly inflightBytesMax: number;
-  /** Uncommitted entry data above which the leader refuses proposals as busy. */
+  /** The leader refuses proposals as busy while its uncommitted entries exceed this many bytes. */
   readonly uncommittedBytesMax: number;
-  /** Committed entry data applied in one turn. */
+  /** Maximum bytes of committed entries to apply in one turn. */
   readonly committedBytesPerTurnMax: number;
   /** Overrides LOG_MEMORY_STEP_BYTES. LOG_MEMORY_BYTES and LOG_MEMORY_BYTES_MAX scale in proportion. */
   readonly logMemoryStepBytes: number;

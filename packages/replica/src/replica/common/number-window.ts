@@ -1,6 +1,6 @@
 /**
- * A map from numbers that are close together and increase, such as log indexes and request ids, to values. It is a ring that covers
- * all numbers from the lowest to the highest.
+ * A map for dense, increasing integer keys, such as log indexes and request ids. It is stored as a ring buffer with a slot for every
+ * number from the lowest key to the highest.
  *
  * A Map would keep dead values alive. V8 copies a changing Map to new tables, and one old table that was promoted to the old
  * generation keeps all later tables and their values reachable. At 20,000 puts/s each young collection then copied about 3 MB of

@@ -16,7 +16,7 @@ export interface HistoryOptions {
 export interface QuotaOptions {
   /** Limit of the store's memory in bytes. A negative value disables both this quota and the heap quota. */
   readonly quotaBytes: number;
-  /** Ceiling in bytes for raising the quota if the store already exceeds it at startup. By default the quota is never raised. */
+  /** If the store already exceeds its quota at startup, the quota may be raised up to this many bytes. By default it is never raised. */
   readonly quotaGrownBytes?: number | undefined;
   /** Limit of the store's share of the JavaScript heap, in bytes. Default: none. */
   readonly heapQuotaBytes?: number | undefined;
@@ -54,7 +54,7 @@ export interface ReplicaOptions extends HistoryOptions, QuotaOptions {
   /** Log size below which no snapshot is taken. */
   readonly snapshotLogBytesMin: number;
   readonly snapshotBytesPerSecondMax: number;
-  /** Versions that this member speaks; default VERSIONS. */
+  /** Protocol versions that this member supports. Default: VERSIONS. */
   readonly versions?: Versions | undefined;
   /** See OpenOptions; default: the highest of `versions`. */
   readonly clusterVersionMax?: number | undefined;
@@ -62,7 +62,7 @@ export interface ReplicaOptions extends HistoryOptions, QuotaOptions {
   readonly limits?: Partial<ReplicaLimits>;
 }
 
-/** The options of Raft. */
+/** Derives the Raft options from the replica's options and limits. */
 export function raftOptions(options: ReplicaOptions, limits: ReplicaLimits, random: RaftConfig['random']): RaftConfig {
   return {
     id: options.memberId,

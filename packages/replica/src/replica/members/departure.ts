@@ -1,5 +1,5 @@
 /**
- * The graceful stop of a member: it hands leadership over, then waits until its requests have ended.
+ * Stops a member gracefully: transfers leadership, then waits for pending requests to finish.
  *
  *     leader --(asks the other voters, one after the other)--> former leader --(a heartbeat later)--> free to stop
  *       |                                                                                            ^

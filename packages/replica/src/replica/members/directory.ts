@@ -35,11 +35,11 @@ export interface DirectoryMember {
   readonly clientUrls: readonly string[];
 }
 
-/** A member in a log or a snapshot. Earlier releases recorded addresses only, no URLs. */
+/** A member as stored in the log or a snapshot. The URLs are optional, because earlier releases stored only addresses. */
 export type RecordedMember = Omit<DirectoryMember, 'peerUrls' | 'clientUrls'> &
   Partial<Pick<DirectoryMember, 'peerUrls' | 'clientUrls'>>;
 
-/** The content of a `publish` entry: a member's present name and addresses, or peer URLs from an operator. Absent fields stay unchanged. */
+/** An update to a member's name and addresses, sent by that member or (for peer URLs) by an operator. Absent fields stay unchanged. */
 export interface Publication {
   readonly id: MemberId;
   readonly name?: string;

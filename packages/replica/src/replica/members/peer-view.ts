@@ -26,7 +26,7 @@ export interface PeerView {
   readonly isRemoved: boolean;
 }
 
-/** `heardOf` lists members known to have run, even if the directory does not show it. `reachedAt` has current addresses. */
+/** Answers a membership query. `heardOf` lists additional members that are known to have run, and `reachedAt` has current addresses. */
 export function peerViewOf(
   ids: { readonly clusterId: number; readonly memberId: MemberId },
   directory: Directory,
@@ -50,7 +50,7 @@ interface Traced {
 }
 
 /**
- * Returns the ids of members known to have run, because this member voted for them or has their publications in its log. Includes
+ * Returns the ids of members that must have run: this member voted for them, or its log has entries that they published. Includes
  * uncommitted entries, since the commit index may be stale after a restart.
  */
 export function tracesIn({ core: { log, vote } }: Traced): MemberId[] {

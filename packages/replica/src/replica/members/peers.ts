@@ -159,7 +159,8 @@ export class Peers {
   }
 
   #moved(id: MemberId, from: string, to: string): void {
-    // Forget the handshake's address only if it equals `from`. Any other address may be newer than the one in the directory.
+    // If the peer's handshake reported the old address, forget that report. Keep any other address, which may be newer than the
+    // directory's.
     if (this.#introduced.get(id) === from) this.#introduced.delete(id);
     const outdated = this.#outdated.get(id) ?? new Set();
     outdated.add(from);

@@ -28,7 +28,7 @@ export type AdminOperation =
   /** Asks for the log positions of commands that the sender forwarded in `term`, by their request ids. */
   | { readonly kind: 'places'; readonly term: number; readonly requestIds: readonly number[] };
 
-/** `memberId`: the member that the operation concerned. */
+/** The response to a membership request. `memberId` identifies the affected member. */
 export interface AdminAnswer {
   readonly clusterId: number;
   readonly memberId: MemberId;

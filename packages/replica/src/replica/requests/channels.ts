@@ -10,7 +10,7 @@ export function channelOf(message: PeerMessage): Channel {
   if (message.kind === 'raft') return message.message.type === 'append' ? 'append' : 'control';
   if (message.kind === 'snapshot-begin' || message.kind === 'snapshot-chunk') return 'snapshot';
   if (message.kind === 'snapshot-ack') return 'control';
-  // Send a `placed` reply on the append channel, because the reply must arrive before the log entry that it refers to.
+  // A reply with a command's log position must arrive before the entry itself, so send both on the append channel.
   if (message.kind === 'forward-reply' && message.reason === REPLY_REASONS.placed) return 'append';
   return message.body.length < FORWARD_BULK_BYTES ? 'control' : 'append';
 }

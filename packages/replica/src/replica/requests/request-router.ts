@@ -58,7 +58,7 @@ import { NEVER, PENDING, TakenRequests } from './taken-requests.js';
 
 const notLeader: Failure = failure(REPLY_REASONS.notLeader, 'rejected', 'this member is no longer the leader');
 const NO_BYTES = new Uint8Array(0);
-/** Election timeouts to wait for a reply to a forwarded command before querying its status, even if no connection has broken. */
+/** Election timeouts after which to ask the leader about an unanswered forwarded command, even if the connection is intact. */
 const LOST_ELECTIONS = 4;
 /** Sanity limit on how far a reported index may be ahead of the applied index. No in-memory log is this long; see NumberWindow. */
 const ENTRIES_AHEAD_MAX: number = 2 ** 25;
@@ -78,9 +78,9 @@ export interface RequestRouterOwner {
   /** The deadline of a request that begins now. */
   deadlineTick(): number;
   send(to: MemberId, message: PeerMessage): void;
-  /** Sends a member the commit index at once: a client of that member waits for the entry that was just applied. */
+  /** Sends the commit index to a member immediately, because one of its clients is waiting for the entry that was just applied. */
   sendCommitNotice(to: MemberId): void;
-  /** At the leader: carries out a request about the membership. */
+  /** Leader only. Executes a membership request. */
   perform(request: AdminRequest): void;
   /** Leader only. Returns the timestamp for a new command, or undefined until an entry of this term is applied (cluster-time.ts). */
   stampMs(): number | undefined;
@@ -125,7 +125,7 @@ export class RequestRouter {
     }
   }
 
-  /** Forgets all members that are not among `members`. */
+  /** Discards the state kept for former members. */
   membersChanged(members: ReadonlySet<MemberId>): void {
     this.#taken.forgetAllBut(members);
     for (const member of this.#followers.keys()) if (!members.has(member)) this.#followers.delete(member);
@@ -321,7 +321,7 @@ export class RequestRouter {
     else if (!requests.decideLate(index, proposed)) requests.end(request, outcomeUnknown);
   }
 
-  /** Queries the leader about forwarded commands whose replies may have been lost, for example with a connection. Runs at each tick. */
+  /** Asks the leader about forwarded commands whose replies may have been lost, for example when a connection broke. Runs at each tick. */
   askAfterLost(): void {
     const { raft, requests, peers, electionTicks } = this.#owner;
     const { leader, term } = raft;

@@ -41,7 +41,7 @@ export type Request =
 
 export type AdminRequest = Extract<Request, { kind: 'admin' }>;
 
-/** Notified when an entry is applied at the proposal's index: `applied` if it is the proposal, else `overwritten`. */
+/** Receives a proposal's outcome: applied() if its entry was applied, or overwritten() if another entry took its log index. */
 export interface Proposed {
   readonly term: number;
   readonly deadlineTick: number;
@@ -129,7 +129,7 @@ interface Forwarded {
   readonly parts: Uint8Array[];
 }
 
-/** A proposal whose log index was reused by a later proposal. */
+/** A pending proposal that shares its log index with a later proposal. */
 interface Displaced {
   readonly index: number;
   readonly proposed: Proposed;
@@ -149,7 +149,7 @@ interface Delayed {
 
 /** Maximum number of request ids in one query about lost replies. */
 const LOST_MAX = 1_000;
-/** Unanswered status queries after which to give up: the leader probably runs a release that does not support them. */
+/** Maximum number of unanswered status queries. After that, the leader probably runs a release that does not support them. */
 const QUESTIONS = 4;
 /** Maximum number of entry outcomes cached while recovering from lost replies. */
 const OUTCOMES_MAX = 10_000;
@@ -232,7 +232,7 @@ export class Requests {
     return taken.map(({ proposed }) => proposed);
   }
 
-  /** A snapshot replaced the state up to `index`: the outcomes of proposals up to there are unknown. */
+  /** Fails proposals up to `index` with "outcome unknown", because a snapshot has replaced their entries. */
   skippedTo(index: number): void {
     for (const proposed of this.#proposed.takeIf((_, at) => at <= index)) this.#failProposed(proposed, outcomeUnknown);
     for (const proposed of this.#takeDisplaced((at) => at <= index)) this.#failProposed(proposed, outcomeUnknown);
@@ -362,7 +362,7 @@ export class Requests {
     for (const request of this.takeWaiting()) this.end(request, reason);
   }
 
-  /** Fails all proposed and forwarded requests with "outcome unknown", for when there may be no leader to complete them. */
+  /** Fails all proposed and forwarded requests with "outcome unknown". Call when there may be no leader to complete them. */
   failUndecided(): void {
     this.#answerDelayed(() => true);
     for (const proposed of this.#proposed.takeIf(() => true)) this.#failProposed(proposed, outcomeUnknown);

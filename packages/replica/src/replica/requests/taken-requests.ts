@@ -11,11 +11,11 @@ import type { MemberId } from '@quorate/raft';
 import { assert } from '../common/assert.js';
 import { WAITING_REQUESTS_MAX } from '../common/limits.js';
 
-/** Power of two above WAITING_REQUESTS_MAX, the most requests that a member can have in progress. */
+/** Ring buffer size: a power of two above WAITING_REQUESTS_MAX, so that all of a member's pending requests fit. */
 const SLOTS = 32_768;
 /** Request ids at least this far apart are assumed to come from different runs of the sender's process. */
 const LIFE_SPAN: number = 2 ** 32;
-/** Process runs remembered per member. No frame is expected to stay in flight across this many restarts of its sender. */
+/** Number of process runs to remember per sender. No frame should stay in flight across this many restarts. */
 const LIVES = 3;
 
 /** Sentinel index: the request was received but not yet proposed. */

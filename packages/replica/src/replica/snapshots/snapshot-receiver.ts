@@ -17,7 +17,7 @@ export interface SnapshotReceiverOptions {
   readonly disk: Disk;
   readonly platform: Platform;
   readonly ids: FolderIds;
-  /** Ticks after which a transfer is dropped if its sender is not recognised as the leader. */
+  /** Ticks to wait before dropping a transfer whose sender is not the known leader. */
   readonly giveUpTicks: number;
   readonly trace: Tracer;
   readonly clock: Clock;

@@ -46,7 +46,7 @@ interface Transfer {
   unacknowledged: Chunk[];
   /** Number of unacknowledged chunks sent since the transfer began or last resumed. */
   sent: number;
-  /** A chunk was sent after the follower's latest acknowledgement. */
+  /** True if a chunk has been sent since the follower's last acknowledgement. */
   isAsked: boolean;
   lastHeardTick: number;
   lastSentTick: number;

@@ -20,7 +20,7 @@ import { SnapshotTaker } from './snapshot-taker.js';
 const GIVE_UP_ELECTIONS = 20;
 /** Upper bound of the random initial transfer id. Leaves room to count upwards without reaching 2^53. */
 const TRANSFER_ID_BOUND = 2 ** 52;
-/** Staggers snapshots: each successive voter's log size threshold is higher by 1/SNAPSHOT_STAGGER of the base threshold. */
+/** Keeps voters from taking snapshots at the same time: each successive voter adds 1/SNAPSHOT_STAGGER to the log size threshold. */
 const SNAPSHOT_STAGGER = 8;
 
 export interface SnapshotsOwner {
@@ -193,7 +193,7 @@ export class Snapshots {
     arrived.done('installed');
   }
 
-  /** Ends the transfers to members that are not among `members`. */
+  /** Cancels snapshot transfers to former members. */
   membersChanged(members: ReadonlySet<MemberId>): void {
     this.#sender.dropAllBut(members);
   }

@@ -3,7 +3,7 @@ import type { Versions } from '../../wire/versions.js';
 import { type Failure, failure } from '../common/failure.js';
 import { PUBLICATION_TAG } from '../members/directory.js';
 
-/** The initial cluster version, which is all that publications and a new leader's empty entry require. */
+/** The initial cluster version. Address updates and a new leader's empty entry need no higher version. */
 export const FIRST_VERSION = 1;
 
 /** Returns the cluster version required to apply a normal entry. */

@@ -1,7 +1,7 @@
 /** Counts what a replica has applied since its start, for metrics. */
 import type { AppliedCommand } from './state-machine.js';
 
-/** Number of buckets, from 1 s to 2^23 s (97 days), as in etcd's metric. One more bucket counts longer leases. */
+/** Number of lease TTL buckets, doubling from 1 s to 2^23 s (97 days) as in etcd's metric. An extra bucket counts longer leases. */
 export const LEASE_DOUBLINGS = 24;
 
 export interface ReplicaCounters {
@@ -13,7 +13,7 @@ export interface ReplicaCounters {
   txns: number;
   compactions: number;
   leasesGranted: number;
-  /** Sum of the granted times to live, in seconds. */
+  /** Sum of the TTLs of all granted leases, in seconds. */
   leaseSeconds: number;
   /** Number of leases by time to live: at most 1 s, 2 s, 4 s and so on. */
   readonly leaseDoublings: number[];
@@ -41,7 +41,7 @@ export function zeroCounters(): ReplicaCounters {
   };
 }
 
-/** Ignores refused commands. `bytes`: length of the encoded command. */
+/** Counts an applied command, unless the store refused it. `bytes` is the command's encoded length. */
 export function count(counters: ReplicaCounters, { kind, response }: AppliedCommand, bytes = 0): void {
   if (response.kind === 'error') return;
   switch (kind) {

@@ -16,7 +16,7 @@ import { StateMachine } from './state-machine.js';
 const RESTORED_INDEX = 1;
 const RESTORED_TERM = 1;
 
-/** `members` are all voters. `raiseRevisionBy`: see Store.raiseRevision(); 0 keeps revisions and history. */
+/** Builds the restored state, with all `members` as voters. If `raiseRevisionBy` is 0, revisions and history stay unchanged. */
 export function restoredState(
   platform: Platform,
   saved: StateMachine,

@@ -173,7 +173,7 @@ export class FrozenState {
     this.bytesEstimate = directory.length + store.bytes;
   }
 
-  /** Starts a new pass over the stream. Every pass gives the same bytes. */
+  /** Starts serialising the state from the beginning. Every call produces the same bytes. */
   chunks(): StateChunks {
     const head = encodeHead(this.#directory);
     let headOffset = 0;
@@ -205,7 +205,7 @@ export class StateMachineLoader {
     this.#stream = new StateStream(this.#store);
   }
 
-  /** Prepares for a stream of about `bytes`. */
+  /** Passes the expected stream size to the store, so that it can preallocate. */
   expect(bytes: number): void {
     this.#store.expect(bytes);
   }

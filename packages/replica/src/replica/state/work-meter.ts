@@ -10,7 +10,7 @@ import type { Command } from '../../store/index.js';
 export type CommandKind = Command['operation']['kind'] | 'no-command';
 
 export type Work =
-  /** All entries applied in one turn. */
+  /** Time to apply all entries of one turn. */
   | 'batch-applied'
   /** Time to deliver one turn's events to watchers: in total, and on average per event. */
   | 'events-published'

@@ -1,5 +1,5 @@
 /**
- * A member's claim to its data folder on storage that several machines share, where no kernel's lock can protect it.
+ * Maintains a member's claim to its data folder on shared storage, where kernel locks cannot keep other machines out.
  *
  * The member renews its claim periodically. Another process may take over the folder only after `stillMs` without a renewal (vigil.ts), so
  * each renewal guarantees ownership for a while. After a long pause, such as a suspended machine, the member must confirm that it still
@@ -11,7 +11,7 @@
 import { type Clock, DiskError, type EventLoop, type Timer } from '../../seams/index.js';
 
 export interface Tenure {
-  /** The claim was not renewed for half of `stillMs`: another process may have taken the folder. */
+  /** True if another process may have taken over the folder, because the claim has not been renewed for half of `stillMs`. */
   readonly isDoubtful: boolean;
   /** Renews the claim. Reports an error if the folder is lost or its state cannot be read. */
   confirm(done: (error: DiskError | undefined) => void): void;

@@ -1,5 +1,5 @@
 /**
- * This member's estimate of cluster time, the clock by which leases end (docs/decisions/0009-cluster-time.md).
+ * This member's estimate of cluster time, the clock used for lease expiry (docs/decisions/0009-cluster-time.md).
  *
  * The state machine has a time that only the stamps of applied commands advance. Between two stamps every member extrapolates that time
  * with its own monotonic clock:
@@ -26,7 +26,7 @@
  * last 0.1 % longer. All of this holds to the millisecond, the unit of stamps.
  *
  * Liveness: a change of leaders loses the time from a command's proposal until the next leader applies it. While no member runs,
- * time stops, and it resumes from the last stamp (see marks in lessor.ts). Neither shortens a lease.
+ * time stops, and it resumes from the last stamp (see checkpoints in lessor.ts). Neither shortens a lease.
  */
 import type { Clock } from '../../seams/index.js';
 

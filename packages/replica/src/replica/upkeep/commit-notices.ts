@@ -59,7 +59,7 @@ export class CommitNotices {
     this.#send(message);
   }
 
-  /** Sends the notices that were already pending at the previous call. Returns true if newer notices remain, so another call is needed. */
+  /** Sends the commit notices that have been waiting since before the previous call. Returns true if newer notices are still waiting. */
   sendOld(): boolean {
     for (const [to, notice] of this.#notices) {
       if (notice.isOld) this.sendTo(to);

@@ -16,7 +16,7 @@ const SPREAD = 1 / 3;
 /** Minimum number of distinct random delays. With fewer, split votes would keep recurring. */
 const DRAWS_MIN = 5;
 
-/** The fields of a state machine that a delay depends on. */
+/** The state machine fields needed to compute an election delay. */
 export interface AppliedElections {
   readonly config: ConfigState;
   /** Term of the last applied entry. */

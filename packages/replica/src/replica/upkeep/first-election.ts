@@ -1,6 +1,6 @@
 /**
- * The first election after a start. When members found a cluster together, or all of them restart, there is no leader to wait for: the
- * election begins as soon as a quorum has connected.
+ * Speeds up the first election after startup. A new or fully restarted cluster has no leader to wait for, so the election begins as
+ * soon as a quorum has connected.
  *
  * It is an ordinary election with a pre-vote, so its timing cannot affect safety: if a leader exists, its followers reject the pre-vote.
  * Members become candidates one after the other, so that votes are not split. If one cannot win because its log is too short, the next one
@@ -13,14 +13,14 @@ const FOUNDING_TERM = 1;
 /** Heartbeat intervals to wait for an existing leader before campaigning. Does not apply to a new cluster. */
 const HEARTBEATS_AWAITED = 2;
 
-/** The fields of a Raft that an election needs. */
+/** The Raft fields needed to schedule the first election. */
 export interface ElectionView {
   readonly term: number;
   readonly leader: MemberId;
   readonly commit: number;
 }
 
-/** The fields of a state machine that an election needs. */
+/** The state machine fields needed to schedule the first election. */
 export interface AppliedView {
   readonly appliedIndex: number;
   readonly config: ConfigState;

@@ -28,7 +28,7 @@ interface WeightSample {
   readonly historyBytes: number;
 }
 
-/** Number of samples taken over the retention period and over the memory budget, respectively. */
+/** Number of samples per retention period (TIME_SAMPLES) and per memory budget (WEIGHT_SAMPLES). */
 const TIME_SAMPLES = 10;
 const WEIGHT_SAMPLES = 8;
 const WATCH_BUDGETS = 4;
@@ -72,7 +72,10 @@ export class HistoryKeeper {
     return needed > view.compactRevision ? Math.min(old, needed) : undefined;
   }
 
-  /** Lowers a forced compaction's revision to keep what watches need, unless the history exceeds WATCH_BUDGETS times its budget. */
+  /**
+   * Limits a forced compaction so that watches keep the revisions they need, unless the history exceeds WATCH_BUDGETS times its
+   * budget.
+   */
   #sparing(view: HistoryView, forced: number, needs: NeededRevisions): number | undefined {
     const { revision: needed = Number.POSITIVE_INFINITY, pausedRevision: paused = Number.POSITIVE_INFINITY } = needs;
     const spared = Math.min(forced, needed, paused);

@@ -54,7 +54,7 @@ const late: Failure = failure('timeout', 'rejected', 'the request could not be d
 export class LeaderDuties {
   readonly #options: LeaderDutiesOptions;
   readonly #owner: LeaderDutiesOwner;
-  /** Requests to retry at each tick, blocked by another configuration change or by unresponsive members. */
+  /** Requests that are blocked by another configuration change or by unresponsive members. They are retried at each tick. */
   #retries: AdminRequest[] = [];
   /** When each request arrived. */
   readonly #askedTicks = new WeakMap<AdminRequest, number>();

@@ -7,7 +7,7 @@
  */
 import { type MemberId, NO_MEMBER } from '@quorate/raft';
 
-/** Milliseconds that requests wait for the first leader after a start, in addition to two election timeouts: etcd's value. */
+/** Extra milliseconds that requests wait for a leader after startup, on top of two election timeouts. etcd uses the same value. */
 const START_PATIENCE_MS = 5_000;
 
 export class Leaderless {
@@ -20,7 +20,7 @@ export class Leaderless {
     this.#patienceTicks = Math.ceil(START_PATIENCE_MS / options.tickMs) + 2 * options.electionTicks;
   }
 
-  /** Ticks since a leader was known. */
+  /** Number of ticks that this member has been without a leader. */
   get ticks(): number {
     return this.#ticks;
   }
@@ -30,7 +30,7 @@ export class Leaderless {
     else this.ended();
   }
 
-  /** There is a leader again. */
+  /** Call when a leader is known again. */
   ended(): void {
     this.#ticks = 0;
     this.#patienceTicks = this.#electionTicks;

@@ -9,8 +9,8 @@
  * Only one proposal is in flight at a time, because two would list the same leases. Each batch is proposed as soon as the previous batch is
  * applied, so a mass expiry finishes quickly, in small entries that do not block other requests.
  *
- * Marks: while there are leases and no command carries a time, an empty proposal advances the replicated time every TIME_MARK_MS.
- * After a restart of all members, leases last longer by the time since the last stamp, about TIME_MARK_MS at most.
+ * While leases exist but no timestamped commands arrive, the leader checkpoints cluster time with an empty proposal every TIME_MARK_MS.
+ * Restarting all members therefore extends leases by about TIME_MARK_MS at most.
  */
 import type { Clock } from '../../seams/index.js';
 import type { LeaseId, Store } from '../../store/index.js';

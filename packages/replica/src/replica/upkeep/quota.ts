@@ -1,5 +1,5 @@
 /**
- * The quota of the store: how much memory keys, values and history may need before writes that add data are refused.
+ * Enforces the store's quota: once keys, values and history use too much memory, writes that add data are refused.
  *
  * The leader checks the quota before proposing a put, a transaction with a put in any branch, or a new lease, and refuses these commands
  * while the no-space alarm is active. For the first write over the quota, the leader proposes the alarm and then the write. The state

@@ -22,7 +22,10 @@ export class Rest {
     this.#lastIndex = lastIndex;
   }
 
-  /** Number of ticks that may be deferred and batched with the following tick. Raft has nothing to do for the next `idleTicks`. */
+  /**
+   * Returns how many ticks may be deferred and run as one batch. `idleTicks` is the number of upcoming ticks in which Raft has
+   * no work.
+   */
   ticksTogether(idleTicks: number): number {
     const { electionTicks, heartbeatTicks } = this.#options;
     // Allow two heartbeat intervals, so that a follower is usually woken by the next heartbeat before its own timer fires.

@@ -15,7 +15,7 @@
  */
 import type { HeartbeatMessage, MemberId } from '@quorate/raft';
 
-/** The leader's rounds of heartbeats. */
+/** The leader's progress in confirming its heartbeat rounds. */
 export interface Rounds {
   readonly confirmed: number;
   /** Last round that each member has answered. */
@@ -27,7 +27,7 @@ interface Follower {
   tick: number;
   commit: number;
   spare: HeartbeatMessage | undefined;
-  /** Round number of the heartbeat that the last sendOld() call left pending; 0 if none. */
+  /** Round number of the heartbeat that was still postponed after the last sendOld() call; 0 if none. */
   oldRound: number;
 }
 
@@ -73,7 +73,7 @@ export class SpareHeartbeats {
     return isSpare;
   }
 
-  /** Sends postponed heartbeats whose round is still unconfirmed since the previous call. Returns true if another call is needed. */
+  /** Sends heartbeats postponed before the previous call, unless their round is now confirmed. Returns true if another call is needed. */
   sendOld(): boolean {
     const { confirmed } = this.#rounds;
     let isWaiting = false;

@@ -6,7 +6,7 @@
  * removed, although they keep running. So reports are trusted at once only if no quorum is possible without the reporters. Otherwise they
  * are trusted after REMOVAL_PATIENCE_ELECTIONS without a leader, because a member removed while offline may reach only one informed peer.
  *
- * Strangers [M6]: a founder that has lost its folder can found the same cluster again, with the same ids (decision 0010). The new log
+ * Strangers [M6]: a founder that has lost its folder can create the same cluster again, with the same ids (decision 0010). The new log
  * reuses the old log's indexes and terms for different entries, so the two logs must never mix. A sole member therefore ignores messages
  * from unknown members. Once it is leader and has applied an entry of its term, it knows every past and present member, so contact from an
  * unknown member makes it stop. Until then it may briefly ignore a legitimate member, which is as harmless as a lost message.
@@ -56,7 +56,10 @@ export function isOnlyVoter({ voters, votersOutgoing }: ConfigState, id: MemberI
   return voters.length === 1 && voters[0] === id && votersOutgoing.length === 0;
 }
 
-/** Returns a failure if this member's id is bound to a different data folder, whose recorded votes this folder lacks. */
+/**
+ * Returns a failure if this member's id belongs to a different data folder. Running without that folder's votes could mean
+ * voting twice.
+ */
 export function impostorOf({ memberId, folderOfGivenId }: Self, directory: Directory): Failure | undefined {
   if (folderOfGivenId === undefined) return undefined;
   const taken = directory.get(memberId)?.instance ?? '';

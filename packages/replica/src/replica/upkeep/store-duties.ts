@@ -35,7 +35,7 @@ export interface StoreDutiesOwner {
   appliedTerm(): number;
   /** Revisions that this member's watchers need. */
   neededRevisions(): NeededRevisions;
-  /** Sends a request about the membership to the leader. */
+  /** Sends a membership request to the leader. */
   administer(operation: AdminOperation, done: () => void): void;
   /** The highest version that a member supports; undefined if it is not connected. */
   versionOf(member: MemberId): number | undefined;
@@ -47,7 +47,7 @@ interface Report extends NeededRevisions {
   readonly untilTick: number;
 }
 
-/** A member's report of the revisions that its watchers need expires after this many reporting intervals. */
+/** Number of reporting intervals after which the leader forgets which revisions a member's watchers need. */
 const REPORT_INTERVALS = 4;
 
 export class StoreDuties {
