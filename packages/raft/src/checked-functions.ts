@@ -1,4 +1,4 @@
-/** Exported wrappers of the configuration functions. They validate their arguments and throw a RangeError that names the invalid one. */
+/** Public wrappers around the configuration functions. Each validates its arguments and throws a RangeError that names the invalid one. */
 import { checkBytes, checkConfig, checkConfigChange, checkInteger, checkVoters, refuse } from './checks.js';
 import * as changes from './config-change.js';
 import * as codec from './config-change-codec.js';

@@ -1,4 +1,6 @@
-/** Checks for the arguments of exported functions. Each throws a RangeError with the argument's name, its value and what is allowed. */
+/**
+ * Validates the arguments of exported functions. Each check throws a RangeError with the argument's name, its value and what is allowed.
+ */
 import { CONFIG_CHANGES_MAX, checkInvariants } from './config-change.js';
 import type { ConfigChange, ConfigState, Entry, MemberId, SingleChange, SnapshotMetadata } from './types.js';
 
@@ -76,7 +78,7 @@ export function checkOneOf(name: string, value: string, allowed: readonly string
   if (!allowed.includes(value)) refuse(name, value, allowed.join(' or '));
 }
 
-/** Accepts a Uint8Array from another realm, too. */
+/** Also accepts a Uint8Array from another JavaScript realm, such as a `vm` context. */
 export function checkBytes(name: string, value: Uint8Array): void {
   const isBytes = ArrayBuffer.isView(value) && value[Symbol.toStringTag] === 'Uint8Array';
   if (!isBytes) refuse(name, value, 'a Uint8Array');

@@ -61,7 +61,9 @@ export function leavesJoint(change: ConfigChange): boolean {
   return change.changes.length === 0 && change.transition === 'auto';
 }
 
-/** From C_old to C_old,new: the current voters become the outgoing half, and the changes apply to the incoming one. */
+/**
+ * Enters a joint configuration (C_old to C_old,new). The current voters become the outgoing half; `changes` apply to the incoming half.
+ */
 export function enterJoint(config: ConfigState, autoLeave: boolean, changes: readonly SingleChange[]): ConfigState {
   checkInvariants(config);
   if (isJoint(config)) throw new ConfigChangeError('config is already joint');
@@ -71,7 +73,7 @@ export function enterJoint(config: ConfigState, autoLeave: boolean, changes: rea
   return finished(draft, autoLeave);
 }
 
-/** From C_old,new to C_new: drops the outgoing half and makes `learnersNext` learners. */
+/** Leaves a joint configuration (C_old,new to C_new). Drops the outgoing voters and turns the members of `learnersNext` into learners. */
 export function leaveJoint(config: ConfigState): ConfigState {
   checkInvariants(config);
   if (!isJoint(config)) throw new ConfigChangeError("can't leave a non-joint config");
@@ -210,7 +212,7 @@ function applyChanges(draft: Draft, changes: readonly SingleChange[]): void {
   refuseIf(draft.voters.size === 0, () => 'removed all voters');
 }
 
-/** Changes never touch the outgoing half. */
+/** Removes the member from the draft, except from the outgoing voters of a joint configuration, which never change. */
 function removeMember(draft: Draft, member: MemberId): void {
   draft.voters.delete(member);
   draft.learners.delete(member);

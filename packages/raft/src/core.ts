@@ -45,7 +45,7 @@ export class Core {
 
   /** Ticks since the start. */
   ticks = 0;
-  /** Followers: ticks since the last message from the leader. Candidates: since the campaign began. Leaders: since the last check-quorum. */
+  /** Ticks since a follower last heard from the leader, a candidate began its campaign, or a leader last checked its quorum. */
   electionElapsed = 0;
   heartbeatElapsed = 0;
   /** Election timeout in ticks, redrawn from [electionTicks, 2 x electionTicks) on every role change and campaign (Raft paper 5.2). */
@@ -57,9 +57,9 @@ export class Core {
   /** True if the leader has requested a campaign, and the campaign is deferred until committed configuration entries are applied. */
   campaignOrdered = false;
 
-  /** Leader: log position of each member, including this one unless it was removed. Empty in other roles. */
+  /** Replication progress of each member, including the leader itself unless it was removed. Empty unless this member leads. */
   readonly progress: Map<MemberId, Progress> = new Map();
-  /** Leader: the other members of `progress`, sorted so that messages always have the same order. */
+  /** Leader only: the ids in `progress` except the leader's own, sorted so that messages are always sent in the same order. */
   peers: MemberId[] = [];
   /** Leader only: members that must be sent an append, even an empty one, after a heartbeat response or a rejection. */
   readonly appendOwed: Set<MemberId> = new Set();
@@ -75,9 +75,9 @@ export class Core {
   transferElapsed = 0;
   /** True if a TimeoutNow was sent in this term. The leader's lease is then void, because voters may elect the recipient at any time. */
   leaseBroken = false;
-  /** Used by a removed leader. Maps each member to the first heartbeat round that announced the committed removal to that member. */
+  /** For each member, the first heartbeat round in which this leader announced that its own removal is committed. */
   readonly farewellRounds: Map<MemberId, number> = new Map();
-  /** Used by a removed leader. Lists the members that have durably recorded the removal as committed. */
+  /** Members that have durably recorded this leader's removal as committed. */
   readonly farewellKnown: Set<MemberId> = new Set();
 
   /** Messages that can be sent without waiting for the disk. */
@@ -85,7 +85,7 @@ export class Core {
   /** Messages that may be sent only after the state that they acknowledge is durable. */
   messagesAfterPersist: Message[] = [];
   readStates: ReadState[] = [];
-  /** Snapshot that has replaced the log and that no Ready has reported yet. */
+  /** A snapshot that has replaced the log but has not yet been reported in a Ready. */
   unreportedSnapshot: SnapshotMetadata | undefined;
 
   lastReadyId = 0;

@@ -83,7 +83,7 @@ export function handleHeartbeat(core: Core, message: HeartbeatMessage): void {
     readContext: message.readContext,
   } as const;
   const { hardStatePersisted, options } = core;
-  // A removed leader takes this response as proof that its removal is known here, so persist the commit index first (transfer.ts).
+  // A removed leader treats this response as proof that the follower knows of the removal. Persist the commit index first (transfer.ts).
   const confirmsConfig = core.configCommit > hardStatePersisted.commit;
   // This response renews the leader's lease. Persist the term first, because a member that restarts without a stored term ignores leases
   // (see inLease).

@@ -198,7 +198,7 @@ export class RaftLog {
     return { index: low, term: this.termAt(low) as number };
   }
 
-  /** Entries from `from` on with at most `bytesMax` bytes of data, but at least one. */
+  /** Returns consecutive entries starting at `from`, up to `bytesMax` bytes of data. The first entry is included even if it is larger. */
   slice(from: number, bytesMax: number, to: number = this.lastIndex): readonly Entry[] {
     if (from > to) return NO_ENTRIES;
     let bytes = this.#dataBytes(from);
@@ -217,7 +217,7 @@ export class RaftLog {
   /**
    * Raises the commit index, which never goes back or past the end of the log [B43].
    *
-   * A leader never sends a higher index than this member has acknowledged. Throws a LostEntriesError if the log is shorter.
+   * Throws a LostEntriesError if the log ends before `index`, because a leader only sends indexes that this member has acknowledged.
    */
   commitTo(index: number): boolean {
     if (index <= this.commit) return false;
@@ -282,8 +282,8 @@ export class RaftLog {
   /**
    * Empties the log and continues it after `snapshot`.
    *
-   * Allowed only for a snapshot ahead of the commit index whose position is not in the log. Otherwise entries that count in a quorum would be
-   * lost [B5] [B64].
+   * The snapshot must be ahead of the commit index, and its last entry must not be in the log. Otherwise the reset would discard entries
+   * that count towards a quorum [B5] [B64].
    */
   reset(snapshot: SnapshotMetadata): void {
     assert(
@@ -306,7 +306,7 @@ export class RaftLog {
     this.handedToWrite = snapshot.index;
   }
 
-  /** Drops entries up to `index` that are applied and durable. The term of the last dropped one is kept. */
+  /** Drops applied, durable entries up to `index`. Keeps the term of the last dropped entry. */
   compact(index: number): void {
     const target = Math.min(index, this.applied, this.persistedIndex);
     if (target <= this.compactedIndex) return;

@@ -2,7 +2,7 @@
 export class LostEntriesError extends Error {
   override readonly name = 'LostEntriesError';
 
-  /** The log ends before `commit`, an index that this member has acknowledged to the leader. */
+  /** Creates the error for a local log that ends before `commit`, an index that this member has already acknowledged to the leader. */
   static here(commit: number, lastIndex: number): LostEntriesError {
     return new LostEntriesError(
       `this member has lost a part of its log: it had acknowledged entry ${commit}, and its log ends at ${lastIndex}, as if its data ` +
@@ -10,7 +10,7 @@ export class LostEntriesError extends Error {
     );
   }
 
-  /** Entry `index` is committed here, but the leader was elected without it. */
+  /** Creates the error for an entry that is committed on this member but missing from the elected leader's log. */
   static elsewhere(index: number): LostEntriesError {
     return new LostEntriesError(
       `other members have lost a part of their logs: entry ${index} is committed here, and the leader has another one in its place, as if a ` +

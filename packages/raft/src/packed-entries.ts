@@ -4,14 +4,14 @@
  * The log keeps tens of thousands of applied entries for followers that lag. As objects they would take 170 more bytes each, and would make
  * the garbage collector copy more and run more often (docs/decisions/0011-garbage-collector.md).
  *
- * So small data are copied into slabs, and readers get new Entry objects with copies. No view of a slab leaves this class, which therefore
- * knows when a slab can be reused.
+ * Small data is therefore copied into slabs, and readers get new Entry objects with their own copies. This class never exposes a view of a
+ * slab, so it knows when a slab can be reused.
  *
  *     position   0                      SLAB_BYTES                         offset in the sequence of all slabs
  *     slabs      |1111222333333334444..|555556666...                    |  data of the entries 1, 2, 3 ...
  *     chunks     |1 2 3 4 5 6 ... 256|257 ...                              columns of CHUNK_ENTRIES entries each
  *
- * Positions never decrease, so all slabs before that of the first entry are free. Large data are not copied.
+ * Positions never decrease, so every slab before the first entry's slab is free. Large data is not copied.
  */
 import { assert, assertionFailed } from './assert.js';
 import type { Entry, EntryType } from './types.js';
@@ -41,7 +41,7 @@ export class PackedEntries {
   #chunksFrom: number;
   readonly #slabs: Uint8Array[] = [];
   readonly #freeSlabs: Uint8Array[] = [];
-  /** Number of slabs dropped before the first one. */
+  /** Number of slabs dropped from the front of the queue so far. */
   #slabsFrom = 0;
   /** Position at which the next entry's data will be written. */
   #end = 0;

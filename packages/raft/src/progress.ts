@@ -62,7 +62,7 @@ export class Progress {
   recentlyActive = true;
   /** Tick of the member's last message. Initially the tick at which this Progress was created. */
   heardTick: number;
-  /** Value of `recentlyActive` before the last check-quorum. */
+  /** The value that `recentlyActive` had just before the leader last checked its quorum. */
   activeBefore = false;
   /**
    * True while sending is paused: in `probe` after a probe, in `replicate` when the window is full. Any response, even to a heartbeat, ends
@@ -73,8 +73,8 @@ export class Progress {
   /** Append messages in flight. Invariant: empty outside `replicate`. */
   readonly inflights: Inflights;
   /**
-   * The commit index last sent to the member. It decreases if that message was probably lost or rejected, or after a heartbeat, whose
-   * commit index is capped at `match`.
+   * The commit index last sent to the member. The value drops when that message was rejected or probably lost, and after a heartbeat,
+   * which carries a commit index of at most `match`.
    */
   #commitSent = 0;
 

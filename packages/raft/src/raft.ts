@@ -122,7 +122,7 @@ export class Raft {
    * Requests a read index for a linearizable read. The result arrives as a ReadState. If the leader changes or a message is lost, no result
    * arrives; retry with a new context.
    *
-   * Contexts must ascend, also after a restart. Returns false if no leader is known or too many reads wait.
+   * Contexts must increase, even across restarts. Returns false if no leader is known or too many reads are pending.
    */
   readIndex(context: number): boolean {
     const { core } = this;
@@ -183,7 +183,7 @@ export class Raft {
     return takeReady(this.core);
   }
 
-  /** Reports that all Readys up to this id are durable and their messagesAfterPersist are sent. Ids must ascend. */
+  /** Reports that every Ready up to this id is durable and that its messagesAfterPersist have been sent. Ids must increase. */
   persisted(readyId: number): void {
     const { core } = this;
     assert(
@@ -309,7 +309,7 @@ export class Raft {
     return this.core.log.applied;
   }
 
-  /** The term of the entry at `index`; undefined if it is compacted or after the end. */
+  /** The term of the entry at `index`, or undefined if that entry is compacted or past the end of the log. */
   entryTerm(index: number): number | undefined {
     return this.core.log.termAt(index);
   }

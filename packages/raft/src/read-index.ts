@@ -39,7 +39,7 @@ export function requestRead(core: Core, from: MemberId, context: number): boolea
   return true;
 }
 
-/** True if this leader and one follower are a quorum. */
+/** True if this leader and the given follower together form a quorum. */
 function isQuorumWith(core: Core, follower: MemberId): boolean {
   return voteResult(core.config, (id) => (id === core.id || id === follower ? true : undefined)) === 'won';
 }

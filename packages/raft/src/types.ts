@@ -5,7 +5,7 @@
  * means "none".
  */
 
-/** Id of a member: a positive safe integer that is never given to another member. */
+/** A member id: a positive safe integer that is never reused for another member. */
 export type MemberId = number;
 
 /** No member: no leader is known, or no vote was given. */
@@ -25,7 +25,7 @@ export interface Entry {
 /** State that must be durable before messages that depend on it are sent (Raft paper, figure 2, "Persistent state"). */
 export interface HardState {
   readonly term: number;
-  /** Member that got this member's vote in `term`; NO_MEMBER if none did. */
+  /** The candidate that this member voted for in `term`, or NO_MEMBER if it has not voted. */
   readonly vote: MemberId;
   /** Highest index known to be committed. Losing it is safe, but slows a restart. */
   readonly commit: number;
@@ -90,7 +90,7 @@ interface MessageBase {
   readonly term: number;
 }
 
-/** Leader to follower: the entries after (`previousIndex`, `previousTerm`). Without entries it is a probe, or sends the commit index. */
+/** Sends a follower the entries after (`previousIndex`, `previousTerm`). An empty append probes the log or carries the commit index. */
 export interface AppendMessage extends MessageBase {
   readonly type: 'append';
   readonly previousIndex: number;
@@ -126,7 +126,7 @@ export interface HeartbeatResponseMessage extends MessageBase {
   readonly readContext: number;
 }
 
-/** Asks for a vote, or with `pre-vote` whether the member would vote (Raft thesis 3.4, 9.6). */
+/** Requests a vote. A `pre-vote` only asks whether the member would grant one (Raft thesis 3.4, 9.6). */
 export interface VoteMessage extends MessageBase {
   readonly type: 'vote' | 'pre-vote';
   readonly lastIndex: number;
@@ -141,8 +141,8 @@ export interface VoteResponseMessage extends MessageBase {
 }
 
 /**
- * Leader to follower: the entries that the follower needs are compacted, so it must take a snapshot. The owner sends the data, as the README
- * describes.
+ * Tells a follower to install a snapshot, because the entries that it needs are compacted. The owner sends the snapshot data (see the
+ * README).
  */
 export interface InstallSnapshotMessage extends MessageBase {
   readonly type: 'install-snapshot';
@@ -273,7 +273,7 @@ export interface InitialState {
   readonly hardState: HardState;
   /** Position of the state machine. */
   readonly applied: SnapshotMetadata;
-  /** Position before the first of `entries`; at most applied.index. */
+  /** Log position just before the first element of `entries`. Its index is at most applied.index. */
   readonly compacted: { readonly index: number; readonly term: number };
   /** Entries after `compacted`, without a gap and all durable. */
   readonly entries: readonly Entry[];

@@ -1,4 +1,4 @@
-/** Defects of users and rights. */
+/** Mutants that break authentication and permission checks. */
 import { inReplica, type Mutant } from './mutant.js';
 
 const found = {

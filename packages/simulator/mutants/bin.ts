@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-/** Entry of the command that hunts mutants: see main.ts. */
+/** Entry point of the mutation-testing command (see main.ts). */
 import { main } from './main.js';
 
 process.exitCode = await main(process.argv.slice(2));

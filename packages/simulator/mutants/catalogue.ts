@@ -1,4 +1,4 @@
-/** All mutants, and the bugs that have none. */
+/** Lists all mutants, and the known bugs that have no mutant. */
 import { rights } from './auth.js';
 import { elections } from './elections.js';
 import { inexpressible } from './inexpressible.js';
@@ -12,7 +12,7 @@ import { snapshots } from './snapshots.js';
 import { stateMachine } from './state-machine.js';
 import { storage } from './storage.js';
 
-/** Sorted by known bug; our own are at the end. */
+/** All mutants, sorted by known-bug id. Mutants for Quorate's own bugs come last. */
 export const mutants: readonly Mutant[] = [
   ...elections,
   ...replication,

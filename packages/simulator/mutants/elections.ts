@@ -1,4 +1,4 @@
-/** Defects of terms, votes, roles and of handing leadership over. */
+/** Mutants that break terms, votes, role changes and leadership transfer. */
 import { inRaft, inReplica, type Mutant, raftTest } from './mutant.js';
 
 const NOBODY_ASKS_AGAIN =

@@ -1,4 +1,4 @@
-/** Looks for a planted mutant, by running seeds of the simulator or a test. */
+/** Tries to detect a mutant by running the simulator or a test against it. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import path from 'node:path';
@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline';
 export interface Limits {
   readonly firstSeed: number;
   readonly runsMax: number;
-  /** Real time for one mutant, in seconds. */
+  /** Wall-clock time limit per mutant, in seconds. */
   readonly secondsMax: number;
 }
 
@@ -20,7 +20,7 @@ export interface Hunt {
   readonly found: { readonly seed: number; readonly rule: string; readonly message: string } | undefined;
 }
 
-/** The fields that are used from a line of `quorate simulate --json`. */
+/** The fields that this file reads from each output line of `quorate simulate --json`. */
 interface RunLine {
   readonly seed: number;
   readonly events: number;
@@ -28,14 +28,14 @@ interface RunLine {
 }
 
 const TEST_SECONDS_MAX = 120;
-/** Seconds after which a run counts as endless. */
+/** Seconds after which a run is considered hung. */
 const RUN_SECONDS_MAX = 60;
 
-/** Errors of a mutant that uses a name which the code no longer has. */
+/** Matches the errors thrown by an outdated mutant, which refers to an identifier that no longer exists. */
 const BROKEN = /^(?:(?:ReferenceError|TypeError): )?\S+ is not (?:defined|a function)$/;
 const LOOK_MS = 250;
 
-/** Counts the seconds in which this process could work, without pauses of the machine or the process. */
+/** Measures elapsed seconds, excluding any time during which the machine or this process was suspended. */
 class WorkingClock {
   #lookedMs = performance.now();
   #seconds = 0;
@@ -100,7 +100,7 @@ export async function simulate(folder: string, { firstSeed, runsMax, secondsMax 
   };
 }
 
-/** Undefined for a line that was cut off. */
+/** Parses one line of simulator output. Returns undefined for a truncated line or the final summary. */
 function parseRun(line: string): RunLine | undefined {
   try {
     const run = JSON.parse(line) as Partial<RunLine>;
@@ -111,7 +111,7 @@ function parseRun(line: string): RunLine | undefined {
   }
 }
 
-/** The name of the first test that fails; undefined if none does. */
+/** Runs a test file and returns the name of the first failing test, or undefined if all tests pass. */
 export async function runTest(folder: string, file: string): Promise<string | undefined> {
   const args = ['--test', '--test-reporter=tap', path.join(folder, file)];
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'ignore'] });

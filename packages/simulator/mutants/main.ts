@@ -1,4 +1,4 @@
-/** The command: plants one mutant after the other, looks for each, and prints the results. */
+/** The mutation-testing command. It applies each mutant in turn, tries to detect it, and prints the results. */
 import { type ParseArgsConfig, parseArgs } from 'node:util';
 import { mutants, withoutMutant } from './catalogue.js';
 import { type Limits, runTest, simulate } from './hunt.js';
@@ -39,7 +39,7 @@ const QUICK = { runs: '60', otherRuns: '20', seconds: '30' };
 
 interface Values {
   readonly wanted: readonly Mutant[];
-  /** Limits for a mutant that breaks safety. For others, `otherRuns` replaces `runsMax`. */
+  /** Search limits for mutants that break safety. All other mutants use `otherRuns` instead of `runsMax`. */
   readonly limits: Limits;
   readonly otherRuns: number;
   readonly jobs: number;

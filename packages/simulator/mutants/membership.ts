@@ -1,4 +1,4 @@
-/** Defects of changes of the configuration. */
+/** Mutants that break membership changes. */
 import { inRaft, inReplica, type Mutant, raftTest, replicaTest } from './mutant.js';
 
 export const membership: readonly Mutant[] = [

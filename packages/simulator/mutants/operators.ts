@@ -1,4 +1,4 @@
-/** Defects that show when operators start, move, empty or copy members in a way that nobody had planned. */
+/** Mutants whose bugs appear when an operator starts, moves, wipes or copies members in unexpected ways. */
 import { inReplica, type Mutant, replicaTest, serverTest } from './mutant.js';
 
 export const operators: readonly Mutant[] = [

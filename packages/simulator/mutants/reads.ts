@@ -1,4 +1,4 @@
-/** Defects of linearizable reads: confirmation, lease, waiting for the state. */
+/** Mutants that break linearizable reads. */
 import { inRaft, inReplica, type Mutant, raftTest } from './mutant.js';
 
 const LEASE_REFUSAL = "if (core.options.reads !== 'lease' || core.leaseBroken || core.isRetiring)";

@@ -1,4 +1,4 @@
-/** Defects of appending, acknowledging and committing. */
+/** Mutants that break the appending, acknowledging and committing of log entries. */
 import { inRaft, inReplica, type Mutant, raftTest } from './mutant.js';
 
 const HEALED = 'what it loses is sent again, so nothing stands still for good';
@@ -158,7 +158,7 @@ export const replication: readonly Mutant[] = [
       "follower: the leader's commit index is taken over for entries that the message does not vouch for; and leaders find the place where logs agree by beginning anew",
     kind: 'safety',
     edits: [
-      // Without this edit the first accepted append would replace all entries that differ.
+      // Without this edit, the first accepted append would replace all conflicting entries and hide the bug.
       inRaft(
         'leader',
         'const hint = hintTerm > 0 ? core.log.lastPositionAtOrBelowTerm(hintIndex, hintTerm).index : hintIndex;',

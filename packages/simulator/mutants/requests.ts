@@ -1,4 +1,4 @@
-/** Defects of what clients are told, and of the state machine. */
+/** Mutants that break client responses or the state machine. */
 import { inReplica, type Mutant, replicaTest } from './mutant.js';
 
 export const requests: readonly Mutant[] = [
@@ -121,7 +121,7 @@ export const requests: readonly Mutant[] = [
       'store: a loaded snapshot has the revision of the newest version that is left; and compaction drops the delete at the very revision that is still readable',
     kind: 'safety',
     edits: [
-      // Without this edit the latest change would always stay in the store, even a delete.
+      // Without this edit, compaction would always keep the latest change, even a delete, and hide the bug.
       inReplica(
         'store/compaction',
         'versions.modRevision(head) < pass.trimRevision',

@@ -1,4 +1,4 @@
-/** Defects of snapshots: taking, sending, installing and starting from them. */
+/** Mutants that break how members take, send, install and restart from snapshots. */
 import { inRaft, inReplica, type Mutant, raftTest, replicaTest } from './mutant.js';
 
 const RESET_CHECK = 'assert(snapshot.index > this.commit && !this.matches(snapshot.index, snapshot.term),';
@@ -11,7 +11,7 @@ export const snapshots: readonly Mutant[] = [
       'follower: a snapshot replaces the log also where the log holds it and goes on after it; and a new leader sends one to whomever it does not know',
     kind: 'safety',
     edits: [
-      // Without this edit the leader would send snapshots only to members whose log ends before its own begins.
+      // Without this edit, the bug would stay hidden: the leader sends snapshots only to members that need compacted entries.
       inRaft(
         'replication',
         'if (previousTerm === undefined) {',

@@ -1,4 +1,4 @@
-/** Defects of leases, watches and locks: the last part of the list. */
+/** Mutants that break leases, watches and locks. */
 import { inReplica, inServer, type Mutant, replicaTest, serverTest } from './mutant.js';
 
 export const stateMachine: readonly Mutant[] = [

@@ -1,7 +1,7 @@
-/** Defects of the log on disk and of the start. */
+/** Mutants that break the on-disk log or member startup. */
 import { inRaft, inReplica, type Mutant, raftTest, replicaTest } from './mutant.js';
 
-/** The simulator gives each member a disk of its own. */
+/** Why the simulator cannot detect bugs in folder locking: each simulated member has its own disk. */
 const LOCKS = 'who uses a folder is known to the operating system alone';
 
 export const storage: readonly Mutant[] = [
@@ -178,7 +178,7 @@ export const storage: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica('wal/log', 'this.#syncUnsynced((error) => {', '((next) => next(undefined))((error) => {'),
-      // Without this edit a member would write without a sync only when it stops.
+      // Without this edit, the bug would stay hidden: a member normally skips the sync only when it shuts down.
       inReplica(
         'replica/persistence',
         'this.#lazyHardState = ready.hardState ?? this.#lazyHardState;',

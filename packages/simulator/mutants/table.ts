@@ -7,7 +7,7 @@ export interface Verdict {
   readonly mutant: Mutant;
   /** Undefined if the simulator cannot detect the mutant (Mutant.outOfReach). */
   readonly hunt: Hunt | undefined;
-  /** Name of the failed test; undefined if no test ran or failed. */
+  /** Name of the failing test, or undefined if the tests passed or were not run. */
   readonly failedTest: string | undefined;
 }
 
@@ -15,11 +15,11 @@ export function isDetected({ hunt, failedTest }: Verdict): boolean {
   return hunt?.found !== undefined || failedTest !== undefined;
 }
 
-/** Lines before and after the table. */
+/** Marker lines that enclose the table in the Markdown file. */
 const BEGIN = '<!-- the table of mutants begins -->';
 const END = '<!-- the table of mutants ends -->';
 
-/** `args`: arguments of the command, for the text below the summary. */
+/** Formats the results as a table. `args` are the command-line arguments, which are quoted below the summary. */
 export function describeTable(
   verdicts: readonly Verdict[],
   without: readonly Inexpressible[],

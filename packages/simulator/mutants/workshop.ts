@@ -11,12 +11,12 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Mutant } from './mutant.js';
 
-/** The repository; this file runs from packages/simulator/dist/mutants. */
+/** The repository root. This file runs from packages/simulator/dist/mutants. */
 export const ROOT: string = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..', '..', '..', '..');
 
 /** Parts of a package that its tests need. */
 const PARTS = ['package.json', 'dist/src', 'dist/test', 'test'] as const;
-/** The changed text of each file that the mutant changes. Throws if it does not fit the compiled code under `root`. */
+/** Returns the mutated text of each file that the mutant edits. Throws if an edit does not match the compiled code under `root`. */
 export function changedFiles(root: string, { name, edits }: Mutant): ReadonlyMap<string, string> {
   const texts = new Map<string, string>();
   for (const { file, find, replace } of edits) {

@@ -1,4 +1,4 @@
-/** Users, roles and permissions change while users write under faults: no operation is carried out without a right. */
+/** Tests that no unauthorized operation is executed while users, roles and permissions change and faults are injected. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runWithUsers } from '../src/swarm/auth-run.js';
@@ -14,6 +14,6 @@ test('members carry out exactly what had a right at its place in the log', () =>
     total.permitted += counts.permitted;
     total.refused += counts.refused;
   }
-  // Otherwise the rule would judge nothing.
+  // The runs must include both permitted and refused commands, or the test would prove nothing.
   assert.ok(total.permitted > 100 && total.refused > 100, JSON.stringify(total));
 });

@@ -1,4 +1,4 @@
-/** The command: what it prints, where, and its exit codes. */
+/** Tests the output and exit codes of the simulator's command line. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -27,7 +27,7 @@ async function simulate(...args: readonly string[]): Promise<Ran> {
 test('a number of runs from a seed ends with a line of totals', async () => {
   const { code, out, err } = await simulate('--seed', '5', '--runs', '2');
   assert.equal(code, 0);
-  // On a slow machine it also tells how far it has come.
+  // stderr need not be empty: on a slow machine, the command prints progress lines there.
   assert.doesNotMatch(err, /FAILED/);
   assert.match(
     out,
@@ -41,7 +41,7 @@ test('as many runs as fit into the minutes are made, at least one', async () => 
   assert.equal((JSON.parse(out.split('\n')[0] ?? '') as { hash: string }).hash, run({ seed: 11 }).hash);
 });
 
-/** Heartbeats that are rarer than elections: no member can be made. */
+/** Invalid settings that make every run fail: the heartbeat interval is longer than the election timeout. */
 const IMPOSSIBLE = ['--set', '{"heartbeatTicks":5,"electionTicks":1}'];
 
 test('a failing run is reported as a timeline with the one line that replays it; exit code 1', async () => {

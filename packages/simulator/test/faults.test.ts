@@ -1,4 +1,4 @@
-/** The parts that do harm: frames that are held or come twice, damage to a disk, and the plans. */
+/** Tests fault injection: delayed and duplicated frames, disk corruption and fault plans. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MemoryDisk } from '@quorate/replica/internal';
@@ -32,7 +32,7 @@ function fail(error: Error | undefined): void {
   assert.equal(error, undefined);
 }
 
-/** Two begun segments, one that was made ahead, and an identity. */
+/** Creates a disk with two used log segments, one preallocated segment and an identity file. */
 function diskOfAMember(): MemoryDisk {
   const schedule = new Schedule();
   const random = new SeededRandom(1);

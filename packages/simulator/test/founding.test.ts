@@ -1,10 +1,10 @@
-/** Clusters that their members found together, and what becomes of a founder that has lost its disk. */
+/** Tests clusters that all members bootstrap together, including the case where one of them later loses its disk. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type RunResult, run } from '../src/index.js';
 
 const LINES_MAX = 200_000;
-/** In each of these runs a member loses its disk after the cluster was founded. */
+/** Seeds for runs in which a member loses its disk after the cluster is created. */
 const SEEDS = [3, 6];
 
 function together(seed: number, faults: RunResult['scenario']['faults']): RunResult {

@@ -1,7 +1,6 @@
 /**
- * Seeds that nobody has run before, for QUORATE_FRESH_SECONDS (default 5, or 2 with fewer rounds) of each kind; `make simulate` runs
- * longer. The test's name contains the first seed, which QUORATE_FRESH_SEED sets.
- * A failure ends with the command that replays the run.
+ * Runs new seeds for QUORATE_FRESH_SECONDS per test (default 5, or 2 with reduced test rounds); `make simulate` runs longer. The first
+ * seed appears in the test name and can be set with QUORATE_FRESH_SEED. A failure prints the command that replays the run.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -9,7 +8,7 @@ import { rounds } from '@quorate/replica/testing';
 import { main } from '../src/cli/main.js';
 
 const SECONDS = Number(process.env['QUORATE_FRESH_SECONDS'] ?? rounds(5));
-/** Above the fixed seeds of the other tests. */
+/** The default first seed depends on the time, and is higher than the fixed seeds in other tests. */
 const FIRST_SEED = Number(process.env['QUORATE_FRESH_SEED'] ?? 1_000_000 + (Date.now() % 1_000_000_000));
 
 for (const [what, args] of [

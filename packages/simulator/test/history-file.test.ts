@@ -1,4 +1,4 @@
-/** Histories in files: the fields of a line, the refusals, and the errors that are found. */
+/** Tests the checking of history files: parsing, rejecting malformed lines and detecting violations. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HistoryFormatError, judgeHistory, readHistory } from '../src/index.js';
@@ -43,7 +43,7 @@ test('an answer that tells only whether there was a key is held to that', () => 
   assert.deepEqual(violations(WRITTEN, line({ kind: 'delete', existed: true, ...at })), []);
   assert.equal(violations(WRITTEN, line({ kind: 'delete', existed: false, ...at })).length, 1);
   assert.equal(violations(line({ kind: 'put', value: 'a', existed: true, ...at })).length, 1);
-  // Nobody saw the write of unknown outcome, but something was there.
+  // No read saw this put's value, but the delete reports that the key existed, so the put must have taken effect.
   const unknown = line({ kind: 'put', value: 'u', outcome: 'unknown', invokedMs: 1 });
   assert.deepEqual(violations(unknown, line({ kind: 'delete', existed: true, ...at })), []);
 });

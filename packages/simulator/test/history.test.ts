@@ -1,4 +1,4 @@
-/** The check of histories is tested itself: with known right and wrong ones, and with random ones that a simple search also checks. */
+/** Tests the linearizability checker on known good and bad histories, and against a brute-force search on random histories. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
@@ -81,7 +81,7 @@ test('thousands of operations with many unknown ones are judged at once', () => 
       last = value;
     }
   }
-  // The result is not `undecided`: the search gives up only after more orders.
+  // The search must finish within its limit, rather than give up with `undecided`.
   assert.equal(checkKey(history).kind, 'linearizable');
 });
 
@@ -92,11 +92,11 @@ test('writes of unknown outcome that are seen, or may have been, do not add up',
     const unknown = { outcome: 'unknown', invokedMs: ms, endedMs: ms + 1 } as const;
     history.push(put(`u${i}`, unknown), remove(unknown), swap(`u${i}`, `s${i}`, unknown));
     const found = i % 3 === 0 ? null : i % 3 === 1 ? `u${i}` : `s${i}`;
-    // Four at a time, and all of them overlap the next four.
+    // Add four concurrent reads, which also overlap the next iteration's four.
     for (let reader = 0; reader < 4; reader += 1) history.push(get(found, { invokedMs: ms + 2, endedMs: ms + 15 }));
     history.push(put(`k${i}`, { invokedMs: ms + 3, endedMs: ms + 14, existed: i % 2 === 0 }));
   }
-  // The result is not `undecided`: the search gives up only after more orders.
+  // The search must finish within its limit, rather than give up with `undecided`.
   assert.equal(checkKey(history).kind, 'linearizable');
 });
 
@@ -113,7 +113,9 @@ test('an answer with an older revision than one that was known before is stale',
   assert.deepEqual(checkRevisions([newer, older]), { earlier: newer, later: older });
 });
 
-/** Every order of every subset that must or may have taken effect: for few operations only. */
+/**
+ * Checks linearizability by trying every order, with and without each operation of unknown outcome. Only practical for short histories.
+ */
 function isLinearizableNaively(history: readonly Operation[], value: string | null = null): boolean {
   const pending = history.filter(({ outcome }) => outcome !== 'rejected');
   if (pending.every(({ outcome }) => outcome === 'unknown')) return true;

@@ -1,4 +1,4 @@
-/** A user's own state machine in the simulator: the manual's example is right, planted defects are found, and a seed repeats a run. */
+/** Tests the simulation of user-defined state machines: the manual's example passes, injected bugs are caught, and runs are repeatable. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -9,7 +9,7 @@ import { type Call, type Machine, type MachineUnderTest, runMachine, simulate } 
 const PACKAGE = fileURLToPath(new URL('../..', import.meta.url));
 const EXAMPLE = readFileSync(`${PACKAGE}/examples/tickets.mjs`, 'utf8');
 
-/** Runs the example, with a part of it replaced. */
+/** Runs the manual's example after replacing the text `part` with `by`. */
 function runExample(part: string, by: string): string {
   assert.ok(EXAMPLE.includes(part), part);
   const args = ['--input-type=module', '--eval', EXAMPLE.replace(part, by)];
@@ -71,13 +71,13 @@ test('a seed repeats its run event for event, with and without a timeline; anoth
   assert.equal(hashes.size, 4);
 });
 
-/** Every call that was answered is counted once, and one of unknown outcome at most once. */
+/** Checks that the counter includes each answered call exactly once, and each call of unknown outcome at most once. */
 function checkCounter(calls: readonly Call[], { count }: Counter): void {
   const ok = calls.filter(({ outcome }) => outcome === 'ok');
   const unknown = calls.filter(({ outcome }) => outcome === 'unknown');
   assert.ok(count >= ok.length && count <= ok.length + unknown.length, `${count}: ${ok.length}, ${unknown.length}`);
   for (const call of calls) assert.equal(call.response !== undefined, call.outcome === 'ok');
-  // A response is the number of earlier commands, so a later call gets a higher one.
+  // Each response is the number of commands executed before it, so a later call must get a higher number.
   const byEnd = ok.toSorted((a, b) => a.endedMs - b.endedMs);
   for (const [i, call] of byEnd.entries()) {
     const later = byEnd.slice(i).filter(({ invokedMs }) => invokedMs > call.endedMs);

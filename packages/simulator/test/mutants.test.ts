@@ -1,4 +1,4 @@
-/** Every mutant still fits the code that it changes, and every known bug is planted or has a reason why not. */
+/** Checks that every mutant still applies to the code, and that every known bug has either a mutant or a reason for having none. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { mutants, withoutMutant } from '../mutants/catalogue.js';
 import { changedFiles, ROOT } from '../mutants/workshop.js';
 
-/** One process parses all the texts: `node --check` takes one file at a time. */
+/** A script that syntax-checks all mutated files in one process. `node --check` would need one process per file. */
 const PARSE_ALL = `
   const texts = JSON.parse(require('node:fs').readFileSync(0, 'utf8'));
   for (const { name, text } of texts) new (require('node:vm').SourceTextModule)(text, { identifier: name });

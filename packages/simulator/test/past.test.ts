@@ -1,4 +1,4 @@
-/** Reads of one member's own state may be old, but their values must be true. */
+/** Tests the checker for reads of a member's local state. Such reads may be stale, but must never return a wrong value. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { nodePlatform, putOf, rangeOf, Store } from '@quorate/replica/internal';

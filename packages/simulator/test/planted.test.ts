@@ -1,13 +1,13 @@
 /**
- * The checks can fail: defects planted between a member and its seams, or in a client's notes, are found. (Defects inside the
- * rooms of the product are another matter.)
+ * Tests that the checkers detect bugs injected into a member's disk or network, or into a client's history. Bugs in the product's own code
+ * are covered by the mutants.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type RunResult, run, type Scenario, type Tamper } from '../src/index.js';
 
 const SEEDS_MAX = 40;
-/** The byte that fills up values: 'x'. */
+/** The byte used to pad values: 'x'. */
 const PADDING = 0x78;
 
 /** Tries seeds until one fails. */
@@ -77,7 +77,7 @@ test('a network that changes frames is found', () => {
       input: (input, _to, random) => ({
         ...input,
         frame: (from, channel, frame) => {
-          // The end of a frame of entries that is the padding of a value: still well-formed, but another one.
+          // If an append frame ends in a value's padding, change the last byte. The frame stays well-formed but carries a different value.
           const last = frame.length - 1;
           if (channel === 'append' && frame[last] === PADDING && random.chance(0.2)) frame[last] = PADDING + 1;
           input.frame(from, channel, frame);

@@ -1,4 +1,4 @@
-/** Random numbers that follow from a seed. */
+/** Tests the seeded random number generator. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SeededRandom } from '../src/index.js';

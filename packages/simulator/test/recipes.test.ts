@@ -12,7 +12,9 @@ for (const name of RECIPE_NAMES) {
   });
 }
 
-/** The search starts at a seed that shows the fault, and goes on if a change of the simulator's draws hides the fault there. */
+/**
+ * A seed known to expose the unfenced lock's bug. The test tries later seeds too, in case a simulator change hides the bug at this one.
+ */
 const FIRST_UNFENCED_SEED = 10;
 
 test('a lock without a fence is found', async () => {

@@ -1,4 +1,4 @@
-/** The virtual clock and randomness fulfil the contracts of their seams. Disk and network are tested beside the real ones. */
+/** Runs the contract tests on the virtual clock and random source. The virtual disk and network are tested with the real adapters. */
 import { clockContract, randomContract } from '@quorate/replica/testing';
 import { SeededRandom } from '../src/world/random.js';
 import { Schedule } from '../src/world/schedule.js';

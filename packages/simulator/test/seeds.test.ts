@@ -1,6 +1,6 @@
 /**
- * Runs the same seeds each time, so that a failure here comes from the latest change. A seed is the same run when it is repeated, in another
- * process, and on another version of Node.js.
+ * Runs fixed seeds, so that any failure comes from the latest change. Also checks that a seed produces the same run when repeated, in
+ * another process and on another Node.js version.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -12,7 +12,7 @@ import { otherNode } from './other-node.js';
 
 const BIN = fileURLToPath(new URL('../src/bin.js', import.meta.url));
 const SEEDS = 8;
-/** Short runs, to repeat with a timeline. */
+/** Seeds with short runs. The test repeats them with the timeline enabled. */
 const REPEATED = [2, 5];
 /** Number of runs in the other process. */
 const ELSEWHERE = 2;

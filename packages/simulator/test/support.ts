@@ -1,9 +1,9 @@
-/** Short cuts for the tests of the simulator. */
+/** Helpers for the simulator's tests. */
 import type { Operation } from '../src/index.js';
 
 let nextMs = 0;
 
-/** An operation that ended well, right after the one before unless told otherwise. */
+/** Builds an operation. By default it is a successful get that starts right after the previous operation. */
 export function operation(partial: Partial<Operation>): Operation {
   nextMs += 2;
   return {

@@ -1,4 +1,4 @@
-/** The simulator keeps each value that clients write once. Values that no client has written are returned as they are. */
+/** Tests the short forms that histories use for written values. A value that no client wrote is shown in full. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Values } from '../src/checks/values.js';

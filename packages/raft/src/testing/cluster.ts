@@ -51,13 +51,13 @@ export class Cluster {
   readonly #cut: Set<string> = new Set();
   readonly #options: ClusterOptions;
   readonly #leaders: Map<number, MemberId> = new Map();
-  /** For rule C2: by index and term, an entry's content and the term of the entry before it. */
+  /** Maps each (index, term) to the entry's content and the previous entry's term. Used to check log matching (C2). */
   readonly #written: Map<string, string> = new Map();
   /** For rules C3 and C4: the committed entry at each index, and the term in which a member first saw it committed. */
   readonly #committed: Map<number, { readonly text: string; readonly term: number; readonly seenIn: number }> =
     new Map();
   #commitMax: number = FOUNDING.index;
-  /** C5: by member and context, the commit index when the read was requested. */
+  /** The cluster's commit index at the time of each read request, keyed by member and context. Used to check linearizable reads (C5). */
   readonly #readFloors: Map<string, number> = new Map();
   readsAnswered = 0;
 
@@ -186,7 +186,7 @@ export class Cluster {
     return ready;
   }
 
-  /** Carries out all duties of one Ready. */
+  /** Takes one Ready and processes it completely: sends its messages, writes its entries and applies the committed ones. */
   process(id: MemberId): Ready {
     const ready = this.take(id);
     const member = this.member(id);
@@ -201,7 +201,7 @@ export class Cluster {
     return this.member(id).run((raft) => raft.readIndex(context));
   }
 
-  /** Delivers messages and carries out duties until none are left. Returns the number of messages delivered. */
+  /** Delivers messages and processes Readys until the cluster is idle. Returns the number of messages delivered. */
   settle(rounds: number = 1_000): number {
     let delivered = 0;
     for (let round = 0; round < rounds; round++) {
@@ -230,7 +230,7 @@ export class Cluster {
     for (; this.#commitMax < raft.commit; this.#commitMax++) {
       const { log } = raft.core;
       const index = this.#commitMax + 1;
-      // A newly committed entry cannot be compacted yet: this check sees every entry before a snapshot includes it.
+      // This check runs before any snapshot can include a newly committed entry, so the entry must still be in the log.
       assert(
         index > log.compactedIndex,
         () => `C4 ${index} was committed by nobody, but n${raft.id} has a snapshot of it`,

@@ -1,4 +1,6 @@
-/** @quorate/raft/testing: test clusters, the language of the transcripts, and the invariants, for tests of the core and its owners. */
+/**
+ * @quorate/raft/testing: in-memory clusters, the transcript interpreter and invariant checks, for testing the core and code built on it.
+ */
 export { checkState, checkTransition, type RaftSnapshot, snapshotState } from '../invariants.js';
 export { Cluster, type ClusterOptions, type Envelope } from './cluster.js';
 export { Interaction } from './interaction.js';

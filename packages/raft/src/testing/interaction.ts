@@ -1,5 +1,5 @@
 /**
- * Runs text commands on a test cluster and describes what happened: the language of the transcripts.
+ * Interprets transcript tests: runs text commands on a test cluster and describes what happened.
  *
  *     cluster 1,2,3 [learners=4] [setting=value ...]   members 1 to 3 vote; settings are those of RaftConfig
  *     add 4                        an empty member
@@ -97,7 +97,7 @@ export class Interaction {
     this.cluster.deliver(envelope);
   }
 
-  /** Carries out the duties of `ids`, or of all members, and delivers messages until nothing is left to do. */
+  /** Processes the Readys of the members in `ids`, or of all members, and delivers messages until nothing is left to do. */
   settle(ids: readonly MemberId[]): void {
     const { cluster } = this;
     for (let round = 0; round < 200; round++) {

@@ -46,7 +46,7 @@ export class TestMember {
   #raft: Raft | undefined;
   history: string[] = [];
   appliedIndex = 0;
-  /** Readys that are being written, oldest first, with the data of their snapshot. */
+  /** Readys whose writes are in progress, oldest first, each with its snapshot data, if any. */
   readonly writing: { readonly ready: Ready; readonly state: MachineState | undefined }[] = [];
   readonly applying: Entry[] = [];
   /** Received snapshot data, by index. */
@@ -101,13 +101,13 @@ export class TestMember {
     return result;
   }
 
-  /** Receives a message. The data of a snapshot are durable before the core gets the message. */
+  /** Receives a message. For a snapshot, stores the data before passing the message to the core. */
   receive(message: Message, state: MachineState | undefined): void {
     if (state !== undefined) this.#received.set(state.metadata.index, state);
     this.run((raft) => raft.step(message));
   }
 
-  /** Takes a Ready and queues its duties. The caller sends its messages. */
+  /** Takes a Ready and queues its write and its committed entries. The caller sends the Ready's messages. */
   take(): Ready {
     const promised = this.raft.hasReady();
     const ready = this.run((raft) => raft.ready());

@@ -262,7 +262,7 @@ export class Claims {
     }
   }
 
-  /** Checks that the candidate's log is up to date (Raft paper 5.4.1). Relies on that log not changing during the campaign. */
+  /** Checks that the candidate's log is up to date (Raft paper 5.4.1). Assumes that the log does not change during the campaign. */
   #checkVote(id: MemberId, { core }: Raft, { type, to, term }: VoteResponseMessage): void {
     const candidate = this.#seen.get(to)?.replica.raft;
     const isVote = type === 'vote-response';

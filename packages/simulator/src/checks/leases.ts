@@ -1,5 +1,5 @@
 /**
- * Checks leases against true time. The members' clocks run at most `clockSkew` faster or slower.
+ * Checks leases against simulation time. The members' clocks run at most `clockSkew` faster or slower.
  *
  *   too early     a lease never expires less than one TTL after its last renewal was requested
  *   cluster time  the timestamps of commands A and B differ by at most the time from A's request to B's commit
@@ -31,12 +31,12 @@ export interface AppliedCommand {
   readonly response: unknown;
   /** Term of the entry. */
   readonly term: number;
-  /** True time at which the command was first applied by any member. */
+  /** Simulation time at which the command was first applied by any member. */
   readonly nowMs: number;
 }
 
 interface Extended {
-  /** True time at which the grant or renewal was requested. */
+  /** Simulation time at which the grant or renewal was requested. */
   readonly askedMs: number;
   readonly ttlSeconds: number;
 }
@@ -46,14 +46,14 @@ export class LeaseRules {
   readonly #extended = new Map<LeaseId, Extended>();
   /** Leases that have expired. */
   readonly #expired = new Map<LeaseId, Extended>();
-  /** Minimum over all requests so far of (time stamp - true request time * #rateMax), in milliseconds. */
+  /** The furthest that any timestamp has fallen behind the fastest clock: the minimum of (timestamp - request time * #rateMax), in ms. */
   #leastLead = Number.POSITIVE_INFINITY;
 
   constructor(options: LeaseRulesOptions) {
     this.#options = options;
   }
 
-  /** Speed of the fastest clock relative to true time. */
+  /** Speed of the fastest member clock relative to simulation time. */
   get #rateMax(): number {
     return 1 / (1 - this.#options.clockSkew);
   }
@@ -90,7 +90,7 @@ export class LeaseRules {
     }
   }
 
-  /** True time before which the lease must not end. */
+  /** Simulation time before which the lease must not expire. */
   #deadlineMs({ askedMs, ttlSeconds }: Extended): number {
     return askedMs + (ttlSeconds * MS) / this.#rateMax;
   }

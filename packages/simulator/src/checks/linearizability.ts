@@ -160,7 +160,7 @@ class Search {
     return advanced === known ? configuration : { ...configuration, known: advanced };
   }
 
-  /** Returns the successor configurations. Each applies one step of known outcome, preceded by any unknown steps that it needs. */
+  /** Returns the next search states. Each applies one step of known outcome, after any steps of unknown outcome that it depends on. */
   #continuations(current: Configuration): readonly Configuration[] {
     const next: Configuration[] = [];
     for (const position of this.#known) {
@@ -300,7 +300,7 @@ function knownStep(operation: Operation, numberOf: (value: string | null) => num
   return { operation, isKnown: true, finds, findsNot, leaves, alike: undefined };
 }
 
-/** Returns a function that gives the time until which an unknown step is needed: the end of the last step that may have read its value. */
+/** Returns a function that computes how long a step of unknown outcome stays relevant: until its last possible reader ends. */
 function neededUntil(steps: readonly Step[]): (step: Step) => number {
   let anyMs = Number.NEGATIVE_INFINITY;
   const byValue = new Map<number, number>();

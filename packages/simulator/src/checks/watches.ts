@@ -97,7 +97,7 @@ export class WatchRecord {
         place += 1;
         return;
       }
-      // Compaction at a revision keeps only the last change that the revision made to a key.
+      // If one revision changed a key several times, compacting at that revision keeps only the last change.
       const isSuperseded = expected.some(
         (other, j) => j > i && other.key === event.key && other.revision === event.revision,
       );

@@ -1,6 +1,6 @@
 /**
- * One member's process, across restarts. It drives a Raft core (see the README of @quorate/raft), keeps on disk what was
- * written before a crash, and applies committed entries to the user's machine.
+ * One member's process, across restarts. It drives a Raft core (see the README of @quorate/raft) and applies committed entries to the
+ * user's state machine. Completed disk writes survive a crash.
  *
  *   turn    takes one Ready: sends its messages, starts its write, queues its committed entries
  *   write   completes the oldest disk write and sends the messages that were waiting for it
@@ -16,7 +16,7 @@ import type { MachineScenario } from './machine-scenario.js';
 
 export type Answer =
   | { readonly kind: 'response'; readonly response: Uint8Array }
-  /** The command was not executed. `leader` is the leader known to this member. */
+  /** The command was not executed. The `leader` field names the member that this one believes to be the leader. */
   | { readonly kind: 'refused'; readonly leader: MemberId };
 
 interface Pending {

@@ -22,7 +22,7 @@ export interface Call {
   readonly invokedMs: number;
   /** Virtual time in milliseconds; infinite until the call has ended. */
   endedMs: number;
-  /** `ok`: answered. `rejected`: not carried out. `unknown`: carried out at any time after `invokedMs`, or never. */
+  /** `ok` means answered, and `rejected` means not executed. An `unknown` call may execute at any time after `invokedMs`, or never. */
   outcome: OperationOutcome | 'pending';
   /** Set only if the outcome is `ok`. */
   response: Uint8Array | undefined;
@@ -43,6 +43,6 @@ export interface MachineUnderTest<M extends Machine = Machine> {
   machine(): M;
   /** Returns the client's next command. Reads are commands too. */
   workload(caller: Caller): Uint8Array;
-  /** Verifies a run's calls (ordered by start time) and final state, and throws if they are wrong. `machine` is not used afterwards. */
+  /** Verifies a run's calls (ordered by start time) and final state, and throws if they are wrong. The check may modify `machine`. */
   check?(calls: readonly Call[], machine: M): void;
 }

@@ -58,7 +58,7 @@ export class Connection
   readonly #random: Stream;
   readonly #owner: ConnectionOwner;
   #member: Member | undefined;
-  /** The member that has answered the last read. */
+  /** The member that answered the last read. */
   #read: Replica | undefined;
 
   constructor(world: World, random: Stream, owner: ConnectionOwner) {

@@ -25,7 +25,7 @@ export interface Setting {
   readonly fail: (error: unknown) => void;
   /** Whether fault injection has ended and the program should finish. */
   readonly isOver: boolean;
-  /** Whether all clocks run at nearly the same speed. If they do not, only fencing protects against former lock holders. */
+  /** Whether all clocks run at nearly the same speed. If they do not, only fencing stops a former lock holder from writing. */
   readonly areClocksRight: boolean;
 }
 
@@ -39,9 +39,9 @@ export interface Crew {
   judge?(state: StoreState): void;
 }
 
-/** Maximum relative clock drift at which a holder still notices the expiry of its lease in time. */
+/** Maximum relative clock drift at which a lock holder still notices in time that its lease has expired. */
 export const RIGHT_CLOCK = 0.004;
-/** Mean milliseconds between two faults of processes. */
+/** Mean milliseconds between faults injected into client processes. */
 const FAULT_MS = 3_000;
 const PAUSE_MS_MAX = 8_000;
 const KILL_CHANCE = 0.3;

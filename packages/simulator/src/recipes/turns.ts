@@ -109,7 +109,7 @@ function unlessAlone(error: unknown): undefined {
 /** Checks that no process passes the barrier before enough processes have arrived. */
 export function barrier(setting: Setting): Crew {
   const count = 3;
-  /** Processes that have come to each barrier. */
+  /** The processes that have arrived at each barrier. */
   const come: Set<string>[] = [];
   let round = 0;
   return {

@@ -1,6 +1,6 @@
 /**
- * A client of the simulated cluster. It sends one operation at a time to any member, on few keys, with unique values, and records what it
- * asked, when, and the answer.
+ * A simulated client. It sends one operation at a time to any member, using a few keys and unique values, and records each request with
+ * its timing and response.
  */
 import { type Command, encodeCommand, type KeyValue, type Response, rangeOf } from '@quorate/replica/internal';
 import { describeOperation, type Operation, type OperationKind } from '../checks/history.js';
@@ -16,11 +16,11 @@ import { TimeLimit } from './time-limit.js';
 /** Maximum one-way latency between client and member, in milliseconds. */
 const CALL_MS_MAX = 2;
 const SWITCH_CHANCE = 0.2;
-/** Number of revisions to choose from when a put also reads its key in the past. The highest is the last known revision plus 3. */
+/** Number of revisions that a put's historical read can choose from. The range ends 3 revisions after the last known one. */
 const LOOK_BACK = 9;
 /** Probability that a client picks a member that considers itself the leader, even if it has been deposed. */
 const LEADER_CHANCE = 0.4;
-/** Probability that a client (except the first) only reads. Writers block on an isolated leader, so they would miss its stale reads. */
+/** Probability that a client other than the first is read-only. Writers block on an isolated leader and would miss its stale reads. */
 const READER_CHANCE = 0.4;
 
 export class Client {
@@ -38,7 +38,7 @@ export class Client {
   readonly #limit: TimeLimit;
   /** Highest revision seen in a response. */
   #revision = 0;
-  /** Revision at which the current put also reads its key, or 0 for a plain put. */
+  /** The revision for the historical read that accompanies the current put, or 0 for a plain put. */
   #lookBack = 0;
   /** Last known value of each key. Swaps that expect this value often succeed. */
   readonly #known = new Map<string, string | null>();

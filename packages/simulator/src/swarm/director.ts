@@ -1,4 +1,4 @@
-/** Repeats the scenario's plan until the storm ends. */
+/** Repeats the scenario's fault plan until fault injection ends. */
 import type { World } from '../world/world.js';
 import type { Cuts } from './cuts.js';
 import type { Membership } from './membership.js';

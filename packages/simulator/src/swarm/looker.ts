@@ -24,7 +24,7 @@ export class Looker {
     this.#random = random;
   }
 
-  /** Randomly reads `key` and compacts. `revision` is the highest revision that the client has seen. */
+  /** May read `key` and may request a compaction, each at random. `revision` is the highest revision that the client has seen. */
   act(member: Member, key: string, revision: number): void {
     const { looks, compactions } = this.#world.scenario;
     if (this.#random.chance(looks)) this.#look(member, key);
@@ -43,7 +43,7 @@ export class Looker {
     this.#past.view(name, key, at, store, store.range(rangeOf(key, undefined, { revision: at })));
   }
 
-  /** The outcome does not matter: compaction changes only which past revisions can be read. */
+  /** Requests a compaction and ignores the outcome, which only affects which past revisions can be read. */
   #compact(member: Member, revision: number): void {
     const { platform } = this.#world;
     member.execute(encodeCommand(platform, { operation: { kind: 'compact', revision }, limits: undefined }), () => {});

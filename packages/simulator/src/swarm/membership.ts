@@ -110,14 +110,14 @@ export class Membership {
     this.#propose(leader, { changes, transition: 'auto', context: NO_CONTEXT });
   }
 
-  /** After the storm: leaves joint configurations and promotes every learner. */
+  /** Leaves any joint configuration and promotes every learner. Called after fault injection ends. */
   finishChanges(): void {
     const { schedule, scenario, leader, config } = this.#world;
     if (leader !== undefined && config !== undefined) {
       this.#leaveJoint(leader, config);
       if (config.learners.length > 0) this.promote(leader);
     }
-    // Retry at random intervals to avoid lockstep with the leader's quorum check, right after which every member counts as inactive.
+    // Retry at random intervals. A fixed interval could always land just after the leader's quorum check, when all members look inactive.
     const electionMs = scenario.electionTicks * scenario.tickMs;
     schedule.after(this.#random.between(electionMs / 2, 2 * electionMs), () => this.finishChanges());
   }
@@ -137,7 +137,7 @@ export class Membership {
     this.#world.log.note('fault', leader.name, `proposes ${steps.join(', ')} (${change.transition}) at ${index}`);
   }
 
-  /** Promotes only learners that are up and have caught up, as the admin call does. One more absent voter could cost the quorum. */
+  /** Draws random promotions and demotions. Promotes only running, caught-up learners, because an absent voter could cost the quorum. */
   #drawChanges(leader: Member, { voters, learners }: ConfigState): readonly SingleChange[] {
     const demoted = [...voters];
     const count = voters.length < VOTERS_MIN ? 0 : this.#random.integer(voters.length < VOTERS_MANY ? 2 : 3);

@@ -295,8 +295,8 @@ function* retiringLeader(stage: Stage): Plan {
 }
 
 /**
- * A member loses its disk just after the record of its start commits, and the others restart. They have not persisted that commit index,
- * which is written only with the next entry. If the wiped member was a founder, it must not bootstrap itself again.
+ * A member loses its disk just after the entry recording its first start commits. The others restart before they persist that commit
+ * index. The wiped member must not bootstrap the cluster again.
  */
 function* forgottenFounder(stage: Stage): Plan {
   stage.quiet();

@@ -1,6 +1,6 @@
 /**
- * Members start with release 0.1.0. They are upgraded one after the other, twice: to the present release, and to a future one. Some
- * return to the former release, which is allowed until every member has been upgraded.
+ * Fault plan: members start on release 0.1.0 and are upgraded one at a time, first to the current release and then to a future one. Some
+ * are rolled back, which is allowed until every member has been upgraded.
  */
 import { require } from '../checks/violation.js';
 import { NEWEST_RELEASE } from '../world/releases.js';

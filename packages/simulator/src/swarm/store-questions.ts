@@ -16,7 +16,7 @@ import type { Stream } from '../world/random.js';
 /** Key prefix reserved for StoreClients. */
 const KEYS = 'e';
 const KEYS_END = 'f';
-/** Maximum distance of a read's revision before and after the last known revision. */
+/** How many revisions a read may go back from the last known revision, and how many it may go ahead. */
 const REVISIONS_BACK = 12;
 const REVISIONS_AHEAD = 2;
 const OPERATIONS_MAX = 3;
@@ -82,7 +82,7 @@ export class QuestionDrawer {
     return putOf(key, value, { lease, returnPrevious });
   }
 
-  /** Returns a put whose value the store computes, or that has a time to live, or both. */
+  /** Returns a put with a server-computed value (increment, append or merge), a TTL, or both. */
   #update(key: Key): Operation {
     const random = this.#random;
     const [computation, text] = random.pick([

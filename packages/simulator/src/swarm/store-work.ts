@@ -25,7 +25,7 @@ export class StoreWork {
     for (const session of this.#sessions) session.start();
   }
 
-  /** Stops the clients; watchers go on. */
+  /** Stops the clients. The watchers keep running. */
   stop(): void {
     for (const client of this.#clients) client.stop();
   }

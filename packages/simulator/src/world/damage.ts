@@ -78,7 +78,7 @@ function filesOf(disk: MemoryDisk, folder: string): readonly string[] {
   return disk.list(folder).map((name) => `${folder}/${name}`);
 }
 
-/** A segment that was prepared and not used yet contains only zeros. */
+/** Whether the log segment has been written to. A preallocated, unused segment contains only zeros. */
 function isBegun(disk: MemoryDisk, path: string): boolean {
   return disk.read(path, 0, 4).some((byte) => byte !== 0);
 }

@@ -1,5 +1,5 @@
 /**
- * Ways to bootstrap a cluster: one member founds it and the others join, or all listed members found it together. Members run the
+ * Ways to bootstrap a cluster: one member creates it and the others join, or all listed members create it together. Members run the
  * production boot code (boot.ts of @quorate/replica). This file simulates the operators and the status queries between members.
  */
 import type {
@@ -27,7 +27,7 @@ export interface FoundingWorld {
   readonly leader: Resident | undefined;
 }
 
-/** The first member founds the cluster if none exists yet. The others join. */
+/** Bootstrap strategy in which the first member creates the cluster, unless one already exists, and the others join. */
 export class LoneFounding implements Founding {
   readonly #world: FoundingWorld;
 
@@ -150,8 +150,8 @@ export class CommonFounding implements Founding {
 }
 
 /**
- * The first member founds the cluster alone, with ids derived from its initial member list. If restarted with an empty folder, it would
- * found a second cluster with the same ids [M6]. A careful operator adds it to the existing cluster instead.
+ * The first member creates the cluster alone, with ids derived from its initial member list. If restarted with an empty folder, it would
+ * create a second cluster with the same ids [M6]. A careful operator adds it to the existing cluster instead.
  */
 export class ListedFounding extends CommonFounding {
   readonly founder: Resident;

@@ -1,4 +1,4 @@
-/** Passes each disk operation and each completion of a member through a gate, where the member may crash or be paused. */
+/** Wraps a member's disk so that the simulation can crash or pause the member whenever an operation starts or completes. */
 import type { Disk, DiskDone } from '@quorate/replica/internal';
 
 export interface DiskGate {

@@ -1,4 +1,4 @@
-/** One life of a member: from the start of its process to its end. */
+/** The state of one member process, from start to exit. Each restart begins a new Life. */
 import type { MemberId } from '@quorate/raft';
 import type { Driver, MemoryEndpoint, Replica } from '@quorate/replica/internal';
 import type { Inbox } from './inbox.js';

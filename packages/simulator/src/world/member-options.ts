@@ -2,7 +2,7 @@
 import type { Identity, ReplicaOptions } from '@quorate/replica/internal';
 import type { Scenario } from './scenario.js';
 
-/** Short enough for history to expire within a run. */
+/** How long members keep old revisions. The value is short, so that history expires during a run. */
 const HISTORY_RETENTION_MS = 5_000;
 
 type Same =

@@ -85,7 +85,7 @@ export class Member implements Resident {
   #damage: Damage | undefined;
   /** The member refused its data folder, or stopped because it was in another cluster (#isStray). An operator replaces the folder. */
   refused = false;
-  /** True if the member formed a separate cluster, by bootstrapping again [M6] or by an operator's force. The checks ignore it. */
+  /** True if the member formed a separate cluster, by bootstrapping again [M6] or through `forceNewCluster`. Checks skip such a member. */
   #isStray = false;
   /** Whether the member starts with `forceNewCluster`, as a single-member cluster. */
   #isForced = false;
@@ -299,7 +299,7 @@ export class Member implements Resident {
     this.#ended(life);
   }
 
-  /** Like enter(), without a closure for each frame: most inputs are frames. */
+  /** Like enter(), but avoids allocating a closure for each network frame. Most inputs are frames. */
   #enterFrame(life: Life, from: MemberId, channel: Channel, frame: Uint8Array): void {
     if (life.isPaused) {
       const kept = frame.slice();
@@ -410,7 +410,7 @@ export class Member implements Resident {
       isForced: this.#isForced,
       halted: (error) => this.#halted(life, error),
       refuse: (error) => this.#refuse(error),
-      // A joining member is not in a separate cluster. The flag may still be set if the member crashed just before forming one.
+      // Clear #isStray, which may still be set if the member crashed just before it formed a separate cluster.
       joining: () => {
         this.#isStray = false;
       },

@@ -1,4 +1,4 @@
-/** Interfaces between the world and its members: what a member asks of the world, and what the world sees of a member. */
+/** Interfaces between the simulation (World) and its members, one for each direction. */
 import type {
   AddRequest,
   AdminAnswer,
@@ -24,7 +24,7 @@ import type { Tamper } from './tamper.js';
 /** `torn` is a power loss in which only a prefix of the unsynced writes reaches the disk. */
 export type CrashKind = 'power' | 'kill' | 'torn';
 
-/** A member as the world sees it. */
+/** The parts of a member that the simulation uses. */
 export interface Resident {
   readonly name: string;
   readonly address: string;
@@ -44,7 +44,7 @@ export type Consultation = Extract<WaitingStep, { readonly kind: 'consult' }>;
 export interface Founding {
   /** Whether the initial cluster list fixes this member's id and address. */
   lists(member: Resident): boolean;
-  /** Returns how a member with an empty data folder should start. `isAgain` is true if it founds a cluster that already exists. */
+  /** Returns how a member with an empty data folder should start. `isAgain` is true if it will bootstrap a cluster that already exists. */
   begin(member: Resident): { readonly beginning: Beginning; readonly isAgain?: boolean };
   /** Whether this member may create the cluster instead of joining. Always false if a cluster already exists. */
   mayFound(member: Resident): boolean;
@@ -54,7 +54,7 @@ export interface Founding {
   leave(life: Life): void;
 }
 
-/** The world as a member sees it. */
+/** The parts of the simulation that a member uses. */
 export interface Surroundings {
   readonly scenario: Scenario;
   readonly tamper: Tamper;
@@ -74,7 +74,8 @@ export interface Surroundings {
   belongs(member: Resident, clusterId: number): void;
   ended(member: Resident): void;
   /**
-   * Returns the peer addresses reported by the members in `reached` and by one extra member, as if an operator had supplied its address.
+   * Returns the peer addresses known to the members in `reached`. Also asks one extra member, as if an operator had pointed to that
+   * member.
    */
   addressesFor(asking: Resident, reached: readonly PeerAddress[]): readonly PeerAddress[];
   /** Sends a join request to one member, or to two at once. `done` gets undefined on a timeout or refusal. */

@@ -126,8 +126,8 @@ const PLAN_CHANCE = 0.5;
 export interface Scenario {
   readonly members: number;
   /**
-   * How the cluster is created. `alone`: one member founds it and the others join. `listed`: like `alone`, but ids are derived from the
-   * initial member list. `together`: all members found it jointly. `restored`: it is restored from a backup.
+   * How the cluster is created. `alone`: one member creates it and the others join. `listed`: like `alone`, but ids are derived from the
+   * initial member list. `together`: all members create it jointly. `restored`: it is restored from a backup.
    */
   readonly founding: 'alone' | 'listed' | 'together' | 'restored';
   readonly stormMs: number;
@@ -201,9 +201,9 @@ export interface Scenario {
 export const STORE_ASKS = ['put', 'delete', 'txn', 'range', 'lease', 'compact'] as const;
 export type StoreAsk = (typeof STORE_ASKS)[number];
 
-/** Share of runs whose members found the cluster together. */
+/** Share of runs in which all members bootstrap the cluster together. */
 const TOGETHER_CHANCE = 0.25;
-/** Share of jointly founded runs that follow the plan `forgotten-founder`. */
+/** Share of jointly bootstrapped runs that follow the plan `forgotten-founder`. */
 const FORGOTTEN_CHANCE = 0.15;
 /** Share of single-founder runs that follow the plan `forgetful-founder`. */
 const FORGETFUL_CHANCE = 0.04;
@@ -343,7 +343,7 @@ export function drawChanceScenario(random: Stream): Scenario {
 /** Adds clients that exercise the full store API. Only some runs have them, as they are slow and can mask single-key failures. */
 function withStoreWork(random: Stream, scenario: Scenario): Scenario {
   const electionMs = scenario.electionTicks * scenario.tickMs;
-  // Shorter runs would end before their leases do.
+  // Use leases only with long election timeouts. Otherwise the run would end before any lease expires.
   const hasLeases = electionMs >= LEASE_ELECTION_MS_MIN && random.chance(0.6);
   return {
     ...scenario,

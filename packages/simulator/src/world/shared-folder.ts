@@ -1,6 +1,6 @@
 /**
- * A data folder shared by several machines, so no kernel can tell whether its owner is alive. The owning process periodically renews a
- * claim. Another process may take over the folder once the claim has gone unrenewed for long enough.
+ * A data folder shared by several machines, so no kernel can tell whether the folder's owner is alive. The owner periodically renews a
+ * claim, which acts as a lease. Another process may take over the folder if the renewals stop for long enough.
  */
 import {
   DiskError,
@@ -15,7 +15,7 @@ import type { Schedule } from './schedule.js';
 
 /** Election timeouts without a renewal after which the folder may be taken. */
 const STILL_ELECTIONS = 3;
-/** Number of times the claim is polled within STILL_ELECTIONS election timeouts. */
+/** Number of times a waiting process checks whether the folder's owner is still alive, within STILL_ELECTIONS election timeouts. */
 const LOOKS = 40;
 
 export interface FolderUser {
@@ -69,7 +69,7 @@ export class SharedFolder {
   }
 }
 
-/** In-memory claims on the folder. Each claim's renewal counter serves as its heartbeat. */
+/** Tracks in memory which processes claim to own the folder. Each claim has a renewal counter that serves as a heartbeat. */
 class Claims implements ForeignClaims {
   readonly #renewals = new Map<string, number>();
   readonly #taken = new Map<string, number>();

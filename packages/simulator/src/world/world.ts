@@ -1,4 +1,4 @@
-/** The world of the members: one clock, one network, one event log, and the checks that see the whole cluster. */
+/** The environment that all simulated members share: the clock, the network, the event log and the cluster-wide checks. */
 import { type ConfigState, describeMessage } from '@quorate/raft';
 import {
   type AddRequest,
@@ -244,7 +244,7 @@ export class World implements Surroundings {
     return leader;
   }
 
-  /** The configuration of the member that has applied most entries. */
+  /** The configuration of the member with the highest applied index. */
   get config(): ConfigState | undefined {
     let latest: { readonly index: number; readonly config: ConfigState } | undefined;
     for (const { replica } of this.members) {
