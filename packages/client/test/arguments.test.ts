@@ -1,4 +1,4 @@
-/** Wrong arguments do no harm: they are refused before anything is sent. Right ones are copied. */
+/** The client rejects invalid arguments before it sends anything, and copies valid ones. */
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, describe, test } from 'node:test';
 import { inspect } from 'node:util';
@@ -6,12 +6,12 @@ import { SERVICES } from '@quorate/proto';
 import { Client, op, when } from '../src/index.js';
 import { answeringServer, type FakeServer } from './fake-server.js';
 
-/** As programs without types call it. */
+/** An API object as plain JavaScript sees it: every method accepts any arguments. */
 type Loose = Readonly<Record<string, (...values: readonly unknown[]) => unknown>>;
 
 type Message = Readonly<Record<string, unknown>>;
 
-/** Returns the object and every object in it. */
+/** Returns `value` and all objects nested in it. */
 function objectsIn(value: unknown): Message[] {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return [];
   const within = Object.values(value).flatMap(objectsIn);
@@ -22,7 +22,7 @@ function hexOf(bytes: unknown): string {
   return Buffer.from(bytes as Uint8Array).toString('hex');
 }
 
-/** Runs it to its end: an iterable is read, too. */
+/** Runs `work` to completion. If the result is an iterable, consumes it too. */
 async function run(work: () => unknown): Promise<unknown> {
   const result = work();
   if (typeof result === 'object' && result !== null && Symbol.asyncIterator in result) {
@@ -274,12 +274,12 @@ describe('arguments', () => {
   });
 });
 
-/** Wrong wherever it stands. */
+/** Values that are invalid as any argument. */
 const WRONG: readonly unknown[] = [Symbol('s'), Number.NaN, null, () => 1, [[]], { nonsense: 1 }];
 
 type Functions = Readonly<Record<string, readonly unknown[]>>;
 
-/** Arguments that every public function takes, options included. */
+/** Returns valid arguments, including options, for each public function. */
 function publicFunctions(): Readonly<Record<string, Functions>> {
   const { Range } = SERVICES['etcdserverpb.KV'];
   const id = 5n;
@@ -325,7 +325,7 @@ function publicFunctions(): Readonly<Record<string, Functions>> {
       put: ['a', 'b', {}],
       increment: ['a', 1],
       append: ['a', 'b'],
-      // Every JSON value is a right patch.
+      // The patch is left out, because any JSON value is a valid patch.
       merge: ['a'],
       delete: ['a', {}],
       txn: [[], [], []],

@@ -1,4 +1,4 @@
-/** A clock that stands still until a test lets time pass: `performance.now()`, and the timers that begin after it was made. */
+/** A fake clock that advances only when a test says so. It controls `performance.now()` and all timers created after the clock. */
 import type { TestContext } from 'node:test';
 
 const STEP_MS = 10;
@@ -7,7 +7,7 @@ export class TestClock {
   readonly #mock: TestContext['mock'];
   #nowMs = STEP_MS;
 
-  /** The clock ends with the test. */
+  /** The real clock is restored when the test ends. */
   constructor({ mock }: Pick<TestContext, 'mock'>) {
     this.#mock = mock;
     mock.method(performance, 'now', () => this.#nowMs);

@@ -110,7 +110,7 @@ describe('a repeated call', () => {
     }
     assert.throws(() => new Client({ endpoints: ['a:1'], callTimeoutMs: 0 }), { outcome: 'invalid' });
     const endpoints = ['a:1'];
-    // As callers without types may give them.
+    // Invalid values that a JavaScript caller could pass.
     const wrong: readonly (readonly [string, unknown])[] = [
       ['endpoints is missing; allowed: a list of host:port', undefined],
       ['Client takes an object of options, not null', null],
@@ -151,14 +151,14 @@ describe('etcd as it can be set up', { skip: skipOf('etcd') }, () => {
     const servers = await startServers('etcd');
     const { endpoints } = servers;
     const client = new Client({ endpoints, auth: { user: 'root', password: 'secret' } });
-    // Without authentication yet: no token is wanted.
+    // Authentication is still disabled, so this put needs no token.
     await client.kv.put('a', '0');
     await client.call(auth.UserAdd, { name: 'root', password: 'secret' });
     await client.call(auth.RoleAdd, { name: 'root' });
     await client.call(auth.UserGrantRole, { user: 'root', role: 'root' });
     await client.call(auth.AuthEnable, {});
     await client.kv.put('a', '1');
-    // Changes what tokens are worth.
+    // Adding a user makes the existing tokens outdated.
     await client.call(auth.UserAdd, { name: 'other', password: 'x' });
     await client.kv.put('a', '2');
     const wrong = new Client({ endpoints, auth: { user: 'root', password: 'wrong' } });

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { ClientError } from '../src/index.js';
 
-/** The error that the work rejects with. */
+/** Returns the error with which `work` rejects. */
 export async function failure(work: Promise<unknown>): Promise<ClientError> {
   try {
     await work;

@@ -1,4 +1,7 @@
-/** A server that answers everything with an empty message, also while the test's own process is busy. Appends a byte to a file for each answer. */
+/**
+ * A fake server in a separate process, so that it responds even while the test's process is busy.
+ * It answers every request with an empty message, and appends one byte to a file per response.
+ */
 import { appendFileSync } from 'node:fs';
 import { fakeServer, succeed } from './fake-server.js';
 

@@ -50,7 +50,7 @@ function begin(stream: ServerHttp2Stream): void {
   stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }));
 }
 
-/** Gives the answer to a message of a method, such as `Range`, now or later; undefined: none. */
+/** Returns the response, or a promise of it, for a request to a method such as `Range`. Undefined means no response. */
 export type Answer = (method: string, request: unknown) => unknown;
 
 /** A server that speaks gRPC: it decodes every message and sends the answer that `answer` gives. */

@@ -5,7 +5,7 @@ const client = new Client({ endpoints: process.argv.slice(2) });
 const { signal } = await client.leases.grant(1);
 await client.kv.put('holder', 'early', { signal });
 await new Promise((resolve) => process.send?.('holding', resolve));
-// The timer is due when the process goes on, like the end of the lease.
+// By the time this process resumes, the timer is due and the lease has expired.
 const late = new Promise<string>((resolve) => {
   setTimeout(() => {
     const written = client.kv.put('holder', 'late', { signal });

@@ -1,4 +1,4 @@
-/** How long a client relies on its leases: never longer than the server does. Its signals report the end at once. */
+/** A client never considers a lease valid for longer than the server does. The lease's signal aborts as soon as the lease ends. */
 import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,7 +13,7 @@ import { failure } from './failure.js';
 import { answeringServer, type FakeServer } from './fake-server.js';
 
 const TTL_MS = 1_000;
-/** Time between two checks of a client for renewals that are due. */
+/** Interval at which a client checks whether any lease needs renewal. */
 const TICK_MS = 100;
 
 describe('the terms of leases', () => {
@@ -53,7 +53,7 @@ describe('the terms of leases', () => {
     await server.stop();
   });
 
-  /** Lets time pass in steps. After each step every client reads a key: answers to renewals arrive before that answer. */
+  /** Advances the clock in steps. After each step every client reads a key, which ensures that its renewal responses have arrived. */
   async function live(clock: TestClock, ms: number, clients: readonly Client[] = [client]): Promise<void> {
     for (let leftMs = ms; leftMs > 0; leftMs -= TICK_MS) {
       clock.pass(TICK_MS);
@@ -61,7 +61,7 @@ describe('the terms of leases', () => {
     }
   }
 
-  /** Lets the client pause before it connects again. */
+  /** Advances the clock through the client's backoff until it has reconnected. */
   async function reconnected(clock: TestClock): Promise<void> {
     let isAnswered = false;
     void client.kv.get('a').then(() => (isAnswered = true));
@@ -76,7 +76,7 @@ describe('the terms of leases', () => {
     for (let turns = 0; turns < 40; turns += 8) {
       const { signal } = await client.leases.grant(1);
       const late = failure(client.kv.put('a', 'late', { signal }));
-      // After some of these turns, the request is in the connection's buffer and waits for the end of the event loop's turn.
+      // Vary the number of microtasks, so that in some runs the request is already buffered but not yet written to the socket.
       for (let turn = 0; turn < turns; turn += 1) await Promise.resolve();
       clock.stall(TTL_MS);
       assert.equal(signal.aborted, true);
@@ -148,8 +148,8 @@ describe('the terms of leases', () => {
     while (!firsts.every(({ id }) => renewals.includes(id))) await live(clock, TICK_MS, clients);
     const seconds: Lease[] = [];
     for (const [turns, one] of clients.entries()) {
-      // The first lease is forgotten this number of turns after the answer for the second one has come, while the client still makes a
-      // lease of it.
+      // Stop renewing the first lease `turns` microtasks after the second grant's response arrives.
+      // This races with the client's setup of the second lease.
       onGranted = () => {
         void (async () => {
           for (let turn = 0; turn < turns; turn += 1) await Promise.resolve();

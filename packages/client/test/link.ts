@@ -7,13 +7,13 @@ const STEP_MS = 10;
 export class Link {
   /** `host:port` to connect to. */
   readonly endpoint: string;
-  /** Whether all data waits here. Neither side notices anything. */
+  /** While true, the proxy holds back all data without notifying either side. */
   isSilent = false;
   /** Limit for each direction of each connection. */
   bytesPerSecond: number = Infinity;
   /** Milliseconds by which all data is delayed. */
   delayMs = 0;
-  /** All data of both directions. Undefined: the link does not keep it. */
+  /** Data recorded in both directions; undefined if recording is off. */
   kept: Buffer[] | undefined;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
@@ -32,7 +32,7 @@ export class Link {
         from.on('error', () => undefined);
         from.once('close', () => {
           this.#sockets.delete(from);
-          // A silent link does not pass on the end either.
+          // A silent link also hides that the connection was closed.
           if (!this.isSilent) to.destroy();
         });
         this.#carry(from, to);
@@ -70,7 +70,7 @@ export class Link {
     from.on('data', (chunk) => {
       this.kept?.push(chunk);
       waiting.push({ chunk, dueMs: performance.now() + this.delayMs });
-      // One chunk at a time: more stays in the buffers of the system, as on a real line.
+      // Read one chunk at a time. The rest waits in the kernel's buffers, as on a real slow network.
       if (Number.isFinite(this.bytesPerSecond)) from.pause();
     });
     const timer = setInterval(() => {

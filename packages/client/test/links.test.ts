@@ -14,7 +14,7 @@ import { failure } from './failure.js';
 import { answeringServer, fakeServer, refuse } from './fake-server.js';
 import { Link } from './link.js';
 
-/** Blocks this process for that time, and until the condition is true. */
+/** Blocks this process for at least `durationMs`, and then until the condition is true. */
 function busy(durationMs: number, condition = (): boolean => true): void {
   const endMs = performance.now() + durationMs;
   while (performance.now() < endMs || !condition());
@@ -43,7 +43,7 @@ describe('connections', () => {
     const rejected: string[] = [];
     for (let round = 0; round < 60; round += 1) {
       const client = new Client({ endpoints: [link.endpoint] });
-      // With a lease, all data passes the gate before the socket.
+      // Cover both write paths: a client with a lease holds its data back for a last check before writing to the socket.
       if (round % 4 > 0) await client.leases.grant(100, { keepAlive: false });
       await client.kv.get('a');
       const stop = new AbortController();
@@ -53,7 +53,7 @@ describe('connections', () => {
           if (error.outcome === 'rejected') rejected.push(end);
         });
       });
-      // The writes end at any moment between their calls and the first write to the socket.
+      // Vary the moment of cancellation, from right after the calls to the first socket write.
       for (let turn = 0; turn < round; turn += 1) await Promise.resolve();
       if (round % 2 === 0) stop.abort();
       else void client.close();
@@ -90,7 +90,7 @@ describe('connections', () => {
     assert.equal(await first, undefined);
     busy(0, () => statSync(answers).size > 0);
     const { size } = statSync(answers);
-    // When the program continues, the time for the call is over, but the answer has arrived on the open connection.
+    // When the process resumes, the call's deadline has passed, but the response is already waiting on the socket.
     const second = client.kv.put('a', 'b', { deadlineMs: 100 });
     await new Promise(setImmediate);
     busy(200, () => statSync(answers).size > size);

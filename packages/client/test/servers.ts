@@ -10,7 +10,7 @@ const COMMANDS: Readonly<Record<Kind, readonly string[]>> = {
   quorate: QUORATE_ETCD,
 };
 
-/** For node:test's `skip`: why tests cannot run here. Where CI is set they run nevertheless, and fail. */
+/** Returns node:test's `skip` option: the reason why this server is unavailable. In CI nothing is skipped, so the tests fail instead. */
 export function skipOf(kind: Kind): string | false {
   return kind === 'etcd' && skipWithoutEtcd();
 }

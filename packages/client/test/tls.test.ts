@@ -1,4 +1,4 @@
-/** Certificates of a client, which it reads again for each connection. */
+/** The client rereads its certificates for each new connection. */
 import assert from 'node:assert/strict';
 import { createSecureServer } from 'node:http2';
 import type { AddressInfo } from 'node:net';
@@ -39,7 +39,7 @@ test('a client uses new certificates without a restart, and the last ones while 
   assert.throws(() => new Client({ endpoints: [endpoint], tls: { caFile: `${ca.caFile}.none` } }), /tls: ENOENT/);
 });
 
-/** Rejects with the reason why there is no connection. */
+/** Tries to connect, and rejects with the cause if that fails. */
 async function dial(endpoint: string, tls: TlsOptions): Promise<void> {
   const { origins, security, settings } = configOf({ endpoints: [endpoint], tls });
   const leaseClock = { hasLeases: false, endExpired: () => 0 };

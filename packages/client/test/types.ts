@@ -62,7 +62,7 @@ export async function doesNotCompile(client: Client, user: User): Promise<void> 
   await kv.deleteRange({ prefix: user.prefix });
   // @ts-expect-error it may be undefined
   await kv.deleteRange({ key: user.id });
-  // @ts-expect-error without an end everything from there on would go
+  // @ts-expect-error an undefined end would delete every key from 'a' on
   await kv.deleteRange({ from: 'a', to: user.id });
   // @ts-expect-error two selections
   await kv.deleteRange({ key: 'a', prefix: 'b' });
@@ -82,7 +82,7 @@ export async function doesNotCompile(client: Client, user: User): Promise<void> 
   client.watch({ key: user.id });
   // @ts-expect-error it may be undefined
   op.range({ prefix: user.prefix });
-  // @ts-expect-error a number is no key
+  // @ts-expect-error a number is not a key
   op.delete(5);
   // @ts-expect-error no key is named
   op.delete({});
@@ -92,7 +92,7 @@ export async function doesNotCompile(client: Client, user: User): Promise<void> 
   when.value({ prefix: user.prefix }, '=', 'a');
   // @ts-expect-error no such comparison
   when.value('a', '!==', 'x');
-  // @ts-expect-error a controller is no signal
+  // @ts-expect-error a controller is not a signal
   await kv.get('a', { signal: new AbortController() });
   // @ts-expect-error it may be undefined
   const selection: KeySelection = { prefix: user.prefix };

@@ -1,4 +1,4 @@
-/** Watches whose connection falls silent, whose tokens become invalid, and that end while they wait. */
+/** Tests watches when the connection goes silent, when the token becomes invalid, and when a waiting watch is closed. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -95,7 +95,7 @@ describe('watches and leases of users', { skip: skipOf('etcd') }, () => {
     const events = watch[Symbol.asyncIterator]();
     const first = events.next();
     await waitUntil(() => watch.nextRevision > 0, 'the watch stands');
-    // A restart forgets every token, and a change of users makes old ones useless.
+    // A restart invalidates all tokens, and so does any change to the users.
     await client.call(UserAdd, { name: 'other', password: 'x' });
     await servers.member(0).kill();
     servers.member(0).start();

@@ -97,7 +97,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       await other.leases.revoke(lease.id);
       await other.close();
       const lost = once(lease.signal, 'abort');
-      // Half of the lease's time passes: a renewal is due, and the lease cannot expire at the holder.
+      // Advance by half the TTL: enough to trigger a renewal, but not enough for the client to expire the lease itself.
       clock.pass(1_500);
       await lost;
       await holder.close();
@@ -114,7 +114,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
         for await (const event of watch) if (seen.push(event) === 60) return;
       })();
       await waitUntil(() => watch.nextRevision > 0, 'the watch stands');
-      // The client's stream is at the first endpoint that answered. Writers use the other ones, so that they can go on.
+      // The watch is connected to the first member, which will be killed. The writer uses the other members, so it can continue.
       const writer = new Client({ endpoints: servers.endpoints.slice(1), callTimeoutMs: CONDITION_TIMEOUT_MS });
       for (let index = 0; index < 60; index += 1) {
         if (index === 20) await servers.member(0).kill();
@@ -136,7 +136,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
   });
 }
 
-/** Repeats a put with an unknown outcome only if the key is missing: each value is written exactly once. */
+/** Writes a key exactly once. Retrying after an unknown outcome is safe, because create() writes only if the key is missing. */
 async function putSurely(client: Client, key: string, value: string): Promise<void> {
   await waitUntil(async () => {
     await client.kv.create(key, value, { deadlineMs: 2_000 });

@@ -1,4 +1,4 @@
-/** Hostile or broken clients: each of them ends without much cost, and no other client notices. */
+/** The server cuts off hostile or broken clients cheaply, without affecting other clients. */
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, it, mock } from 'node:test';
 import { gzipSync } from 'node:zlib';
@@ -205,13 +205,13 @@ describe('abuse', () => {
     const one = await client([4, 0x7fffffff]);
     one.send(windowUpdate(0, 0x7fff0000 - 65_535));
     one.socket.pause();
-    // Calls that are answered by a header block alone are not under flow control.
+    // Flow control does not limit responses that consist only of headers.
     const fail = message(`5|${'x'.repeat(3000)}`);
     for (let id = 1; id < 2 * 20_000; id += 2) {
       one.send(headers(id, requestFields('Fail')), data(id, fail));
       if (id % 500 === 1) await new Promise((resolve) => setImmediate(resolve));
     }
-    // The client is stuck in its own unread answers, and given up.
+    // The client never reads its responses, so the server eventually disconnects it.
     await until(() => {
       clock.pass(100);
       return server.grpc.stats().connections === 0;

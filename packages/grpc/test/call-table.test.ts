@@ -5,7 +5,7 @@ import type { ServerCall } from '../src/grpc/call.js';
 import { CallQueue } from '../src/http2/call-queue.js';
 import { CallTable } from '../src/http2/call-table.js';
 
-/** The fields of a call that the table and the queue read. */
+/** Returns a stub call with only the fields that the table and the queue need. */
 function callOf(id: number): ServerCall {
   return { id, isReady: false, readyPrevious: undefined, readyNext: undefined } as ServerCall;
 }
@@ -14,7 +14,7 @@ const streamId = fc.integer({ min: 0, max: 40 }).map((n) => 2 * n + 1);
 
 describe('the table of calls', () => {
   it('holds what a Map would hold, whichever calls begin and end', () => {
-    // Multiples of the table's size share a place.
+    // Provoke collisions: ids that differ by a multiple of the table size map to the same slot.
     const id = fc.oneof(
       streamId,
       streamId.map((n) => n * 16 + 1),

@@ -21,7 +21,7 @@ describe('flow control', () => {
   let server: EchoServer;
   let client: RawClient;
   beforeEach(async () => {
-    // Tests ask by pings whether all has been processed.
+    // Allow frequent pings, because the tests use them to wait until the server has processed everything.
     server = await startEchoServer({ pingIntervalMsMin: 1 });
   });
   afterEach(async () => {
@@ -34,7 +34,7 @@ describe('flow control', () => {
       .filter((one) => one.type === FrameType.data && one.streamId === streamId)
       .reduce((sum, one) => sum + one.payload.length, 0);
 
-  /** Everything sent so far has been processed, and its answers have come. */
+  /** Waits until the server has processed everything sent so far and its responses have arrived. */
   async function settled(): Promise<void> {
     const answered = client.frames.filter((one) => one.type === FrameType.ping).length;
     client.send(ping());
@@ -127,7 +127,7 @@ describe('flow control', () => {
     await until(() => server.open.length === 2);
     const head = Buffer.alloc(4);
     const rests = [Buffer.alloc(0), Buffer.from('rest'), Buffer.alloc(3000, 'r')];
-    // One waits for its window, the other does not.
+    // One stream is blocked by its flow-control window, and the other is not.
     for (const rest of rests) {
       for (const call of server.open) {
         head.write('head');
@@ -149,7 +149,7 @@ describe('flow control', () => {
     client = await RawClient.connect(server.port);
     const large = message(Buffer.alloc(1_500_000, 'm'));
     client.send(headers(1, requestFields('Sum')));
-    // A client that obeys: the stream's window is 256 KiB.
+    // This client respects flow control. The stream's window is 256 KiB.
     let allowed = 262_144;
     let sent = 0;
     while (sent < large.length) {

@@ -1,4 +1,4 @@
-/** A few seconds of the fuzzer, from a seed of its own each time; `FUZZ_SEED=n` begins where a failure was. */
+/** Runs the fuzzer for a few seconds with a new seed each time. Set `FUZZ_SEED=n` to reproduce a failure. */
 import { it } from 'node:test';
 import { Fuzzer } from './fuzz/fuzzer.js';
 import { recordTraffic } from './fuzz/recording.js';

@@ -1,4 +1,4 @@
-/** The life of connections: keep-alive, graceful and hard ends, TLS, bytes read before, coalesced writes. */
+/** Tests the connection lifecycle: keep-alive, graceful and forced shutdown, TLS, bytes read before the handover, and write coalescing. */
 import assert from 'node:assert/strict';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { afterEach, describe, it } from 'node:test';
@@ -36,7 +36,7 @@ describe("a connection's life", () => {
     const clock = new TestClock(t);
     server = await startEchoServer({ keepAliveIntervalMs: 1000, keepAliveTimeoutMs: 1000 });
     client = await RawClient.connect(server.port);
-    // The server has accepted the connection: only then does its clock matter.
+    // Wait until the server has accepted the connection. Advancing its clock earlier would have no effect.
     await client.next(FrameType.settings);
     const { grpc } = server;
     for (let count = 1; count <= 3; count++) {

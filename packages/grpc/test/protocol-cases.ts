@@ -19,7 +19,13 @@ import {
   windowUpdate,
 } from './support/raw-client.js';
 
-/** `ok`: a ping is answered; `call`: stream 1 comes to this; `stream`: stream 1 is reset so; `connection`: GOAWAY with this error. */
+/**
+ * The server's expected reaction:
+ * - `ok`: it still answers a ping
+ * - `call`: stream 1 ends with `outcome`
+ * - `stream`: it resets stream 1 with `error`
+ * - `connection`: it sends GOAWAY with `error`
+ */
 export type Expectation =
   | { readonly is: 'ok' }
   | { readonly is: 'call'; readonly outcome: string }
@@ -41,7 +47,7 @@ const without = (name: string): readonly (readonly [string, string])[] =>
 const ended = Flag.endHeaders | Flag.endStream;
 const padded = (payload: Uint8Array, padding: number): Buffer =>
   Buffer.concat([Buffer.of(padding), payload, bytes(padding)]);
-/** A request whose block is these bytes. */
+/** Builds a request with the given bytes as its header block. */
 const raw = (...values: readonly number[]): Buffer => frame(FrameType.headers, ended, 1, Uint8Array.from(values));
 const held = headers(1, requestFields('Hold'));
 

@@ -1,4 +1,4 @@
-/** The cases of protocol-cases.ts, each on a connection of its own, whole and in pieces. */
+/** Runs each case from protocol-cases.ts on a new connection, sending its bytes both at once and in pieces. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { CLIENT_PREFACE, FrameType } from '../src/common/protocol.js';
@@ -25,7 +25,7 @@ async function expect(client: RawClient, expected: Expectation): Promise<void> {
       break;
     case 'stream':
       assert.equal(await client.error(FrameType.resetStream, 1), expected.error);
-      // The connection goes on.
+      // The connection is still usable.
       client.send(unaryCall(101, 'still'));
       assert.equal(await client.outcome(101), '200 "still" 0');
       break;

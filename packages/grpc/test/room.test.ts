@@ -1,4 +1,4 @@
-/** Clients that read slowly or not at all: they wait, and are given up in the end. No other client notices. */
+/** Clients that read slowly or not at all are throttled and eventually dropped, without affecting other clients. */
 import assert from 'node:assert/strict';
 import { afterEach, describe, it } from 'node:test';
 import { FrameType } from '../src/common/protocol.js';
@@ -49,7 +49,7 @@ describe('room for answers', () => {
     const ids = Array.from({ length: 100 }, (_, index) => 2 * index + 1);
     client.send(...ids.map((id) => large(id, 60_000)));
     await until(() => server.grpc.stats().callsStarted === 100 && made() === 3);
-    // One goes out within the connection's window, two fill the queue.
+    // Three responses exist so far: one fits the connection's window and two fill the queue.
     client.send(unaryCall(1001, 'small'));
     await until(() => server.grpc.stats().callsStarted === 101);
     assert.equal(made(), 3);
@@ -115,7 +115,7 @@ describe('room for answers', () => {
     client.send(large(3, 200_000));
     const unread = '200 14 grpc: the client did not read the response';
     assert.equal(await client.outcome(3), unread);
-    // The stream's handler keeps what it has still to send.
+    // A server-streaming call whose message is left unread fails in the same way.
     client.send(unaryCall(5, '', 'Follow'));
     await until(() => server.open.length === 2);
     server.open[1]?.send(Buffer.alloc(1000));
@@ -165,7 +165,7 @@ describe('room for answers', () => {
     await start({ serverQueueBytesMax: 1_000_000 });
     const others: RawClient[] = [];
     for (let count = 0; count < 10; count++) others.push(await connect([4, WIDE]));
-    // Each has taken something just before, so that none stands still.
+    // Keep every client reading a little, so that the server does not consider any of them stalled.
     const reading = setInterval(() => {
       for (const client of others) client.send(windowUpdate(0, 10));
     }, 5);
@@ -197,7 +197,7 @@ describe('room for answers', () => {
       call.onDrain(goOn);
       goOn();
     }
-    // Bytes beyond the connection's window fill its queue, and no more.
+    // Data that exceeds the connection's window is queued, but only up to the queue's limit.
     assert.ok(server.grpc.stats().bytesWaiting < 200_000);
     client.send(windowUpdate(0, WIDE));
     const isWhole = (_: unknown, index: number): boolean => received(client, 2 * index + 1) === 20 * 2005;

@@ -124,7 +124,7 @@ describe('deadlines', () => {
     wheel.remove(removed);
     wheel.remove(removed);
     assert.equal(wheel.size, 5);
-    // The wheel's timer keeps no process alive.
+    // The timer wheel does not keep the process alive, so this interval has to.
     const alive = setInterval(() => undefined, 1000);
     await until(() => expired.length === 5);
     clearInterval(alive);

@@ -1,4 +1,4 @@
-/** Makes the generated sources again. Run it after a change of api/*.proto: `node packages/proto/dist/generator/main.js`. */
+/** Regenerates the sources. Run it after changing api/*.proto: `node packages/proto/dist/generator/main.js`. */
 import { writeFileSync } from 'node:fs';
 import { generatedFiles } from './files.js';
 

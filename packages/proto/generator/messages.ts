@@ -40,7 +40,7 @@ function kindOf(field: protobuf.Field): Kind {
   return kind;
 }
 
-/** An enumeration's type: `Permission.Type` is PermissionType, any other has its own name. */
+/** Returns an enum's TypeScript name. `Permission.Type` becomes PermissionType, and all other enums keep their names. */
 function enumType(values: protobuf.Enum): string {
   return values.name === 'Type' ? `${values.parent?.name}Type` : values.name;
 }
@@ -124,7 +124,7 @@ function fieldCode(field: protobuf.Field): FieldCode {
     },
     isPresent: (value) => {
       if (kind.zero === 'EMPTY_BYTES') return `${value} !== undefined && ${value}.length > 0`;
-      // NaN must reach the writer, which refuses it: without the field, the message would say 0.
+      // Pass NaN on to the writer, which rejects it. Omitting the field would silently turn NaN into 0.
       return kind.type === 'number' ? `${value} !== undefined && ${value} !== 0` : value;
     },
   };

@@ -22,7 +22,7 @@ function* within(namespace: protobuf.NamespaceBase): Generator<protobuf.Reflecti
 export function parseApi(): protobuf.Root {
   const root = new protobuf.Root();
   for (const file of readdirSync(API).toSorted()) {
-    // The options are read by their names alone.
+    // Skip the option definitions: the generator looks options up by name only.
     if (file === 'options.proto') continue;
     protobuf.parse(readFileSync(path.join(API, file), 'utf8'), root, { keepCase: true, alternateCommentMode: true });
   }

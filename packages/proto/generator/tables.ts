@@ -1,4 +1,4 @@
-/** Writes src/common/tables.generated.ts: the descriptors from which the JSON codecs and the client's checks of arguments are made. */
+/** Writes src/common/tables.generated.ts, whose descriptors drive the JSON codecs and the client's argument checks. */
 import type protobuf from 'protobufjs';
 import { fullName, type Schema } from './schema.js';
 

@@ -1,4 +1,4 @@
-/** Malformed bytes are refused with a ProtoError that has the reason, quickly and without much memory. */
+/** Decoders reject malformed bytes quickly and with little memory, and throw a ProtoError that gives the reason. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { spoilt } from '@quorate/replica/testing';
@@ -80,7 +80,7 @@ test('unknown fields of every wire type are ignored', () => {
   }
 });
 
-/** Returns a field with a length, of up to 16 KiB. */
+/** Encodes a length-delimited field of up to 16 KiB. */
 const field = (tag: number, inner: Uint8Array): Uint8Array => {
   const length = inner.length < 128 ? [inner.length] : [(inner.length & 127) | 128, inner.length >>> 7];
   return Uint8Array.of(tag, ...length, ...inner);
@@ -156,7 +156,7 @@ test('integers beyond 2^53 are rounded in numbers and exact in identifiers', () 
   assert.deepEqual(KeyValue.encode(KeyValue.decode(least)), least);
 });
 
-/** Reads the input. Only a ProtoError is a valid refusal. */
+/** Decodes the input. Any error other than a ProtoError fails the test. */
 function attempt(codec: Codec<unknown>, input: Uint8Array): void {
   try {
     codec.decode(input);

@@ -1,6 +1,6 @@
 /**
- * The tables have everything from etcd's own .proto files, of which the etcd3 package contains a copy. The copy is older, so the tables
- * may have more.
+ * Our tables must cover everything in etcd's own .proto files, as shipped in the etcd3 package. That copy is older, so our tables may
+ * contain more.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

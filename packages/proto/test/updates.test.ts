@@ -1,4 +1,4 @@
-/** The values that puts with a `change` compute. */
+/** Tests how a put with a `change` computes the new value. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';

@@ -68,7 +68,7 @@ function changeOf(text: string, transition: ConfigChange['transition'] = 'auto')
   return { changes: text === '' ? [] : changes(text), transition, context: new Uint8Array() };
 }
 
-/** Undefined if the change is refused. Any other error fails the test. */
+/** Returns the new configuration, or undefined if the change is refused. Any other error fails the test. */
 function attempt(step: () => ConfigState): ConfigState | undefined {
   try {
     return frozen(step());

@@ -49,11 +49,11 @@ function runFolder(name: string, createHarness: () => (testCase: DataDrivenCase)
 interface QuorumCase {
   readonly config: QuorumConfig;
   readonly joint: boolean;
-  /** Votes by id, as written in the file; none for silent voters. */
+  /** Each voter's value as written in the test file. Voters that have not responded are absent. */
   readonly said: ReadonlyMap<MemberId, string>;
 }
 
-/** Values in the order of the voters, first half first, without repetition. */
+/** Parses a quorum test case. The case lists one value per distinct voter, first for `cfg` and then for `cfgj`. */
 function readQuorumCase({ args, command, input }: DataDrivenCase): QuorumCase {
   assert.equal(input, '', 'quorum cases have no input');
   const valuesName = command === 'vote' ? 'votes' : 'idx';
@@ -74,7 +74,7 @@ function readQuorumCase({ args, command, input }: DataDrivenCase): QuorumCase {
   return { config, joint: args.has('cfgj'), said };
 }
 
-/** The indexes as bars whose length is the number of voters with a lower index. Silent voters have a question mark. */
+/** Draws a bar for each voter, with one x for every voter that has a lower index. A voter without an index gets a question mark. */
 function describeMatches(voters: readonly MemberId[], matches: ReadonlyMap<MemberId, number>): string {
   if (voters.length === 0) return '<empty majority quorum>';
   const width = voters.length;
@@ -101,7 +101,7 @@ function runCommitted(testCase: DataDrivenCase): string {
   assert.equal(committedIndex(swapped(config), matchOf), committed, 'the halves are alike');
   if (!joint) {
     assert.equal(committedIndex({ voters: config.voters, votersOutgoing: config.voters }, matchOf), committed);
-    // The result does not depend on lower voters, so lowering one further changes nothing.
+    // Voters below the commit index do not affect it, so lowering their index further must change nothing.
     for (const voter of config.voters.filter((member) => matchOf(member) < committed)) {
       assert.equal(
         committedIndex(config, (member) => (member === voter ? 0 : matchOf(member))),
@@ -158,7 +158,7 @@ function readChanges(input: string): SingleChange[] {
 class ConfigChangeHarness {
   #config = EMPTY_CONFIG;
   #progress = new Map<MemberId, Progress>();
-  /** Clock of that test: the number of commands so far. A new Progress starts at it. */
+  /** Number of commands so far, which etcd's test uses as the last log index. A new Progress starts at this index. */
   #lastIndex = 0;
 
   run(testCase: DataDrivenCase): string {

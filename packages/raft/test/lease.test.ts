@@ -19,7 +19,7 @@ function leaseHolder(): {
   const tick = (count: number, ...ids: MemberId[]): void => {
     for (let i = 0; i < count; i += 1) for (const id of ids) cluster.member(id).run((raft) => raft.tick());
   };
-  // Let promises from before the start expire.
+  // A member that has just started refuses to vote for one election timeout, so let that time pass.
   clock.ticks += ELECTION_TICKS;
   tick(ELECTION_TICKS, ...members);
   cluster.member(1).run((raft) => raft.campaign());
@@ -70,7 +70,7 @@ test('[C5] a follower whose ticks come all at once keeps its promise to the lead
   cluster.read(1, 2);
   cluster.settle();
   assert.equal(cluster.readsAnswered, 2);
-  // The promise has expired, and no message has renewed it.
+  // The promise not to vote for another member has expired, and no message has renewed it.
   clock.ticks += ELECTION_TICKS;
   tick(2 * ELECTION_TICKS, 3);
   cluster.settle();

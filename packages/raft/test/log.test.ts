@@ -6,7 +6,7 @@ import { EMPTY_CONFIG, type Entry } from '../src/index.js';
 import { RaftLog } from '../src/log.js';
 
 const DATA = new Uint8Array(1);
-/** Some of every 40 entries have data of these sizes, around the largest that are copied. */
+/** Unusual data sizes, keyed by entry number modulo 40. They test the size limit up to which the log copies data. */
 const ODD_SIZES: ReadonlyMap<number, number> = new Map([
   [3, 0],
   [7, 4096],
@@ -23,7 +23,7 @@ function logOf(terms: readonly number[], compacted = { index: 0, term: 0 }): Raf
   return new RaftLog(compacted, entriesFrom(compacted.index + 1, terms), compacted.index, 0);
 }
 
-/** Steps in the life of a follower's log. Their numbers are reduced to valid ones when a step runs. */
+/** Operations on a follower's log. Their random arguments are mapped to valid values when the step runs. */
 type Step =
   | { readonly kind: 'append'; readonly back: number; readonly count: number; readonly newTerm: boolean }
   | { readonly kind: 'commit' | 'apply' | 'compact' | 'restart'; readonly part: number }
@@ -68,7 +68,7 @@ class Model {
   /** All entries from index 1 on, including compacted ones. */
   entries: Entry[] = [];
   disk: Entry[] = [];
-  /** Writes in flight. Each replaces the disk's entries from its first one on, and after a snapshot the whole log. */
+  /** Writes in flight. Each overwrites the disk's log starting at its first entry; a write after a snapshot replaces the whole log. */
   writes: { readonly id: number; readonly entries: readonly Entry[] }[] = [];
   term = 1;
   commit = 0;
@@ -117,7 +117,7 @@ class Model {
   }
 
   #append(back: number, count: number, newTerm: boolean): void {
-    // A leader has the same committed entries, and keeps its own of this term.
+    // A leader never overwrites committed entries, or its own entries from the current term.
     const previousIndex = Math.max(this.commit, this.entries.length - back);
     if (newTerm) this.term += 1;
     const previousTerm = this.entries[previousIndex - 1]?.term ?? 0;
@@ -130,7 +130,7 @@ class Model {
     if (conflict >= 0) this.entries = [...this.entries.slice(0, previousIndex + conflict), ...entries.slice(conflict)];
   }
 
-  /** Usually a few bytes that no other entry has, sometimes many. */
+  /** Returns unique entry data: usually a few bytes, sometimes many. */
   #data(): Uint8Array {
     this.#made += 1;
     const data = new Uint8Array(ODD_SIZES.get(this.#made % 40) ?? 3 + (this.#made % 3)).fill(this.#made);
@@ -152,7 +152,7 @@ class Model {
     this.log.persisted(write.id);
   }
 
-  /** A snapshot from a little after the commit index arrives. */
+  /** Installs a snapshot that is slightly ahead of the commit index. */
   #reset(): void {
     this.term += 1;
     const { term, commit } = this;
@@ -178,7 +178,7 @@ class Model {
     this.writes = [];
     const compacted = { index: this.compacted, term: this.entries[this.compacted - 1]?.term ?? 0 };
     this.log = new RaftLog(compacted, this.entries.slice(this.compacted), this.applied, this.commit);
-    // All configuration entries but the last one were committed when the next one was made.
+    // A configuration change is proposed only after the previous one commits, so all but the last must be committed.
     const changes = this.entries.filter(({ type }) => type === 'config');
     this.commit = Math.max(this.commit, this.applied, changes.at(-2)?.index ?? 0);
   }
@@ -224,7 +224,7 @@ class Model {
     assert.ok(slice.length > 0 && (next === undefined || bytesOf(slice) + next.data.length > bytesMax));
   }
 
-  /** Entries that the log calls durable must be on the disk, and stay there whatever write finishes next. */
+  /** Checks that entries reported as durable are on the disk, and that no pending write can remove them. */
   #checkDurable(): void {
     const { log } = this;
     for (let index = 1; index <= log.persistedIndex; index++) {

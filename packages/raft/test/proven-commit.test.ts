@@ -21,7 +21,7 @@ function restart(entries: readonly Entry[], initial: InitialState = initialOf([1
   return new Raft(configOf(), { ...initial, entries });
 }
 
-/** The members that a campaign asks after all known committed entries are applied. */
+/** Applies all entries known to be committed, starts a campaign, and returns the members that are asked for a vote. */
 function asked(raft: Raft): readonly number[] {
   const { id, committedEntries } = raft.ready();
   for (const entry of committedEntries) {

@@ -217,7 +217,7 @@ test('a follower that answers always counts as active, also right after a check-
   for (let tick = 1; tick <= 3 * electionTicks; tick++) {
     raft.tick();
     drain(raft);
-    // Answers once per election timeout, at another time than the check.
+    // The follower responds once per election timeout, out of step with the leader's quorum check.
     if (tick % electionTicks === electionTicks - 2) {
       raft.step({ type: 'heartbeat-response', from: 2, to: 1, term: 2, readContext: 0 });
       drain(raft);
@@ -241,7 +241,7 @@ test('compact() keeps the entries after a snapshot in flight, also right after a
   acknowledge(raft.status().lastIndex, false);
   raft.compact(raft.appliedIndex);
   const pendingSnapshot = raft.appliedIndex;
-  // An empty log, which only a snapshot can help.
+  // The follower reports an empty log, so it needs a snapshot.
   acknowledge(1, true);
   const third = (): ProgressStatus | undefined => raft.status().progress.find(({ member }) => member === 3);
   assert.equal(third()?.state, 'snapshot');

@@ -18,7 +18,7 @@ const STEPS = 3_000;
 const MEMBERS_MAX = 7;
 const FIRST_SEED = 1;
 
-/** xorshift32, a small generator that is equal on all machines. */
+/** xorshift32, a small random generator that gives the same numbers on all machines. */
 class Random {
   #state: number;
 
@@ -44,7 +44,7 @@ class Random {
   }
 }
 
-/** Kinds of faults in a run. Some runs have few, so that they get far. */
+/** The faults enabled in a run. Some runs enable only a few, so that the cluster makes more progress. */
 interface Weather {
   readonly lossPercent: number;
   readonly crashPercent: number;
@@ -116,7 +116,7 @@ class Run {
     }
   }
 
-  /** Number of messages to deliver; it grows with the number in flight, which prevents a backlog. */
+  /** Delivers a random number of messages. The number grows with the messages in flight, which prevents a backlog. */
   #deliverSome(): void {
     const { network } = this.cluster;
     for (let n = this.#random.below(4 + Math.ceil(network.length / 2)); n >= 0; n--) this.#network();

@@ -15,7 +15,7 @@ import { rolldown } from 'rolldown';
 const ENTRY = fileURLToPath(new URL('../../../server/dist/programs/browser.js', import.meta.url));
 const skip = spawnSync('chromium', ['--version']).status !== 0 && 'there is no chromium on PATH';
 
-/** The program of the page. It sends what it has seen to its own server. */
+/** Returns the page's script, which reports its results to the server that served the page. */
 function pageOf(endpoint: string): string {
   return `<!doctype html><script type="module">
     import { connect } from '/client.js';

@@ -222,7 +222,7 @@ for (const kind of STORES) {
       stop.abort();
       assert.equal((await next).done, true);
       const { revision } = await store.kv.put('x', '1');
-      // The second time, the history is gone already, as after a compaction by the store itself.
+      // The second call finds the history already compacted, as it would after an automatic compaction.
       for (const _ of [1, 2]) await store.kv.compact(revision);
       const late = store.watch({ key: 'x', startRevision: 1 }).batches();
       await assert.rejects(

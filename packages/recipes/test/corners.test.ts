@@ -1,4 +1,4 @@
-/** Cases in which the recipes once did harm: names beside each other, lost leases, repeated writes, wrong clocks. */
+/** Regression tests for the recipes: overlapping names, lost leases, repeated writes and wrong clocks. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -276,7 +276,7 @@ test('leases end with what they are for', async () => {
     await store.queue('q').add(1, { id: 'a', delayMs: 60_000 });
     await store.kv.put('b', '', { once: 'r', ttlMs: 60_000 });
   }
-  // One for the key b, and one that remembers its id.
+  // Expect two new leases: one for key b, and one for the record of its `once` id.
   assert.equal((await store.leases.list()).length, before + 2);
   await store.clock.advance(6_000);
   assert.equal(await session.get(), undefined);

@@ -1,4 +1,4 @@
-/** The program in `examples/`, in processes that are killed: once with a member in each of them, and once over the network. */
+/** Runs the program in `examples/` in several processes and kills some. Covers both embedded members and network clients. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { copyFileSync, rmSync } from 'node:fs';
@@ -41,7 +41,7 @@ class Together {
     return await ended;
   }
 
-  /** Numbers of the processes that have said this, the latest last. */
+  /** Returns the numbers of the processes that printed a matching line, oldest first. */
   saying(pattern: RegExp): readonly number[] {
     return this.lines.flatMap((line) => (pattern.test(line) ? [Number(/process (\d)/.exec(line)?.[1])] : []));
   }
@@ -72,7 +72,7 @@ async function survivesItsLeader(together: Together, numbers: readonly number[])
   await waitUntil(
     () => together.saying(/ leads$/).at(-1) !== first && others.every((number) => hasCounted(number, before)),
   );
-  // A killed process may have counted without saying so. No number comes twice.
+  // A killed process may have incremented the counter without printing it. Gaps are therefore allowed, but duplicates are not.
   const counts = together.counts();
   assert.equal(new Set(counts).size, counts.length);
   assert.ok(Math.max(...counts) <= counts.length + 1, 'numbers are missing');

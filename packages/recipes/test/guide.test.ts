@@ -1,4 +1,4 @@
-/** Every program of the guide runs as it stands, and prints what its comments say. */
+/** Every program in the guide runs unmodified and prints what its comments say. */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -11,7 +11,7 @@ import { freePorts, waitUntil } from '@quorate/replica/testing';
 import { userFolder } from './user-folder.js';
 
 const GUIDE = readFileSync(fileURLToPath(new URL('../../../../docs/guide.md', import.meta.url)), 'utf8');
-/** Programs that serve HTTP, with the requests that show it. */
+/** Requests that test the guide's HTTP server examples. */
 const REQUESTS: Readonly<Record<string, (address: string) => Promise<void>>> = {
   'Counts and limits': async (address) => {
     const answers = [];
@@ -44,7 +44,7 @@ function written(program: string): string {
   return folder;
 }
 
-/** The comments behind calls of console.log(). */
+/** Returns the expected output, taken from the comments after the console.log() calls. */
 function promised(program: string): readonly string[] {
   return [...program.matchAll(/console\.log\(.*\/\/ (.*)$/gm)].map(([, text = '']) => text);
 }
@@ -64,7 +64,7 @@ async function serves(program: string, request: (address: string) => Promise<voi
   });
   try {
     const address = `http://localhost:${port}`;
-    // Without a request: the first program counts them.
+    // Wait without sending a request, because the first example counts requests.
     await waitUntil(() => isListening(port));
     await request(address);
   } finally {
@@ -72,7 +72,7 @@ async function serves(program: string, request: (address: string) => Promise<voi
   }
 }
 
-/** Runs programs one after the other in one process, which takes a tenth of the time. Prints one line of JSON for each. */
+/** A script that runs all programs in one process, which is ten times faster than one process each. Prints a JSON line per program. */
 const RUNNER = `
   const said = [];
   console.log = (...things) => said.push(things.join(' '));

@@ -1,4 +1,4 @@
-/** The bytes that browsers get behave like a Buffer. */
+/** The byte arrays that the client returns in browsers behave like a Buffer. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TextBytes } from '../src/common/octets.js';

@@ -1,4 +1,4 @@
-/** The programs that the recipes are made for, on every store. */
+/** Runs typical applications of the recipes on every store. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import type { Run, Store } from '@quorate/recipes';
@@ -16,7 +16,7 @@ function logIn(store: Store): ReturnType<Store['rateLimit']> {
   return store.rateLimit('login/1', { count: 5, perMs: 60_000 });
 }
 
-// The interface is tested on etcd, too. These programs use nothing else.
+// Skip etcd and the browser client: these programs use only the common interface, which is tested on both separately.
 for (const kind of STORES.filter(({ name }) => !/etcd|browser/.test(name))) {
   describe(`programs on ${kind.name}`, { skip: kind.skip }, () => {
     let opened: Opened;

@@ -1,4 +1,4 @@
-/** A worker and its own claims, when its watch or its requests are late. */
+/** Tests how a queue worker handles the jobs it has claimed when its watch events or requests are delayed. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { op } from '@quorate/recipes';

@@ -11,7 +11,7 @@ import { EtcdServers, QUORATE_ETCD, skipWithoutEtcd } from '@quorate/replica/tes
 
 export interface Opened {
   readonly store: Store;
-  /** The same store as another process sees it, or the same object where a process has only one. */
+  /** The same store as seen by another process. For an in-process store, this may be the same object. */
   readonly other: Store;
   close(): Promise<void>;
 }
@@ -45,7 +45,7 @@ export async function openClients(
   return { store, other, close, endpoints: servers.endpoints };
 }
 
-/** The client of browsers uses nothing that Node.js does not have, too. */
+/** Opens the browser client in Node.js, which provides every API that the client needs. */
 async function openBrowserClients(): Promise<Opened> {
   const servers = await EtcdServers.start({ command: QUORATE_ETCD });
   const addresses = servers.endpoints.map((endpoint) => `http://${endpoint}`);

@@ -1,4 +1,4 @@
-/** Folders with the package `quorate` as a user would have it installed, made of the built bundles. */
+/** Creates folders in which `quorate` is installed from the built bundles, as it would be for a user. */
 import { mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';

@@ -1,4 +1,4 @@
-/** Arguments from programs without types: wrong ones are refused before anything happens, and right ones are copied. */
+/** A member rejects invalid arguments from JavaScript callers before doing anything, and copies valid ones. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -105,7 +105,7 @@ describe('a signal', () => {
     const read = kv.range({ signal: reading.signal });
     reading.abort();
     await assert.rejects(read, { code: 'cancelled', outcome: 'rejected' });
-    // Applied after the writes whose calls were ended.
+    // Once this put is applied, the cancelled writes before it have been applied too.
     await kv.put('last', '');
     assert.equal((await kv.get('signal', { signal: new AbortController().signal }))?.version, 2);
     await assert.rejects(kv.get('a', { signal: as(new AbortController()) }), INVALID);
@@ -230,7 +230,7 @@ describe('member.door', () => {
   });
 });
 
-/** Values of events, which the sink then overwrites. */
+/** Collects the values from watch events. The sink also zeroes each previous value, which must not affect the store. */
 function seen(door: MemberDoor): Uint8Array[] {
   const values: Uint8Array[] = [];
   door.watch(WATCH, {

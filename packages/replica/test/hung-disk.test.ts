@@ -25,7 +25,7 @@ after(() => {
 
 let held: (() => void)[] = [];
 
-/** Writes do not end from now on. */
+/** Makes all further writes hang. */
 function hang(): void {
   const write = fs.write as (...call: unknown[]) => void;
   mock.method(fs, 'write', (...call: unknown[]) => held.push(() => Reflect.apply(write, fs, call)));
@@ -81,7 +81,7 @@ describe('a disk that hangs', () => {
     const taken = createServer();
     await new Promise<void>((resolve) => void taken.listen(0, '127.0.0.1', resolve));
     const { port } = taken.address() as { port: number };
-    // The write of its vote hangs. Only then does the member notice that its port is in use.
+    // Make the member's vote write hang first, and only then let the member discover that its port is in use.
     const trace = { event: (name: string): void => void (name === 'role' && hang()) };
     mock.method(dns, 'lookup', (_host: string, ...rest: ((error: null, address: string, family: number) => void)[]) => {
       const answer = (): void => {

@@ -1,4 +1,4 @@
-/** Answers that a program may give when a member with an empty folder asks for its cluster. */
+/** Tests the values that the `join` callback may return when a member starts with an empty folder. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -23,7 +23,7 @@ async function start(options: Partial<OpenOptions>): Promise<Member> {
   return member;
 }
 
-/** An answer of any type, as from a program without types. */
+/** Returns a `join` callback that yields any value, as untyped JavaScript could. */
 function answering(answer: unknown): NonNullable<OpenOptions['join']> {
   return () => Promise.resolve(answer as undefined);
 }

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { openStandalone } from '../src/index.js';
 import { rangeOf } from '../src/internal.js';
 
-/** Enough for ten slices or more, also on a fast processor. */
+/** Enough keys to split the read into at least ten time slices, even on a fast processor. */
 const KEYS = 30_000;
 
 test('other work goes on while many keys are read, and its writes are not in the result', async () => {

@@ -1,4 +1,4 @@
-/** A member that runs out of memory refuses more keys in time, and can restart with those that it has. */
+/** A member that is low on memory refuses new keys before it runs out, and can still restart with its existing keys. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';

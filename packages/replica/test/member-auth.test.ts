@@ -1,4 +1,4 @@
-/** Users of an embedded member: its own process has every right, and may act as one of the users. */
+/** Tests authentication in an embedded member. The host process has all permissions, and may also act as any user. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -64,7 +64,7 @@ function leaderOf(members: readonly Member[]): Member {
   return leader;
 }
 
-/** In memory if possible, because the machine's disk may be slow or busy. */
+/** A RAM-backed folder, preferred because the machine's disk may be slow or busy. */
 const QUICK_DISK = '/dev/shm';
 const noQuickDisk = existsSync(QUICK_DISK) ? false : `there is no ${QUICK_DISK} here`;
 
@@ -220,7 +220,7 @@ describe('a cluster of one', () => {
   it('lets the event loop run while the program reads in a loop without a pause', () =>
     withMember({ dir: folder() }, async ({ kv }) => {
       await kv.put('a', 'b');
-      // After a number of reads in a row, turns run at once.
+      // After enough consecutive reads, the member handles each read without waiting for the event loop.
       for (let reads = 0; reads < 100; reads++) await kv.get('a');
       const loop = { hasGoneOn: false };
       setImmediate(() => {

@@ -39,7 +39,7 @@ async function start(options: Partial<OpenOptions>): Promise<Started> {
   return { member, events, options: all };
 }
 
-/** Two members that found a cluster together. */
+/** Starts two members that bootstrap a cluster together. */
 async function pair(tls: (name: string) => TlsOptions | undefined): Promise<readonly Started[]> {
   const names = ['a', 'b'];
   const ports = await freePorts(names.length);
@@ -111,7 +111,7 @@ function files(ca: TestCa, name: string): Pick<TlsOptions, 'certFile' | 'keyFile
   return { certFile, keyFile };
 }
 
-/** Replaces a file at once, as tools for certificates do. */
+/** Replaces a file atomically, as certificate management tools do. */
 function put(file: string, content: string): void {
   writeFileSync(`${file}.new`, content);
   renameSync(`${file}.new`, file);

@@ -31,8 +31,8 @@ async function withFolder(fixture: string, run: (folder: string) => Promise<void
 }
 
 /**
- * A member that was killed, after 400 puts to key/0 to key/99, a delete of key/7, a restart, and puts to later/0 to later/19. It left a
- * snapshot, three log segments and its claim of the folder.
+ * The fixture comes from a member that was killed after 400 puts to key/0 to key/99, a delete of key/7, a restart, and puts to later/0
+ * to later/19. It contains a snapshot, three log segments and a stale lock file.
  */
 test('[D1] a killed member of version 0.1.0 restarts with all its data', () =>
   withFolder('member-0.1.0.json.gz', async (dir) => {

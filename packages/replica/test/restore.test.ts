@@ -224,7 +224,7 @@ describe('a restored folder', () => {
     const left = folder();
     async function* source(): AsyncGenerator<Uint8Array> {
       yield whole.subarray(0, -1);
-      // A killed process leaves these files. Its claim of the folder has ended.
+      // Copy the files as a killed process would leave them, without a live lock on the folder.
       cpSync(dir, left, { recursive: true, filter: (file) => !path.basename(file).startsWith('lock-') });
       yield whole.subarray(-1);
     }
@@ -240,7 +240,7 @@ describe('a restored folder', () => {
   it('is removed if it cannot be finished, so that a second try finds an empty one', async () => {
     const whole = Buffer.concat(await withFilled((member) => Promise.resolve(save(member))));
     const dir = path.join(folder(), 'new');
-    // No file can have the first segment's size, as on a full disk.
+    // Simulate a full disk with a file size limit that is too small for the first log segment.
     const limited = `ulimit -f 2048; exec "$0" --input-type=module -e "$1" "$2" "$3"`;
     const program = `
       import { readFileSync } from 'node:fs';

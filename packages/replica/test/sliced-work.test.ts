@@ -1,4 +1,4 @@
-/** Long work takes turns, and ends with its caller. */
+/** Long-running tasks are interleaved in slices, and stop when their caller cancels. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextPass } from 'node:timers/promises';
@@ -39,7 +39,7 @@ test('an aborted range reads no further', async () => {
   await nextPass();
   caller.abort();
   for (const { status } of await Promise.allSettled(ranges)) assert.equal(status, 'rejected');
-  // Tasks take turns: the others would do a slice each before this one.
+  // Tasks run round-robin, so any cancelled task that was still queued would delay this one by a slice.
   const passes = await passesUntil(slicedWork.run(() => false));
   assert.ok(passes <= 2, `${passes} passes for others`);
   await member.close();

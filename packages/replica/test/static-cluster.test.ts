@@ -12,7 +12,7 @@ import { freePorts } from '../src/testing/free-ports.js';
 const root = mkdtempSync(path.join(tmpdir(), 'quorate-static-'));
 after(() => rmSync(root, { recursive: true, force: true }));
 
-/** Ids computed by an earlier version. They must never change, because a later version may start the last founding member. */
+/** Ids computed by an earlier release. They must never change, because a cluster's initial members may run different releases. */
 const CLUSTER_ID = 3_764_072_658_132_413;
 const MEMBER_IDS = [900_150_130_033_546, 4_346_866_036_667_896];
 
@@ -190,7 +190,7 @@ describe('a static cluster', () => {
       assert.equal((await again.kv.get('key'))?.value.toString(), 'value');
       assert.equal(again.cluster.status().id, added.memberId);
       await published(first, 3);
-      // The options are those of a first start, but the folder decides.
+      // The member restarts with its bootstrap options, but the existing data folder takes precedence.
       await cluster.stop('node3');
       const restarted = await cluster.start('node3');
       assert.equal(restarted.cluster.status().id, added.memberId);
@@ -220,7 +220,7 @@ describe('a static cluster', () => {
         now.map(({ name }) => name),
         ['node1'],
       );
-      // Starts again with and without the option, which changes nothing any more.
+      // Restart with and without `force`, which no longer makes a difference.
       for (const force of [true, false]) {
         await cluster.stop('node1');
         const again = await cluster.start('node1', { force });
@@ -240,7 +240,7 @@ describe('a static cluster', () => {
       await cluster.stop('node1');
       const severed = await cluster.start('node1', { force: true });
       await severed.kv.put('of', 'node1');
-      // Each member asks it again at least once per second.
+      // The remaining members keep contacting node1, at least once per second.
       await waitUntil(() => second.cluster.status().leaderId !== 0, 'the others have a leader');
       await delay(1_500);
       await third.kv.put('of', 'the others');

@@ -40,6 +40,6 @@ export async function doesNotCompile({ kv }: Member, user: User): Promise<void> 
   await kv.range({ prefix: 'a', from: 'b' });
   // @ts-expect-error a misspelt option
   await kv.range({ prefix: 'a', limt: 5 });
-  // @ts-expect-error a controller is no signal
+  // @ts-expect-error a controller is not a signal
   await kv.get('a', { signal: new AbortController() });
 }

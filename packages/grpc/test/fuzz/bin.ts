@@ -1,7 +1,7 @@
 /**
  * The fuzzer as a program: `node packages/grpc/dist/test/fuzz/bin.js [--frames 1000000] [--seed 1] [--one SEED]`.
- * A failure names the seed of its stream; `--one` runs that stream alone. Recorded traffic differs a little from run to run (times are in
- * it), so that a failure also writes its recordings beside, which `--recordings FILE` reads.
+ * A failure prints the seed of its stream, and `--one` runs only that stream. Recorded traffic contains timings and so varies between
+ * runs. A failure therefore also saves its recordings, which `--recordings FILE` replays.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import os from 'node:os';

@@ -1,7 +1,10 @@
 /**
- * Feeds a server mutated traffic over a socket that exists in memory only, and checks after each stream what must hold whatever a client sends:
- * the server throws nothing; the connection has ended with GOAWAY, or still answers; every frame that it wrote is well-formed and
- * within the windows; nothing is left behind of it; another connection's call works; and memory does not grow.
+ * Feeds mutated traffic to a server over an in-memory socket. After each stream of bytes, checks that:
+ * - the server has not thrown
+ * - the connection has either ended with GOAWAY or still responds
+ * - every frame from the server is well-formed and respects flow control
+ * - the connection has left no state behind, and memory has not grown
+ * - a call on another connection still works
  */
 import assert from 'node:assert/strict';
 import type { Socket } from 'node:net';
@@ -21,7 +24,7 @@ export interface FuzzResult {
   readonly replies: number;
 }
 
-/** The server's end of a connection: what it writes is collected. */
+/** The server's end of an in-memory connection. Collects everything that the server writes. */
 class MemorySocket extends Duplex {
   readonly written: Buffer[] = [];
   readonly remoteAddress = '127.0.0.1';
@@ -32,7 +35,7 @@ class MemorySocket extends Duplex {
   }
 
   override _read(): void {
-    // The fuzzer pushes.
+    // Nothing to do: the fuzzer supplies the data with push().
   }
 
   override _write(chunk: Buffer, _encoding: string, done: () => void): void {
@@ -96,14 +99,14 @@ export class Fuzzer {
     for (const list of Object.values(this.seen)) list.length = 0;
   }
 
-  /** The echo server's own bug, thrown by its method Throw, is the only one allowed. */
+  /** Checks that the server reported no errors except the deliberate one from the echo server's Throw method. */
   private checkErrors(): void {
     for (const error of this.errors.splice(0)) {
       if ((error as Error).message !== 'a bug') throw error;
     }
   }
 
-  /** Whole frames, in which nothing is left open that must not be: DATA within the largest windows, GOAWAY as the last word. */
+  /** Checks that the server wrote only complete, valid frames, and nothing after GOAWAY. */
   private checkOutput(output: Buffer): void {
     let failed = false;
     for (let at = 0; at < output.length; ) {

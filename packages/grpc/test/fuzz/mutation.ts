@@ -1,7 +1,7 @@
-/** Mutations of recorded traffic: of single bytes, of frames' fields, and of the order of frames. All choices come from a seed. */
+/** Mutates recorded traffic by changing bytes, frame fields and frame order. A seed determines all choices. */
 import { CLIENT_PREFACE, FRAME_HEADER_BYTES, readU24, writeU32 } from '../../src/common/protocol.js';
 
-/** mulberry32: small, fast, the same everywhere. */
+/** The mulberry32 random generator: small, fast, and identical on all platforms. */
 export class Dice {
   private state: number;
 
@@ -39,7 +39,7 @@ const INTERESTING = [
   0, 1, 2, 4, 5, 0x7f, 0x80, 0xff, 0x3fff, 0x4000, 0x4001, 0xffff, 0x7fffffff, 0x80000000, 0xffffffff,
 ];
 
-/** A stream of frames that begins well and goes wrong in a few places. */
+/** Returns a recorded stream of frames with a few mutations. */
 export function mutate(recordings: readonly (readonly Buffer[])[], dice: Dice): Buffer[] {
   const main = dice.pick(recordings);
   const frames = main.map((frame) => Buffer.from(frame));
@@ -88,7 +88,7 @@ function flip(frame: Buffer, dice: Dice): void {
   frame[at] = (frame[at] as number) ^ (1 << dice.roll(8));
 }
 
-/** A payload cut short or made longer; its header tells the truth, or does not. */
+/** Truncates or extends a frame's payload, and only sometimes updates the length in its header. */
 function resize(frames: Buffer[], at: number, dice: Dice): void {
   const frame = frames[at] as Buffer;
   const length = dice.roll(2) === 0 ? dice.roll(frame.length) : frame.length + dice.roll(40);
@@ -108,7 +108,7 @@ export function cut(bytes: Buffer, dice: Dice): Buffer[] {
   const chunks: Buffer[] = [];
   const largest = dice.pick([1, 9, 30, 300, 5000, 100_000]);
   for (let at = 0; at < bytes.length; ) {
-    // Long streams in single bytes are slow and find nothing new.
+    // Switch to large chunks after a while: feeding a long stream byte by byte is slow and finds nothing new.
     const size = 1 + dice.roll(chunks.length > 200 ? 100_000 : largest);
     chunks.push(bytes.subarray(at, at + size));
     at += size;

@@ -1,4 +1,4 @@
-/** A clock that stands still until a test lets time pass: `performance.now()`, and the intervals that begin after it was made. */
+/** A fake clock that advances only when a test says so. It controls `performance.now()` and all intervals created after the clock. */
 import type { MockTracker } from 'node:test';
 
 const STEP_MS = 10;

@@ -7,9 +7,9 @@ import { GrpcServer, type GrpcServerOptions, GrpcStatus, type StreamCall, type U
 export interface EchoServer {
   readonly grpc: GrpcServer;
   readonly port: number;
-  /** Calls of `/test.Echo/Hold`, which their test ends. */
+  /** Pending calls to `/test.Echo/Hold`. The test must finish them. */
   readonly held: UnaryCall[];
-  /** Calls of `/test.Echo/Open` and `/test.Echo/Follow`, which their test drives. */
+  /** Open calls to `/test.Echo/Open` and `/test.Echo/Follow`. The test sends their responses. */
   readonly open: StreamCall[];
   /** Events of calls, in order: `cancel client`, ... */
   readonly events: string[];
@@ -21,7 +21,7 @@ export function registerEcho(grpc: GrpcServer): Pick<EchoServer, 'held' | 'open'
   const open: StreamCall[] = [];
   const events: string[] = [];
   grpc.unary('/test.Echo/Unary', (call, request) => call.reply(request));
-  // Makes an answer of the requested length when there is room.
+  // Responds with the requested number of bytes once the send queue has room.
   grpc.unary('/test.Echo/Large', (call, request) => {
     const bytes = Number(Buffer.from(request).toString());
     call.whenRoom(() => {
@@ -45,7 +45,7 @@ export function registerEcho(grpc: GrpcServer): Pick<EchoServer, 'held' | 'open'
     call.replyBegin(left);
     next();
   });
-  // Waits for room, and does not answer.
+  // Waits until the send queue has room, but never responds.
   grpc.unary('/test.Echo/Room', (call) => call.whenRoom(() => events.push('told')));
   grpc.unary('/test.Echo/Fail', (call, request) => {
     const [code = '', message = ''] = Buffer.from(request).toString('utf8').split('|');

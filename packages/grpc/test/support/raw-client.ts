@@ -143,13 +143,13 @@ export class RawClient {
     await until(() => this.isClosed);
   }
 
-  /** The error code of GOAWAY or RST_STREAM by its name in the RFC's spirit: `protocolError`, ... */
+  /** Returns the name of the error code in a GOAWAY or RST_STREAM frame, such as `protocolError`. */
   async error(type: number, streamId?: number): Promise<string> {
     const { payload } = await this.next(type, streamId);
     return errorName(readU32(payload, type === FrameType.goAway ? 4 : 0));
   }
 
-  /** Everything that came on a stream, as `200 "hi" 0`: heads and trailers by status, data as text. */
+  /** Waits for a stream to end and summarizes it, for example as `200 "hi" 0` (HTTP status, data, gRPC status). */
   async outcome(streamId: number): Promise<string> {
     const isEnd = (one: Frame): boolean =>
       one.streamId === streamId &&
@@ -158,7 +158,7 @@ export class RawClient {
     return this.frames.flatMap((one) => this.describe(one, streamId)).join(' ');
   }
 
-  /** The fields of a header block that has come. */
+  /** Returns the fields of a received header block. */
   fields(one: Frame): Readonly<Record<string, string>> {
     return this.blocks.get(one) ?? {};
   }

@@ -3,7 +3,7 @@ import { access, constants } from 'node:fs/promises';
 import path from 'node:path';
 import type { TestContext } from 'node:test';
 
-/** Whether the program is there. Without it the test is skipped and says so; where CI is set, it fails. */
+/** Returns whether the program is installed. If it is missing, skips the test, or fails it in CI. */
 export async function optionalTool(t: TestContext, name: string): Promise<boolean> {
   for (const folder of (process.env['PATH'] ?? '').split(path.delimiter)) {
     try {

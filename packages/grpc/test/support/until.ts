@@ -3,7 +3,7 @@ const POLL_MS = 2;
 const GIVE_UP_MS = 10_000;
 
 export async function until(isTrue: () => boolean): Promise<void> {
-  // A test may hold performance.now().
+  // Use Date.now(), because a test may have frozen performance.now().
   const start = Date.now();
   while (!isTrue()) {
     if (Date.now() - start > GIVE_UP_MS) throw new Error(`not within ${GIVE_UP_MS} ms: ${isTrue.toString()}`);

@@ -9,13 +9,13 @@ export function subsetsOf(members: readonly MemberId[]): MemberId[][] {
   return subsets;
 }
 
-/** All majorities of `voters`. The only majority of an empty half is the empty set. */
+/** Returns all majorities of `voters`. If there are no voters, the empty set is the only majority. */
 export function majoritiesOf(voters: readonly MemberId[]): MemberId[][] {
   if (voters.length === 0) return [[]];
   return subsetsOf(voters).filter((subset) => subset.length * 2 > voters.length);
 }
 
-/** True if `members` contains a majority of each half. */
+/** True if `members` contains a majority of both the incoming and the outgoing voters. */
 export function isQuorum(config: QuorumConfig, members: ReadonlySet<MemberId>): boolean {
   return [config.voters, config.votersOutgoing].every((half) =>
     majoritiesOf(half).some((majority) => majority.every((member) => members.has(member))),
@@ -30,7 +30,7 @@ export function naiveCommittedIndex(config: QuorumConfig, matchOf: (id: MemberId
   return Math.min(...committed);
 }
 
-/** Won if the votes are a quorum; lost if the missing ones cannot make them one. */
+/** An election is won if the granted votes form a quorum, and lost if they cannot form one even with all outstanding votes. */
 export function naiveVoteResult(config: QuorumConfig, voteOf: (id: MemberId) => boolean | undefined): VoteResult {
   const voters = [...new Set([...config.voters, ...config.votersOutgoing])];
   const granted = voters.filter((id) => voteOf(id) === true);

@@ -1,4 +1,4 @@
-/** The programs that the interface is made for, as TypeScript sees them. installed.test.ts compiles them beside the installed package. */
+/** Type checks for typical uses of the interface. installed.test.ts compiles this file against the installed package. */
 import { type AnyStore, op, open, type Schema, when } from 'quorate';
 import { connect } from 'quorate/client';
 import { testStore } from 'quorate/testing';

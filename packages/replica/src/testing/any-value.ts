@@ -2,7 +2,7 @@
 
 import { types } from 'node:util';
 
-/** Selection weight of omitting or misspelling a field. Each replacement value in ANY_VALUES has weight 1. */
+/** Relative probability of omitting or misspelling a field. Each replacement value in ANY_VALUES has weight 1. */
 const FIELD_WEIGHT = 6;
 
 function detached(): Uint8Array {

@@ -41,7 +41,7 @@ function isList(flags: EtcdFlags | readonly string[]): flags is readonly string[
 export class EtcdServers {
   readonly folder: string;
   readonly members: readonly ProcessMember[];
-  /** host:port, with the scheme if it is not http. */
+  /** Each member's host:port, prefixed with the scheme unless that is http. */
   readonly endpoints: readonly string[];
   readonly #flags: readonly EtcdFlags[];
 

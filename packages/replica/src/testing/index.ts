@@ -1,4 +1,4 @@
-/** Tools for tests of members and their parts: simulated seams, and the contracts that real and simulated seams must fulfil. */
+/** Test tools for members: simulated disks and networks, and contract tests that real and simulated implementations must pass. */
 export { isOwnFailure, OWN_FAILURE, spoil, spoilt } from './any-value.js';
 export { type ContractClock, clockContract } from './clock-contract.js';
 export { compiled } from './compiled.js';

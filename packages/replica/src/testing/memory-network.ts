@@ -36,7 +36,7 @@ export interface MemoryEndpointOptions {
   readonly versions?: Versions | undefined;
 }
 
-/** Probabilities from 0 to 1 for each frame. */
+/** Probability of each fault per frame, from 0 to 1. */
 export interface ChannelFaults {
   readonly drop: number;
   readonly duplicate: number;

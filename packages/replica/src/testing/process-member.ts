@@ -29,7 +29,7 @@ export interface ProcessExit {
 const LOG_LINES_MAX = 2000;
 const STATUS_TIMEOUT_MS = 2000;
 
-/** Processes and folders that must be removed when this process ends. */
+/** Child processes to kill and folders to remove when this process exits. */
 const running = new Set<ChildProcess>();
 const temporaryFolders = new Set<string>();
 let isGuarded = false;

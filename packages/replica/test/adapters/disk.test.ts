@@ -20,7 +20,7 @@ function temporaryFolder(): string {
   return mkdtempSync(join(tmpdir(), 'quorate-disk-'));
 }
 
-/** Whatever the machine is doing. */
+/** A stub that always reports a fast disk, however busy the machine is. */
 const QUICK = { isQuick: true, add: (): void => {} };
 
 for (const mayWait of [false, true]) {
@@ -68,14 +68,14 @@ describe('file disk', () => {
       const disk = new FileDisk(root);
       const sizeBytes = 32 * 1024 * 1024;
       await succeed((done) => disk.create('large', sizeBytes, done));
-      // This descriptor still shows the blocks after the name is gone.
+      // Keep the file open, so that its size can still be observed after it is unlinked.
       const witness = openSync(join(root, 'large'), 'r');
       await succeed((done) => disk.remove('large', done));
       assert.deepEqual(disk.list(''), []);
       assert.ok(fstatSync(witness).size > sizeBytes / 2, 'freed in pieces');
       await waitUntil(() => fstatSync(witness).size < sizeBytes / 2, 'half of it freed');
       closeSync(witness);
-      // The file is being shortened.
+      // Close the disk while it is still truncating the file.
       await new Promise<void>((resolve) => disk.close(resolve));
     } finally {
       rmSync(root, { recursive: true });
@@ -145,7 +145,7 @@ describe('file disk', () => {
       mayWait = true;
       pace.isQuick = false;
       await write(200);
-      // Long writes do not count for the speed of the disk.
+      // Large writes are left out of the disk speed estimate.
       assert.deepEqual([waits, pace.added, disk.awaitedWrites], [1, 3, 1]);
       assert.equal(readFileSync(join(root, 'f'))[199], 200);
       await new Promise<void>((resolve) => disk.close(resolve));

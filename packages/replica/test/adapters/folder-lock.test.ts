@@ -1,4 +1,4 @@
-/** The lock of a data folder: one member uses the folder at a time, also when its holder ends or runs on another machine. */
+/** The folder lock admits one member at a time, even if the holder dies or runs on another machine. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -25,14 +25,14 @@ const HOLDER = `
     process.exit(3);
   }
 `;
-/** A container's view: process ids of its own, in which the first process is 1. */
+/** Runs a command in a separate PID namespace, where it gets process id 1 as in a container. */
 const CONTAINER = ['unshare', '--kill-child=KILL', '-pf', '--mount-proc'];
 const containerSkip =
   spawnSync(CONTAINER[0] as string, [...CONTAINER.slice(1), 'true']).status === 0 ? false : 'no namespaces here';
 const linuxSkip = fs.existsSync('/proc/self/stat') ? false : 'there is no /proc';
-/** Time without a renewal after which a claim of unknown state is taken here. */
+/** Milliseconds without a renewal after which these tests take over a lock whose holder may still be alive. */
 const STILL_MS = 1_500;
-/** For claims that must be taken at once: a wait for their renewal would exceed the test's own time. */
+/** Options for locks that must be taken over immediately. If the code waited for a renewal instead, the test would time out. */
 const AT_ONCE = { stillMs: 600_000 };
 const SOON = { timeout: 60_000 };
 
@@ -97,7 +97,7 @@ async function lockAndRelease(folder: string, options = { stillMs: STILL_MS }): 
   (await lockFolder(folder, options)).release();
 }
 
-/** Writes a claim as version 0.1.0 does. */
+/** Writes a lock file in the format of version 0.1.0. */
 function oldClaim(folder: string, claim: { pid: number; startTime: string; boot: string }): string {
   const name = `lock-${claim.pid}-${claim.startTime}`;
   fs.writeFileSync(join(folder, name), JSON.stringify(claim));
@@ -150,7 +150,7 @@ describe('data-folder lock', () => {
     withFolder(async (folder) => {
       const lock = await lockFolder(folder);
       const [claim = ''] = fs.readdirSync(folder).filter((name) => !name.endsWith('.held'));
-      // A folder in its place cannot be unlinked either.
+      // Replace the lock file with a directory, so that unlinking it fails.
       fs.unlinkSync(join(folder, claim));
       fs.mkdirSync(join(folder, claim));
       lock.release();
@@ -244,7 +244,7 @@ describe('data-folder lock: claims of version 0.1.0', { skip: linuxSkip }, () =>
       await assert.rejects(lockFolder(folder, { stillMs: STILL_MS }), refusedFor(claim.pid));
       clearInterval(writing);
       await lockAndRelease(folder);
-      // It was alive after all.
+      // The former holder turns out to be alive, and writes through its old file descriptor.
       fs.writeSync(fd, 'damage', 0);
       fs.closeSync(fd);
       assert.equal(fs.readFileSync(log, 'latin1'), 'b');
@@ -323,17 +323,17 @@ describe('data-folder lock: a holder on another machine', () => {
       fs.mkdirSync(join(folder, 'wal'));
       const log = join(folder, 'wal', '0000000000000001.log');
       fs.writeFileSync(log, 'old');
-      // It was stopped after its copy was complete.
+      // This process loses the lock after it has finished copying the log.
       const lost = new DiskError('denied', 'lock', folder, 'lost');
       const stopped = new FormerHolders(folder, 'lock-2-1').shutOut(() => {
-        // Another machine might renew a claim whose file it has cached.
+        // The old lock file must be gone by now, or another machine that has it cached could still renew the lock.
         assert.equal(fs.existsSync(taken), false);
         fs.writeFileSync(log, 'new');
         return Promise.reject(lost);
       });
       await assert.rejects(stopped, lost);
       assert.equal(fs.readFileSync(log, 'latin1'), 'new');
-      // It was stopped while it wrote its copy.
+      // This time, the earlier process was paused while it was still writing its copy of the log.
       const copy = fs.openSync(`${log}.copy`, 'w');
       await new FormerHolders(folder, 'lock-3-1').shutOut(() => Promise.resolve());
       fs.writeSync(copy, 'old', 0);

@@ -9,7 +9,7 @@ const create = (): Server => createServer((socket) => socket.destroy());
 /** Addresses for documentation, which no machine has. */
 const NOT_HERE = '192.0.2.1';
 
-/** A search that finds these addresses for every name. */
+/** Returns a DNS lookup stub that resolves every name to the given addresses. */
 const having =
   (...addresses: readonly string[]) =>
   (): Promise<readonly string[]> =>

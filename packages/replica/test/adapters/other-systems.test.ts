@@ -1,4 +1,4 @@
-/** The real disk on other systems, simulated by replaced functions of node:fs. */
+/** Tests the real disk adapter against other systems' behaviour, simulated by stubbing node:fs. */
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import fsPromises from 'node:fs/promises';
@@ -15,7 +15,7 @@ import { diskContract } from '../../src/testing/disk-contract.js';
 type Callback = (error: Error | null | undefined, ...results: unknown[]) => void;
 type Call = (...parameters: unknown[]) => unknown;
 
-/** Functions of node:fs that end with a callback. */
+/** The node:fs functions that take a callback as their last argument. */
 const CALLS = ['close', 'fdatasync', 'fstat', 'fsync', 'ftruncate', 'open', 'rename', 'unlink', 'write', 'writev'];
 
 /** Replaces functions of node:fs, also where they have been imported. Returns a function that restores them. */
@@ -30,7 +30,7 @@ function replace(names: readonly string[], replacement: (original: Call, name: s
   };
 }
 
-/** Lets the first `times` calls fail. */
+/** Returns a wrapper that makes the first `times` calls fail. */
 function failing(code: string, times: number): (original: Call) => Call {
   let left = times;
   return (original) =>
@@ -213,7 +213,7 @@ describe('a disk on other systems', () => {
       assert.equal(await finish((done) => disk.create('log', sizeBytes, done)), undefined);
       fs.linkSync(path.join(folder, 'log'), path.join(folder, 'backup'));
       assert.equal(await finish((done) => disk.remove('log', done)), undefined);
-      // Files are cut in the order of their removal, so the first one has been handled when this one is cut.
+      // Removed files are truncated in order. Once this second file shrinks, the first one must have been handled.
       assert.equal(await finish((done) => disk.create('next', sizeBytes, done)), undefined);
       const witness = fs.openSync(path.join(folder, 'next'), 'r');
       assert.equal(await finish((done) => disk.remove('next', done)), undefined);

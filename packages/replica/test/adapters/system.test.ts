@@ -1,4 +1,4 @@
-/** The contracts of Clock and Random for the real ones. The simulator's tests run them for the simulated ones. */
+/** Runs the Clock and Random contract tests on the real implementations. The simulator's tests cover the simulated ones. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { systemClock, systemRandom } from '../../src/adapters/system.js';
 import { clockContract } from '../../src/testing/clock-contract.js';

@@ -1,4 +1,4 @@
-/** Frames in a stream that is cut anywhere, and the handshake before them. */
+/** Tests the handshake, and the parsing of frames from a stream that is split at arbitrary points. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import * as fc from 'fast-check';

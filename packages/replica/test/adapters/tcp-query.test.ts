@@ -1,4 +1,4 @@
-/** Queries before a process is a member: answered by members and other new processes, and failing cleanly for everything else. */
+/** Tests the queries that a process sends before it is a member. Members and other new processes answer; other targets fail cleanly. */
 import assert from 'node:assert/strict';
 import { createServer, type Server } from 'node:net';
 import { afterEach, describe, it } from 'node:test';

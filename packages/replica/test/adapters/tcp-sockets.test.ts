@@ -10,7 +10,7 @@ import { TestMember } from './tcp-support.js';
 
 const SOCKETS = fileURLToPath(new URL('../../src/adapters/tcp-sockets.js', import.meta.url));
 
-/** Dials one of the few ports that the system may give to its own sockets, until a connection leads to itself. Then a server listens there. */
+/** A script that dials an ephemeral port until a socket connects to itself, and then starts a server on that port. */
 const PROGRAM = `
   import { createServer } from 'node:net';
   const { dialSocket } = await import(${JSON.stringify(SOCKETS)});
@@ -28,7 +28,7 @@ const PROGRAM = `
     process.exit();
   });`;
 
-/** In a network of its own, with only the loopback interface and six ports. */
+/** Runs a command in a separate network namespace, with only the loopback interface and six ephemeral ports. */
 function inOwnNetwork(...command: readonly string[]): ReturnType<typeof spawnSync> {
   const prepare = 'ip link set lo up && echo "45000 45005" > /proc/sys/net/ipv4/ip_local_port_range && exec "$@"';
   return spawnSync('unshare', ['-rn', 'sh', '-c', prepare, 'sh', ...command], { encoding: 'utf8' });

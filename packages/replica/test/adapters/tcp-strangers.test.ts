@@ -1,4 +1,4 @@
-/** Wrong connections to a member's port: strangers, damage and nonsense. The member keeps running and reports why it closed them. */
+/** A member survives unknown clients and corrupt or meaningless data on its port, and reports why it closed each connection. */
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { decodeAnswer, HandshakeReader } from '../../src/adapters/tcp-handshake.js';

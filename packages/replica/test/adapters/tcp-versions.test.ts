@@ -37,7 +37,7 @@ interface FirstRelease {
   readonly stop: () => void;
 }
 
-/** Accepts connections like release 0.1.0, which reads only hellos of version 1 and refuses others in that version. */
+/** Starts a server that acts like release 0.1.0: it accepts only version 1 hellos, and encodes its refusals in version 1. */
 async function firstRelease(id: number): Promise<FirstRelease> {
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {

@@ -1,4 +1,4 @@
-/** Handshakes of strangers: deadlines, places, and which ciphers are allowed. */
+/** Tests TLS handshakes with unknown clients: deadlines, the limit on concurrent handshakes, and allowed ciphers. */
 import assert from 'node:assert/strict';
 import { connect, createServer, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';

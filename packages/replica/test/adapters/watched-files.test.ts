@@ -1,4 +1,4 @@
-/** Files that other programs replace, in the ways in which they do it. */
+/** Watched files are reloaded, whichever way another program replaces them. */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -33,7 +33,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 
 type Answer = ReturnType<VirtualMember['execute']>;
 
-/** Follows one lease after the other: when a successful request last asked for it, and until when it must exist. */
+/** Tracks one lease at a time: when it was last granted or renewed, and how long it must therefore exist. */
 class Follower {
   readonly #cluster: VirtualCluster;
   #lease = 1n;

@@ -1,4 +1,4 @@
-/** [L1] The proof in cluster-time.ts as a model, with any leaders and any delays in whole seconds. */
+/** [L1] Checks the proof in cluster-time.ts on a model with arbitrary leader changes and delays in whole seconds. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import * as fc from 'fast-check';
@@ -26,7 +26,7 @@ const events: fc.Arbitrary<Event[]> = fc.array(
 interface Stamp {
   readonly term: number;
   readonly proposedMs: number;
-  /** The state's time after the command. */
+  /** The state machine's time after applying the command. */
   readonly stateMs: number;
 }
 
@@ -74,7 +74,7 @@ class Model {
     this.#times[by]?.follow(stamp.stateMs, by === this.#leader && stamp.term === this.#term);
   }
 
-  /** True once all entries of earlier terms are applied here. */
+  /** Appends a timestamped command. The leader first applies all entries from earlier terms. */
   #stamp(): void {
     const earlier = this.#log.findLastIndex(({ term }) => term < this.#term) + 1;
     while ((this.#applied[this.#leader] ?? 0) < earlier) this.#apply(this.#leader);
@@ -118,7 +118,7 @@ describe('ClusterTime', () => {
     time.follow(1_000, false);
     clock.now += 5_000;
     assert.equal(time.nowMs, 6_000);
-    // The next leader applied the first stamp in the same millisecond in which it made its own.
+    // The next leader applied the first timestamp and issued its own within the same millisecond.
     time.follow(1_000, false);
     assert.equal(time.nowMs, 1_000);
   });

@@ -1,4 +1,4 @@
-/** The cluster's version rises when all members know the next one, and the log has no command of it before. */
+/** The cluster version rises once all members support the next version. No command from that version enters the log earlier. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { nodePlatform } from '../../src/adapters/platform.js';
@@ -91,7 +91,7 @@ describe('a cluster whose members are upgraded one after the other', () => {
     cluster.until(() => message !== '');
     const remedy = 'start this member with a newer release';
     assert.equal(message, `the cluster is at version ${highest}, and this program knows 1 at most: ${remedy}`);
-    // Once its log marks the raise as committed, it does not even start.
+    // Once its log shows that the version upgrade is committed, the outdated member refuses to start.
     restart(member, VERSIONS);
     cluster.until(() => member.replica !== undefined);
     for (const value of ['one', 'two']) member.put('key', value);

@@ -1,4 +1,4 @@
-/** Appends that carry only a commit index wait, are dropped or sent in time. */
+/** Tests when a commit notice (an append that carries only the commit index) is delayed, dropped or sent. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { AppendMessage, Message } from '@quorate/raft';

@@ -1,9 +1,9 @@
-/** Members that stop gracefully: the leader after them, and the stop of a whole cluster. */
+/** Tests graceful shutdown: which member leads next, and stopping a whole cluster. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ELECTION_MS, HEARTBEAT_MS, VirtualCluster, type VirtualMember } from './virtual-cluster.js';
 
-/** The result of drain(). To the others the member's process ends with it. */
+/** Starts a graceful shutdown with drain(). The returned `isOver` becomes true when draining has finished. */
 function depart(member: VirtualMember): { isOver: boolean } {
   const departure = { isOver: false };
   member.replica?.drain(() => {
@@ -47,7 +47,7 @@ describe('a departure', () => {
     const cluster = new VirtualCluster(3);
     const [leaving, staying] = cluster.followers as [VirtualMember, VirtualMember];
     const leader = cluster.theLeader;
-    // The leader asks this one first: its log is the longest of the others'.
+    // Give `leaving` the longest log among the followers, so that the leader picks it as successor first.
     cluster.network.cut(leader.id, staying.id);
     leader.put('a', 'b');
     cluster.network.heal();

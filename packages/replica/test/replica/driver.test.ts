@@ -64,7 +64,7 @@ const fail = (): never => {
   throw defect;
 };
 
-/** Returns what halts a cluster's leader after `breakIt`. */
+/** Calls `breakIt` on the leader of a new cluster, and returns the reason why the leader halts. */
 function reasonAfter(breakIt: (member: VirtualMember) => void): HaltReason | undefined {
   const cluster = new VirtualCluster(3);
   const member = cluster.theLeader;

@@ -6,7 +6,7 @@ import { randomOf } from './virtual-cluster.js';
 
 const config = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
-/** Two voters that draw as many delays as an attempt after the other needs; what they have applied differs, so they share a slot. */
+/** Returns 50 pairs of election delays for two voters. The voters have applied different terms, which puts them in the same slot. */
 function draws(electionTicks: number, hasLeader: boolean): readonly (readonly [one: number, other: number])[] {
   const random = randomOf(1);
   const one = electionDelays(

@@ -17,7 +17,7 @@ function electionOf(self: number, met: ReadonlySet<number>): FirstElection {
   return new FirstElection(self, HEARTBEAT_TICKS, (id) => met.has(id));
 }
 
-/** The first tick from `nowTick` on at which the election is due; undefined if none of the next hundred is. */
+/** Returns the first tick, starting at `nowTick`, at which the election is due; undefined if that takes over a hundred ticks. */
 function dueTick(
   election: FirstElection,
   view: ElectionView,

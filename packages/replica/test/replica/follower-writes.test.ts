@@ -1,4 +1,4 @@
-/** A member that does not lead answers a write after it has applied it, whatever happens to the leader or the connection. */
+/** A follower answers a write only after applying it, whatever happens to the leader or the connection. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Result } from '../../src/replica/common/failure.js';
@@ -77,7 +77,7 @@ describe('a write through a follower', () => {
       cluster.network.cut(leader.id, follower.id);
       cluster.run(at % 4);
       cluster.network.heal();
-      // A new connection begins like this.
+      // Simulate a new connection from the leader.
       follower.replica?.introduced({ id: leader.id, address: `member-${leader.id}:1` }, 1);
     }
     assertWrittenOnce(cluster, keys, answers);

@@ -1,4 +1,4 @@
-/** Whether a member with an empty folder may start (judgeFounding, judgeJoining), and the entries that founders write. */
+/** Tests whether a member with an empty folder may start (judgeFounding, judgeJoining), and the log entries that bootstrap a cluster. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import {
@@ -23,7 +23,7 @@ import { noTrace } from '../../src/seams/index.js';
 const CLUSTER = 77;
 const plan = { clusterId: CLUSTER, memberId: 1, size: 3 };
 
-/** The view of a member that has not founded the cluster yet. */
+/** Returns the view of a member that has not yet bootstrapped the cluster. */
 function founder(memberId: number, clusterId = CLUSTER): PeerView {
   return { isMember: false, clusterId, memberId, members: [], isRemoved: false };
 }

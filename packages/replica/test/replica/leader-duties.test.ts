@@ -1,10 +1,10 @@
-/** Requests about the membership end, whatever happens to their leader. */
+/** Membership requests always get an answer, whatever happens to the leader. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { AdminOperation } from '../../src/replica/requests/admin.js';
 import { VirtualCluster, type VirtualMember } from './virtual-cluster.js';
 
-/** A leader that has just lost the others, and a follower that it has lost. */
+/** Returns a cluster whose leader has just been cut off, along with that leader and one follower. */
 function setUp(): { cluster: VirtualCluster; leader: VirtualMember; follower: VirtualMember } {
   const cluster = new VirtualCluster(3);
   cluster.catchUp();
@@ -47,7 +47,7 @@ describe('a request about the membership', () => {
     const asked = askAll(leader, follower);
     cluster.until(() => leader.replica?.raft.leader === 0);
     cluster.until(() => asked.every(({ answer }) => answer !== undefined));
-    // The transfer may have succeeded without this member.
+    // The leadership transfer may have succeeded without this member hearing of it.
     assert.deepEqual(answersOf(asked), [
       'outcome-unknown/unknown',
       'configuration-refused/rejected',

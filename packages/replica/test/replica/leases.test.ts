@@ -7,7 +7,7 @@ import { type LeaseId, putOf, renewalSlackMs } from '../../src/store/index.js';
 import { ELECTION_MS, VirtualCluster, type VirtualMember } from './virtual-cluster.js';
 
 const LEASE: LeaseId = 77n;
-/** Milliseconds from a lease's deadline to its end: the next tick, a round trip, the grace period of a new leader. */
+/** Milliseconds by which a lease may outlive its deadline. Allows for the next tick, a round trip and a new leader's grace period. */
 const PROMPT_MS = 100;
 const LATE_MS = 2 * ELECTION_MS + PROMPT_MS;
 

@@ -1,4 +1,4 @@
-/** Frames of another member that decode but are wrong cost that member its connection or its request, and do no other harm. */
+/** A peer that sends a decodable but invalid frame loses its connection or its request. Nothing else is affected. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type Entry, encodeConfigChange } from '@quorate/raft';
@@ -9,7 +9,7 @@ import { encodeCommand, putOf } from '../../src/store/index.js';
 import { decodePeerMessage, PeerEncoder, type PeerMessage, WireError, type WireMessage } from '../../src/wire/index.js';
 import { VirtualCluster, type VirtualMember } from './virtual-cluster.js';
 
-/** Passes the message to `to`. If it is refused as a whole, its sender's connection would be closed. */
+/** Delivers the message to `to`. The result 'refused' means that a real network would close the sender's connection. */
 function say(from: VirtualMember, to: VirtualMember, message: PeerMessage): 'taken' | 'refused' {
   const chunks = new PeerEncoder(nodePlatform).encode(message);
   try {
@@ -214,7 +214,7 @@ describe('[N5] a member goes on', () => {
   });
 });
 
-/** Collects that member's requests; returns their ids. */
+/** Intercepts the requests forwarded to `member`, and collects their ids in the returned array. */
 function interceptForwards(member: VirtualMember): readonly number[] {
   const asked: number[] = [];
   const { driver } = member;

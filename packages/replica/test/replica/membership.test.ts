@@ -26,7 +26,7 @@ function cluster(
     unstarted?: number[];
     /** Learners that become voters when they have caught up. */
     toVote?: number[];
-    /** Members that have been connected for long. */
+    /** Members that have been connected for a long time. */
     settled?: number[];
   } = {},
 ): ClusterView {
@@ -81,7 +81,7 @@ function remove(view: ClusterView, id: number, isStrict = false): string {
   return plan.kind === 'refused' ? plan.failure.code : plan.kind;
 }
 
-/** The publication, or why the request was refused. */
+/** Plans an update of the peer URLs. Returns the member data to publish as JSON, or the error code if the update is refused. */
 function update(id: number, peerUrls: string[]): string {
   const plan = planUpdate(cluster(), id, peerUrls);
   return plan.kind === 'refused' ? plan.failure.code : JSON.stringify(plan.publication);

@@ -1,4 +1,4 @@
-/** The quota of the store: its share of the heap, its growth for larger stores, and the alarm before the first refusal. */
+/** Tests the store's quota: its share of the heap, how it grows for larger stores, and that an alarm precedes the first refusal. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { nodePlatform } from '../../src/adapters/platform.js';

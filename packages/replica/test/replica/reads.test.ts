@@ -99,7 +99,7 @@ describe('Reads', () => {
   it('ends a read whose request is never answered, however often it is repeated', () => {
     const { reads, contexts, answers, source } = setUp();
     reads.add((result) => answers.push(result.ok ? 'served' : result.code), 10);
-    // Like a member: each tick ends late reads and takes back old requests, and the next turn issues them again.
+    // Act like a member: on each tick, expire overdue reads and reissue the unanswered read index requests.
     for (let tick = 1; tick <= 10; tick++) {
       reads.expire(tick);
       reads.reissue(tick - 2);

@@ -48,7 +48,7 @@ function leader(propose: () => number): RequestRouterOwner['raft'] {
   return raft as unknown as RequestRouterOwner['raft'];
 }
 
-/** Answers a member that does not get the log at present: the leader itself sends the response. */
+/** Returns the leader's replies to a forwarded request. The sender is not receiving the log, so the leader must send the response. */
 function answerOf(valueCount: number, kind: keyof typeof FORWARD_KINDS): readonly ForwardReply[] {
   const sent: PeerMessage[] = [];
   const requests = new Requests();

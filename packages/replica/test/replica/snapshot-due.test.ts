@@ -49,7 +49,7 @@ describe('a snapshot is due', () => {
     for (const [{ id }, indexes] of found) {
       const last = Math.max(...indexes);
       assert.ok(last >= 400, `member ${id} would replay everything after ${last}`);
-      // The first one, and then each has about twice the size of the one before.
+      // Few snapshots are needed, because each is about twice as large as the previous one.
       assert.ok(indexes.size <= 7, `member ${id} took ${indexes.size - 1} snapshots`);
     }
   });

@@ -110,7 +110,7 @@ class Pair {
     for (let i = 0; i < count; i++) this.sender.tick();
   }
 
-  /** The one snapshot that arrived contains the sender's state. */
+  /** Checks that exactly one snapshot arrived, and that it contains the sender's state. */
   checkArrived(): void {
     assert.deepEqual(this.outcomes, [`${RECEIVER} finished`]);
     assert.equal(this.arrived.length, 1);
@@ -261,7 +261,7 @@ describe('a snapshot that is being sent', () => {
       for (let i = 0; i < count; i++) pair.receiver.tick({ term: 3, commit: 0, leader });
     };
     ticks(GIVE_UP_TICKS - 1, NO_MEMBER);
-    // The connection was broken and continues.
+    // Contact with the sender is restored for one tick, which resets the receiver's timeout.
     ticks(1, SENDER);
     ticks(GIVE_UP_TICKS - 1, NO_MEMBER);
     assert.equal(pair.receiver.active, true);
@@ -311,7 +311,7 @@ describe('a snapshot that is being sent', () => {
     const outcomes: string[] = [];
     const sent: [number, PeerMessage][] = [];
     const sender = new SnapshotSender({
-      // A chunk takes longer than RESEND_TICKS: chunks repeated for the silent member could use up the limit.
+      // At this rate one chunk takes longer than RESEND_TICKS, so resends to the silent member could use up all the bandwidth.
       bytesPerTickMax: CHUNK_BYTES / 40,
       chunkBytes: CHUNK_BYTES,
       firstTransferId: 7,

@@ -1,4 +1,4 @@
-/** Under load, reads ask the fastest quorum only, and the other members as soon as that quorum is late. */
+/** Under load, the leader confirms reads with only the fastest quorum. It asks the other members as soon as that quorum is late. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { ELECTION_MS, VirtualCluster } from './virtual-cluster.js';

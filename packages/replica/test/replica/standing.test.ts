@@ -19,7 +19,7 @@ function configOf(voters: readonly number[], learners: readonly number[] = []): 
   return { ...EMPTY_CONFIG, voters, learners };
 }
 
-/** Members with these ids were in the cluster, and those in `config` still are. `instance` is the folder that has the id 1. */
+/** Builds a state in which all `ids` once were members and those in `config` still are. `instance` identifies member 1's data folder. */
 function stateOf(config: ConfigState, ids: readonly number[] = [1], instance = 'folder'): State {
   const members = ids.map((id) => ({
     id,
@@ -36,7 +36,7 @@ function stateOf(config: ConfigState, ids: readonly number[] = [1], instance = '
   return { appliedIndex: 9, appliedTerm: 3, config, directory };
 }
 
-/** With an election timeout of ten ticks. */
+/** Calls isGivenUp() with an election timeout of ten ticks. */
 function isStopped(voters: readonly number[], reporters: readonly number[], leaderlessTicks = 0): boolean {
   return isGivenUp(configOf(voters), new Set(reporters), leaderlessTicks, 10);
 }
@@ -116,7 +116,7 @@ describe('a member that is alone in its cluster', () => {
     member.start();
     cluster.until(() => member.replica !== undefined);
     const replica = member.replica as Replica;
-    // The next entry of another log: this member would take its own last entry for the one before it.
+    // Send an entry from a different log, whose previous index and term happen to match this member's last entry.
     const { index: previousIndex, term: previousTerm } = replica.state.position;
     const append = {
       type: 'append',

@@ -50,7 +50,7 @@ describe('the quota', () => {
     assert.deepEqual(follower.ask(put), NO_SPACE);
     assert.deepEqual(leader.ask({ kind: 'txn', compares, success: [put], failure: [] }), NO_SPACE);
     assert.deepEqual(follower.grant(6n, 100), NO_SPACE);
-    // Commands that free space or keep data pass.
+    // Commands that free space or renew a lease are still accepted.
     assert.equal(follower.ask({ kind: 'lease-renew', lease: 5n, timeMs: 0 }).kind, 'lease');
     assert.equal(remove(follower, 'key', 'key2').kind, 'delete');
     assert.equal(alarms(leader).length, 1, 'what was deleted is history yet');

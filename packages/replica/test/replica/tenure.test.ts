@@ -1,4 +1,4 @@
-/** A member's claim to a data folder that several machines share, and another process that wants the folder. */
+/** Tests a member's lock on a data folder that several machines share, while another process tries to take the folder. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { HeldFolder } from '../../src/replica/tenure/tenure.js';

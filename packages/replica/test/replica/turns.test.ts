@@ -1,4 +1,4 @@
-/** When a member takes a turn: not after an input without work. */
+/** A member does not run a turn of its main loop for an input that creates no work. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HEARTBEAT_MS, VirtualCluster } from './virtual-cluster.js';

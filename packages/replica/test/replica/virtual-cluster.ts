@@ -92,7 +92,7 @@ export class VirtualCluster {
     return this.nowMs - beganMs;
   }
 
-  /** The leader of the highest term, once it has applied an entry of it. */
+  /** The leader with the highest term, once it has applied an entry from that term. */
   get leader(): VirtualMember | undefined {
     return this.members
       .filter(({ replica }) => replica?.raft.role === 'leader' && replica.state.position.term === replica.raft.term)
@@ -132,7 +132,7 @@ export class VirtualMember {
   #backlog: (() => void)[] = [];
   #dueTimers: (() => void)[] = [];
   isInitialised = false;
-  /** Milliseconds from the request of a turn to the turn. */
+  /** Milliseconds between requesting a turn and running it. */
   turnDelayMs = 0;
   /** Number of turns taken. */
   turns = 0;
@@ -157,7 +157,7 @@ export class VirtualMember {
     return this.replica.state.store;
   }
 
-  /** Makes the folder of a member of an empty cluster. */
+  /** Initialises the data folder for a member of a new, empty cluster. */
   initialise(): void {
     const members = this.#ids.map((id) => ({
       id,
@@ -212,7 +212,7 @@ export class VirtualMember {
     );
   }
 
-  /** Ends its process; its disk stays. */
+  /** Kills the member's process but keeps its disk. */
   kill(): void {
     this.#life += 1;
     this.driver = undefined;
@@ -228,7 +228,7 @@ export class VirtualMember {
     this.#isPaused = true;
   }
 
-  /** Inputs come first, then the turns that they request, then timers, like in an event loop after a pause. */
+  /** Resumes a paused member. As in a real event loop, inputs run first, then the turns they request, then timers. */
   release(): void {
     this.#isPaused = false;
     for (const run of this.#backlog.splice(0)) run();

@@ -10,7 +10,7 @@ const SEEDS = [1, 2, 3, 4, 5, 6];
 
 const WRITE_EVERY_MS = 50;
 
-/** Milliseconds until one of the members has written, with a new write at each of them every WRITE_EVERY_MS. */
+/** Sends a write to each member every WRITE_EVERY_MS, and returns the milliseconds until one succeeds. */
 function untilWritten(cluster: VirtualCluster, members: readonly VirtualMember[]): number {
   const answers: ReturnType<VirtualMember['execute']>[] = [];
   const begunMs = cluster.nowMs;

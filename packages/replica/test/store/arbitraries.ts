@@ -15,7 +15,7 @@ import {
 } from '../../src/store/index.js';
 import { bytes } from './support.js';
 
-/** Records with the ordinary prototype, as the decoders make them. */
+/** Like fc.record(), but the objects have the ordinary prototype, as decoded objects do. */
 function record<Fields>(fields: { [Name in keyof Fields]: fc.Arbitrary<Fields[Name]> }): fc.Arbitrary<Fields> {
   return fc.record(fields, { noNullPrototype: true }) as fc.Arbitrary<Fields>;
 }
@@ -27,7 +27,7 @@ export const anyKey = fc.oneof(
   { weight: 1, arbitrary: fc.constant('') },
 );
 
-/** The first three are often granted. */
+/** Lease ids. The generated operations often grant the first three. */
 const LEASES = [1n, 2n, 9_223_372_036_854_775_807n, -5n, 0n];
 
 const anyValue = fc.oneof(
@@ -53,7 +53,7 @@ const anyRevision = fc.oneof(
   { weight: 1, arbitrary: fc.constantFrom(-1, 2 ** 40, Number.MAX_SAFE_INTEGER) },
 );
 
-/** The first leases that puts make are often made again. */
+/** TTL options for puts. They draw from only a few lease ids, so that puts often reuse an id. */
 const anyUpdate = fc.oneof(
   { weight: 3, arbitrary: fc.constant({ ttlMs: 0 }) },
   {
@@ -95,7 +95,7 @@ const anyPlainPut: fc.Arbitrary<PutOperation> = record({
 }).map((fields) => ({
   kind: 'put',
   ...fields,
-  // A lease besides ignoreLease is refused. Make that rare, so that the flag itself is tested too.
+  // A put with both a lease and ignoreLease is refused. Make that rare, so that the flag's normal effect is tested too.
   lease: fields.ignoreLease && fields.lease !== 77n ? 0n : fields.lease,
   value: bytes(fields.ignoreValue && fields.value.length < 5 ? '' : fields.value),
 }));
@@ -167,7 +167,7 @@ const anyLease = fc.oneof(
   { weight: 1, arbitrary: fc.constantFrom(...LEASES) },
 );
 
-/** Mostly close to each other, so that deadlines pass; sometimes earlier than before. */
+/** Command timestamps. Most fall within 20 seconds, so that they cross lease deadlines; they may also go backwards. */
 const anyTime = fc.oneof(
   { weight: 6, arbitrary: fc.integer({ min: 0, max: 20_000 }) },
   { weight: 1, arbitrary: fc.constantFrom(0, 60_000, TIME_MS_MAX / 2) },

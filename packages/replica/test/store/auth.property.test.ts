@@ -1,4 +1,4 @@
-/** Users and roles in the store: every operation is judged at every depth, by all members alike, and survives its way through bytes. */
+/** Tests permission checks in the store. They apply at every nesting depth, agree on all members, and survive serialization. */
 import assert from 'node:assert/strict';
 import { describe, it, test } from 'node:test';
 import * as fc from 'fast-check';
@@ -102,7 +102,7 @@ function guarded(permissions: readonly Permission[]): Store {
   return store;
 }
 
-/** Points between which no permission and no request of this file begins or ends. */
+/** Sample keys that include every boundary of the ranges in this file, so checking them is as good as checking all keys. */
 const POINTS = KEYS.flatMap((key) => [key, `${key}\0`]).concat('e', 'z');
 
 function contains({ key, rangeEnd }: KeyRange, point: string): boolean {
@@ -111,7 +111,7 @@ function contains({ key, rangeEnd }: KeyRange, point: string): boolean {
 
 const keyOnly = (key: string): KeyRange => ({ key, rangeEnd: undefined });
 
-/** The rule of docs/users.md, point by point. */
+/** A naive permission check that applies the rule in docs/users.md to each sample key. */
 function mayNaively(store: Store, permissions: readonly Permission[], operation: Operation): boolean {
   const may = (type: Permission['type'], range: KeyRange): boolean =>
     POINTS.filter((point) => contains(range, point)).every((point) =>

@@ -104,7 +104,7 @@ function damage(source: Uint8Array, steps: readonly (readonly [string, number, n
   return Uint8Array.from(bytes);
 }
 
-/** The decoded value; undefined if it was refused with the only error that is allowed. */
+/** Returns the decoded value, or undefined if the decoder rejected the input. Unexpected error types fail the test. */
 function strictly<Result>(decode: () => Result): Result | undefined {
   try {
     return decode();

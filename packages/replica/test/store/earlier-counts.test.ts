@@ -1,4 +1,4 @@
-/** The number of keys at an earlier revision, which answers to clients that list in pages contain. */
+/** Tests counting the keys at an earlier revision. Paginated range responses include this count. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Store } from '../../src/store/index.js';
@@ -6,7 +6,7 @@ import { apply, del, platform, put, range, sweepAll, txn } from './support.js';
 
 const KEYS = 3000;
 
-/** Numbers that look random and are always the same. */
+/** Returns a deterministic pseudo-random generator. */
 function draws(): (below: number) => number {
   let state = 1;
   return (below) => {
@@ -43,7 +43,7 @@ test('pages at an earlier revision have the count of that revision, whatever is 
       }
     }
   };
-  // The first reads have more changes to look at than one read may.
+  // In the first rounds, there are more changes than a single read is allowed to examine.
   for (let round = 0; round < 20; round++) {
     expectCounts();
     for (let i = 0; i < 50; i++) change();

@@ -25,7 +25,7 @@ const anyKeys: fc.Arbitrary<KeyRange> = fc.oneof(
 );
 const anyLease = fc.constantFrom(0n, ...LEASES);
 const anyDelete = fc.tuple(anyKeys, fc.boolean()).map(([{ key, rangeEnd }, previous]) => del(key, rangeEnd, previous));
-/** Leases that puts with a time to live make. */
+/** Ids of the leases created by puts with a TTL. */
 const MADE_LEASES = [11n, 12n, 13n, 14n];
 const anyPut = fc.oneof(
   { weight: 4, arbitrary: fc.tuple(anyKey, anyLease).map(([key, lease]) => put(key, 'new', { lease })) },
@@ -42,7 +42,7 @@ const anyOperation: fc.Arbitrary<Command['operation']> = fc.oneof(
   { weight: 4, arbitrary: anyDelete },
   { weight: 1, arbitrary: anyKey.map((key) => del(key)) },
   { weight: 2, arbitrary: fc.array(fc.oneof(anyPut, anyDelete), { maxLength: 3 }).map((all) => txn([], all)) },
-  // Refused in its middle if the key was there: the transaction is undone.
+  // If the delete removes the key, the put fails and the transaction is rolled back midway.
   {
     weight: 1,
     arbitrary: fc
@@ -50,7 +50,7 @@ const anyOperation: fc.Arbitrary<Command['operation']> = fc.oneof(
       .map(([{ key, rangeEnd }, kept]) => txn([], [del(key, rangeEnd), put(kept, '', { ignoreValue: true })])),
   },
   { weight: 1, arbitrary: fc.constantFrom(...LEASES).map((lease) => ({ kind: 'lease-revoke', lease }) as const) },
-  // Neighbours with one lease, which ends as one range.
+  // Attach adjacent keys to one lease, so that revoking it deletes a contiguous range.
   {
     weight: 1,
     arbitrary: fc.tuple(fc.nat(KEYS - 200), fc.constantFrom(...LEASES)).map(([from, lease]) => {
@@ -228,7 +228,7 @@ test('a large deletion touches a few nodes, and the rest in slices', () => {
     deleted: KEYS / 2,
     previous: [],
   });
-  // What each key takes is counted as history when its node is opened: few are so far.
+  // Deleted keys count towards the history size only once their tree node is visited, and few nodes have been so far.
   assert.ok(store.historyBytes - before < 20_000, `${store.historyBytes - before} bytes`);
   store.checkInvariants();
   apply(store, put(name(8), 'again'));

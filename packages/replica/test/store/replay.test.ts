@@ -1,4 +1,4 @@
-/** Store.applyPlainPut() takes exactly the puts without options, and nothing that the decoder would refuse. */
+/** Store.applyPlainPut() accepts only puts without options, and never anything that the decoder would reject. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { type Command, decodeCommand, encodeCommand, Store } from '../../src/store/index.js';

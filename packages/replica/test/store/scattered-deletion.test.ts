@@ -1,4 +1,4 @@
-/** The end of large leases whose keys lie between other keys, compared with the model. */
+/** Ends large leases whose keys are interleaved with other keys, and compares the store with the reference model. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
@@ -12,7 +12,7 @@ import { ALL, apply, del, load, platform, put, range, serialise, sweepAll, txn }
 
 type Operation = Command['operation'];
 
-/** Enough for a loaded tree of three levels. */
+/** Enough keys for a three-level tree after loading a snapshot. */
 const KEYS = 3600;
 const LEASES = [1n, 2n, 3n, 4n];
 const OPTIONS = { slabBytes: 4096, markedKeysMin: 5 };
@@ -59,7 +59,7 @@ const anyOperation: fc.Arbitrary<Operation> = fc.oneof(
   { weight: 1, arbitrary: fc.constant<Operation>({ kind: 'lease-expire', leases: LEASES, timeMs: 60_000 }) },
   { weight: 3, arbitrary: anyLease.map(grant) },
   { weight: 3, arbitrary: anyKeys.map(({ key, rangeEnd }) => del(key, rangeEnd)) },
-  // New neighbours split leaves; distant keys make a lease scattered again.
+  // Adjacent new keys split leaves, and widely spaced keys spread a lease across the tree again.
   {
     weight: 4,
     arbitrary: fc
@@ -72,7 +72,7 @@ const anyOperation: fc.Arbitrary<Operation> = fc.oneof(
         );
       }),
   },
-  // The transaction is refused in its middle and undone, but the tombstones of the nodes that it has opened must stay.
+  // This transaction fails midway and is rolled back. Tombstones that it wrote for earlier, deferred deletions must remain.
   {
     weight: 1,
     arbitrary: fc
@@ -114,7 +114,7 @@ class Run {
     if (next === 'reload') this.store = load(serialise(store.freeze(), 100_000), 100_000, OPTIONS);
   }
 
-  /** Only `watched` is watched, so that the events do not open every node. */
+  /** Applies an operation to the store and the model. Watches only one range, because producing all events would visit every tree node. */
   #apply(operation: Operation, watched: KeyRange): void {
     const command = { operation, limits: undefined };
     this.store.watchedWithin = (deleted) => overlap(deleted, watched);
@@ -207,7 +207,7 @@ test('views from before and after the end of a lease keep their content while th
   }
 });
 
-/** A store in which the leases from 1 to `leases` own the keys in turns. */
+/** Returns a store whose keys are assigned round-robin to leases 1 to `leases`. */
 function interleaved(leases: number, markedKeysMin: number): Store {
   const store = new Store(platform, { markedKeysMin, collectEvents: false });
   for (let lease = 1; lease <= leases; lease++) apply(store, grant(BigInt(lease)));

@@ -1,4 +1,4 @@
-/** A stream that is read without a store says the same as a store that is built from it. */
+/** Reading a snapshot stream directly gives the same results as loading it into a store. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { crc32 } from 'node:zlib';
@@ -55,7 +55,7 @@ test('a copy keeps a header that earlier releases wrote with other bytes', () =>
   store.apply({ operation: put('key', 'value'), limits: undefined });
   store.raiseClusterVersion(2);
   const stream = Buffer.from(serialise(store.freeze()));
-  // Cluster version 3 in format 3, which a store writes in format 4.
+  // Forge a format 3 snapshot with cluster version 3. A store would write that version in format 4.
   stream.writeUInt8(3, stream.indexOf(Buffer.of(3, 2)) + 1);
   stream.writeUInt32LE(crc32(stream.subarray(0, -4)), stream.length - 4);
   const earlier = Uint8Array.from(stream);

@@ -144,7 +144,7 @@ class PausedStream {
 class Run {
   store: Store = new Store(platform, OPTIONS);
   readonly model: StoreModel = new StoreModel(OPERATIONS_MAX);
-  /** A store with the same commands, but without sweeps, frozen views and reloads. Its hash must always be equal. */
+  /** A reference store that gets the same commands but is never swept, frozen or reloaded. Both stores must always have the same hash. */
   readonly plain: Store = new Store(platform, { txnOperationsMax: OPERATIONS_MAX, collectEvents: false });
   readonly replayed: Store = new Store(platform, { txnOperationsMax: OPERATIONS_MAX, collectEvents: false });
   readonly held: Held[] = [];
@@ -201,7 +201,7 @@ class Run {
     const encoded = encodeCommand(platform, command);
     const decoded = decodeCommand(platform, encoded);
     assert.deepEqual(decoded, command);
-    // Like a start: apply plain puts from the middle of an array, and all others with apply().
+    // Replay as at startup: plain puts are applied directly from within a larger buffer, and other commands go through apply().
     const payload = new Uint8Array(encoded.length + 6).fill(0xff);
     payload.set(encoded, 3);
     if (!this.replayed.applyPlainPut(payload, 3, 3 + encoded.length)) this.replayed.apply(command);

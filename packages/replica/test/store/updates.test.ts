@@ -1,4 +1,4 @@
-/** Puts whose value the store computes, and keys with a time to live. The model covers their mixtures: store.property.test.ts. */
+/** Tests puts whose value the store computes, and keys with a TTL. store.property.test.ts covers combinations of the two. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Command, decodeCommand, encodeCommand, Store, StoreCodecError } from '../../src/store/index.js';
@@ -44,7 +44,7 @@ test('a lease that was made for a key ends with the command that takes its last 
   for (const key of ['b', 'c']) store.apply({ operation: put(key, '', { lease: 5n }), limits: undefined });
   store.apply({ operation: del('a'), limits: undefined });
   assert.equal(store.leaseCount, 1, 'other keys have the lease');
-  // The store takes the keys of a large deletion from their lease later.
+  // After a large deletion, the store detaches the keys from their lease lazily.
   store.apply({ operation: txn([], [del('b', 'd'), put('e', '', { lease: 5n })]), limits: undefined });
   store.apply({ operation: del('e'), limits: undefined });
   assert.equal(store.leaseCount, 0);

@@ -1,4 +1,4 @@
-/** Memory that one simulated world leaves to the next: no old content is visible, and two worlds at once share none. */
+/** Simulations reuse each other's memory. Old content is never visible, and concurrent simulations share no memory. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Arena } from '../../src/testing/arena.js';

@@ -1,6 +1,6 @@
 /**
- * A file of the simulated disk, compared with a simple one: an array of what is shown, and a copy for each sync. A crash keeps either all
- * changes since the last sync or none.
+ * Compares a file on the simulated disk with a simple model: an array of the visible bytes, copied at each sync. In this test a crash
+ * keeps either all changes since the last sync or none.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -24,8 +24,8 @@ const sync = fc.constant({ do: 'sync' as const });
 const crash = fc.record({ do: fc.constant('crash' as const), keepsAll: fc.boolean() });
 
 /**
- * Always draws the smallest or the largest number: a crash then keeps the durable version of each sector or the last one, and the same for the
- * size.
+ * Returns a generator that always yields its minimum or its maximum. A crash then keeps either the durable or the latest version of
+ * every sector and of the file size.
  */
 function extreme(isMost: boolean): { integer(bound: number): number } {
   return { integer: (bound) => (isMost ? bound - 1 : 0) };

@@ -7,7 +7,7 @@ import { networkContract } from '../../src/testing/network-contract.js';
 
 const STEPS_MAX = 100_000;
 
-/** Simulated time: runs what is due in the order of time, then of scheduling. */
+/** Runs callbacks in simulated time, ordered by due time and then by the order in which they were scheduled. */
 class Scheduler {
   #due: { readonly atMs: number; readonly order: number; readonly run: () => void }[] = [];
   #order = 0;

@@ -88,11 +88,11 @@ class Member {
   readonly #world: World;
   readonly #options: { readonly segmentBytes: number };
   #wal: Wal | undefined;
-  /** Durable before the log records it. */
+  /** Position of the latest snapshot, which becomes durable before the log records it. */
   #snapshot: LogPosition = ORIGIN;
-  /** The state after each append since the last one that is known to be durable, which is the first. */
+  /** The log's state after each append, starting with the last append known to be durable. */
   #states: LogState[] = [{ hardState: hardState(0, 0, 0), base: ORIGIN, entries: [] }];
-  /** Positions in #states of the last append that was acknowledged with a sync, and of the last one that was acknowledged at all. */
+  /** Indexes into #states: #durable is the last append acknowledged after a sync, and #written the last one acknowledged at all. */
   #durable = 0;
   #written = 0;
   #fill = 0;
@@ -164,7 +164,7 @@ class Member {
     return durable.entries.includes(at);
   }
 
-  /** Installs a leader's snapshot, perhaps with entries after it. The file is durable first; the log may not record it before the crash. */
+  /** Installs a leader's snapshot, and possibly later entries. A crash may hit after the file is durable but before it is logged. */
   #install(wal: Wal, { ahead, tellLog, count, bytes: size }: Extract<Action, { kind: 'install' }>): void {
     const { hardState: state } = this.#state;
     const index = Math.max(state.commit, this.#snapshot.index) + 1 + ahead;

@@ -84,7 +84,7 @@ describe('write-ahead log: damage', () => {
     const bytes = written.world.disk.read(FILE, 0, SEGMENT_BYTES);
     for (let length = 0; length < SEGMENT_BYTES; length += length < (written.ends.at(-1) as number) ? 1 : 61) {
       const recovered = attempt(altered(bytes, (copy) => copy.subarray(0, length)));
-      // An empty file was only just being created. The member's identity shows whether there was a log (mustExist).
+      // An empty file looks like an interrupted creation. Only the member's identity reveals whether a log existed (mustExist).
       if (length === 0) assert.equal(recovered?.fresh, true);
       else assert.equal(recovered, undefined, `cut at ${length}`);
     }

@@ -1,4 +1,4 @@
-/** The memory for entries that a start reads: reused when they are no longer needed, and not before. */
+/** Recovery reuses the buffers that hold log entries, but only once those entries are no longer needed. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Entry } from '@quorate/raft';
@@ -71,6 +71,6 @@ test('a start that releases applied entries still reads the others unchanged', (
     step = recovery.next((kept[0]?.index ?? 1) - 1);
   }
   assert.deepEqual(show([...kept, ...step.value.entries]), show(list.slice(380 - KEPT)));
-  // 16 MB of log needed less than half of that.
+  // Buffers were reused: reading 16 MB of log allocated only a few blocks.
   assert.ok(buffers.size < 10, `${buffers.size} blocks`);
 });

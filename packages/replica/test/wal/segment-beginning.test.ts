@@ -10,7 +10,7 @@ const SECOND = 'wal/0000000000000002.log';
 const OPTIONS = { segmentBytes: 1024 };
 const SECTOR_BYTES = 512;
 const HEADER_BYTES = 64;
-/** Number of entries of 100 bytes, each written alone. */
+/** Number of 100-byte entries that fit in a sector when each is written separately. */
 const ENTRIES_IN_SECTOR = 5;
 const FULL = { index: 2, term: 5 };
 
@@ -104,7 +104,7 @@ describe('write-ahead log: a segment with only the header of its first write', (
 /** The second segment's first write fails after `bytes` bytes, and the member restarts on the same machine. */
 function failedFirstWrite(bytes: number): World {
   const world = new World();
-  // The disk first draws how much of the failed write is done.
+  // The disk's first random number decides how many bytes the failed write stores.
   let draw = (bound: number): number => {
     draw = (next) => world.random.integer(next);
     return Math.min(bytes, bound - 1);
@@ -206,7 +206,7 @@ describe('write-ahead log: a sector that reads as zeros', () => {
     let shortened = 0;
     for (let index = 1; index <= 69; index += 1) {
       world.append(wal, { hardState: hardState(1, 1, index - 1), entries: entries(index, index, 1, 100) });
-      // The first sectors of each segment after every write, and all others after the last one.
+      // After each write, damage the first two sectors of every segment. After the last write, damage every sector.
       const within = index === 69 ? options.segmentBytes : 2 * SECTOR_BYTES;
       for (const path of world.disk.list('wal').map((name) => `wal/${name}`)) {
         for (let offset = 0; offset < within; offset += SECTOR_BYTES) {

@@ -184,7 +184,7 @@ describe('snapshot files', () => {
       const world = new World(seed);
       const { wal } = world.open();
       world.append(wal, { hardState: hardState(1, 1, 0) });
-      // The file has its name, but the sync of the folder fails. The member stops, and restarts on the files that the system shows.
+      // The file is renamed, but the directory sync fails. The member then stops, and restarts with the unsynced file still visible.
       const writer = new SnapshotWriter(world.disk, nodePlatform, IDS, metadata(24, 4));
       writer.write(new Uint8Array(100), () => {});
       world.disk.failNext('sync directory', 'io', (path) => path === 'snapshots');

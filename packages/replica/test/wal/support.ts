@@ -107,7 +107,7 @@ export const ORIGIN: LogPosition = { index: 0, term: 0 };
 export const OPTIONS: WalOptions = { segmentBytes: 16 * 1024, clusterId: 77, memberId: 5 };
 
 export interface Recovered extends RecoveredWal {
-  /** Final entries and the rest. */
+  /** All recovered entries. The first `finalCount` of them were reported as final. */
   readonly all: readonly Entry[];
   readonly finalCount: number;
 }

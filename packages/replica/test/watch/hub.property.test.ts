@@ -22,7 +22,7 @@ import { anyCommand, anyRange } from '../store/arbitraries.js';
 import { del, load, platform, put, serialise, txn } from '../store/support.js';
 import { showEvent } from './support.js';
 
-/** Deletions of two keys already report only the keys that are watched. */
+/** The low `markedKeysMin` makes even two-key deletions take the bulk path, which reports only watched keys. */
 const STORE_OPTIONS: StoreOptions = { slabBytes: 256, collectEvents: false, markedKeysMin: 2 };
 
 type Act = 'open' | 'close-self' | 'close-other' | 'resume-other' | 'poll';
@@ -128,7 +128,7 @@ class Client implements WatchSink {
   revision: number;
   isPaused = false;
   isClosed = false;
-  /** Number of events in the history that were searched for this watcher. */
+  /** Number of history events already examined for this watcher. */
   #looked = 0;
   readonly #expected: StoreEvent[] = [];
 
@@ -194,7 +194,7 @@ class Client implements WatchSink {
     return next === undefined || next.keyValue.modRevision > revision;
   }
 
-  /** Events read before a compaction still arrive; those read afterwards do not. */
+  /** Skips expected events that a compaction may have dropped before the hub read them. */
   #skipDropped(event: WatchEvent): void {
     for (let next = this.expected[this.received]; next !== undefined; next = this.expected[this.received]) {
       const isTold = showEvent({ ...event, previous: undefined }) === showEvent({ ...next, previous: undefined });
@@ -267,7 +267,7 @@ class World {
   /** A store with the same commands, as the reference. */
   readonly truth: Store = new Store(platform);
   readonly history: StoreEvent[] = [];
-  /** Changes of a key that the same revision has changed again. */
+  /** Events whose key was changed again within the same revision. */
   readonly #overwritten: Set<StoreEvent> = new Set();
   readonly hub: WatchHub;
   readonly clients: Client[] = [];
@@ -316,7 +316,7 @@ class World {
         step satisfies never;
     }
     assert.ok(this.#isAwake || !this.hub.hasWork, 'work without a call of wake');
-    // Closing a watcher has removed the work, so the next work asks for a turn again.
+    // Closing a watcher may have removed all pending work. The hub must then call wake again for new work.
     this.#isAwake &&= this.hub.hasWork;
     for (const client of this.clients) client.check();
   }
@@ -346,7 +346,7 @@ class World {
     assert.equal(this.store.collectEvents, open > 0);
   }
 
-  /** An action of a sink from within its call. */
+  /** Performs the client's next action from inside its sink callback, to test reentrancy. */
   act(client: Client): void {
     const act = client.acts.pop();
     const other = this.clients[(this.clients.indexOf(client) + 1) % this.clients.length] as Client;
@@ -358,8 +358,8 @@ class World {
   }
 
   /**
-   * Whether compaction may have dropped the event: it leaves only the last change of a key in its revision, and a transaction can make
-   * several.
+   * Whether compaction may have dropped the event. A transaction can change a key several times, but compaction keeps only the last
+   * change in that revision.
    */
   mayBeDropped(event: StoreEvent): boolean {
     return this.#overwritten.has(event) && event.keyValue.modRevision <= this.store.compactRevision;

@@ -606,7 +606,7 @@ test('a watcher that is opened after a large deletion of the same turn misses no
   bench.apply(put('a', '1'));
   bench.apply(del('k', 'l'));
   const { revision } = bench.store;
-  // The first watcher also wants what the turn changed before the deletion.
+  // The first watcher starts one revision earlier, so it also needs the changes made just before the deletion.
   const watchers = [revision - 1, revision].map((startRevision) =>
     bench.watch(watchOf('k1500', 'k1502', { startRevision })),
   );

@@ -7,7 +7,7 @@ export function watchOf(key: string, rangeEnd?: string, options: Partial<WatchOp
   return { key, rangeEnd, startRevision: 0, previous: false, noPut: false, noDelete: false, ...options };
 }
 
-/** `put a=1 @5 (was 0 @3)` */
+/** Formats an event, for example as `put a=1 @5 (was 0 @3)`. */
 export function showEvent({ type, keyValue, previous }: StoreEvent): string {
   const was = previous === undefined ? '' : ` (was ${text(previous.value)} @${previous.modRevision})`;
   return type === 'put'
@@ -21,7 +21,7 @@ export class Recorder {
   readonly arrays: (readonly WatchEvent[])[] = [];
   readonly revisions: number[] = [];
   compactedAt: number | undefined;
-  /** Number of calls until it wants no more. */
+  /** Number of calls that the sink accepts before it reports being full. */
   room: number;
   onEvents: (events: readonly WatchEvent[]) => void = () => undefined;
 
