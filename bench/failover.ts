@@ -38,7 +38,7 @@ interface FailoverTrial {
 interface KillTrial {
   readonly trial: number;
   readonly victim: Victim;
-  /** Milliseconds from the kill to the first acknowledged write that began after it; if all were killed, from the restart. */
+  /** Milliseconds until the first new write is acknowledged. Counted from the kill, or from the restart if all members were killed. */
   readonly firstWriteMs: number;
   readonly acknowledgedWrites: number;
 }

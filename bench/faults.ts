@@ -23,14 +23,14 @@ const RESULTS = path.join(ROOT, 'bench', 'results');
 const GOAL_MS = 1500;
 const WRITE_EVERY_MS = 50;
 const WRITE_TIMEOUT_MS = 2000;
-/** Duration of a fault of the leader, and of the calm after it. */
+/** Duration of each leader fault, and of the fault-free period after it. */
 const FAULT_MS = 3000;
 const CALM_MS = 1000;
 /** Shortest and longest time for which a flapping link stays down or up. The default election timeout is between them. */
 const FLAP_MS_MIN = 100;
 const FLAP_MS_MAX = 1000;
 
-/** A cut, and how long it lasts. */
+/** A set of broken links and how long they stay broken. */
 interface Phase {
   readonly cut: Cut;
   readonly ms: number;
@@ -41,7 +41,7 @@ type Draw = () => number;
 
 interface Row {
   readonly name: string;
-  /** The phases of one round. Each round begins with the leader of that moment. */
+  /** Returns the phases of one round of faults, given the current leader. */
   round(leader: ProcessMember, members: readonly ProcessMember[], draw: Draw): readonly Phase[];
 }
 
@@ -88,7 +88,7 @@ const ROWS: readonly Row[] = [
   },
 ];
 
-/** Unlike Math.random(), a seed repeats the durations of a run. */
+/** Returns a seeded random generator, so that a run's fault durations can be reproduced. */
 function drawFrom(seed: number): Draw {
   let state = seed;
   return () => {
@@ -97,7 +97,7 @@ function drawFrom(seed: number): Draw {
   };
 }
 
-/** The leader of the highest term, without waiting for the other members to agree. */
+/** Finds the leader with the highest term, without waiting for the other members to agree. */
 function newestLeader(cluster: ProcessCluster): Promise<{ readonly member: ProcessMember; readonly term: number }> {
   return cluster.waitFor(async () => {
     const leaders = [...(await cluster.statuses())].flatMap(([member, status]) =>

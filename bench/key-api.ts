@@ -103,7 +103,7 @@ async function timed(client: RawClient, { method, path: at, body, status }: Call
   throw new Error(`${method} ${at}: ${answer.status} ${answer.body}`);
 }
 
-/** Measured members, and the calls that they understand. */
+/** The members under test and the calls that they support. */
 interface Target {
   /** The member that is written to, and the one that is read from. */
   readonly addresses: readonly string[];
@@ -171,7 +171,7 @@ const NONE = { set: '', get: '' };
 const ONE_CLIENT = '1 client';
 const ETCD_CLIENT = "etcd's gateway, 1 client";
 
-/** Running members after their warm-up. */
+/** A running cluster that has been warmed up. */
 interface System {
   readonly target: Target;
   stop(): Promise<void>;
@@ -193,7 +193,7 @@ async function startQuorate(): Promise<System> {
   );
 }
 
-/** Undefined if etcd cannot be installed. */
+/** Starts etcd. Returns undefined if etcd cannot be installed. */
 async function startEtcd(): Promise<System | undefined> {
   try {
     await requireTools();
@@ -225,7 +225,7 @@ async function warmedUp(start: () => Promise<Target>, stop: () => Promise<void>)
   }
 }
 
-/** Measures the systems in turns, because a machine's speed changes within minutes. Returns the rows of each over all rounds. */
+/** Alternates between the systems, because machine speed drifts within minutes. Returns each system's results over all rounds. */
 async function inTurns(systems: ReadonlyMap<string, Target>): Promise<Row[]> {
   const all = new Map([...systems.keys()].map((name) => [name, { sets: [] as number[], gets: [] as number[] }]));
   for (let round = 0; round < ROUNDS; round++) {

@@ -23,7 +23,7 @@ export class PeerLinks {
   readonly #servers: Server[] = [];
   readonly #advertised = new Map<ProcessMember, string>();
   readonly #sockets = new Set<Socket>();
-  /** For each connection with waiting bytes: passes them on, unless the connection is still cut. */
+  /** One callback per connection with buffered bytes. Each forwards the bytes unless its connection is still cut. */
   readonly #waiting = new Set<() => void>();
   #cut: Cut = NO_CUT;
 
@@ -41,7 +41,7 @@ export class PeerLinks {
     return links;
   }
 
-  /** Replaces the present cut. */
+  /** Changes which links are cut. */
   set(cut: Cut): void {
     this.#cut = cut;
     for (const flush of this.#waiting) flush();
@@ -54,7 +54,7 @@ export class PeerLinks {
 
   #accept(near: Socket, to: ProcessMember): void {
     const far = connect({ host: HOST, port: Number(to.peerAddress.split(':').at(-1)), noDelay: true });
-    // A query names no sender, so it waits while any link to its receiver is cut.
+    // A query connection does not identify its sender, so it is blocked while any link to its receiver is cut.
     let senders = [...this.#advertised.keys()].filter((member) => member !== to);
     near.once('data', (hello: Buffer) => {
       const sender = senders.find((member) => hello.includes(this.#advertised.get(member) as string));

@@ -41,7 +41,7 @@ const { values } = parseArgs({
 const seconds = Number(values.seconds);
 const WARM_UP_CALLS = 40_000;
 
-/** Figures of one member for one row. Times are microseconds of processor time per call. */
+/** Profile of one member in one benchmark. Times are CPU microseconds per call. */
 interface Profiled {
   readonly row: string;
   readonly role: 'leader' | 'follower';

@@ -22,7 +22,7 @@ const VALUE_BYTES = 256;
 const ROUND_MS = 100;
 const ROUNDS = 7;
 
-/** The results are used, so that the compiler cannot drop the measured calls. */
+/** Accumulates the results, so that the compiler cannot optimize the measured calls away. */
 let used = 0;
 
 /** Returns the median of ROUNDS rounds, in nanoseconds for a call. */

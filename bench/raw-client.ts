@@ -20,7 +20,7 @@ export class RawClient {
 
   private constructor(host: string, port: number, address: string) {
     this.#host = address;
-    // Reads into one buffer, without an event and a new buffer for each chunk.
+    // Reuse one read buffer, to avoid an event and an allocation for each chunk.
     const onread = {
       buffer: Buffer.alloc(RECEIVED_BYTES),
       callback: (count: number, buffer: Uint8Array): boolean => {

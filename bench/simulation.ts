@@ -27,7 +27,7 @@ const RESULTS = path.join(ROOT, 'bench', 'results');
 /** Number of runs until V8 has compiled most of the code. */
 const FIRST_RUNS = 40;
 
-/** Added members would stay, and a cluster could grow to nine. */
+/** Never add members: they would stay, and a cluster could grow to nine. */
 const WITHOUT: readonly FaultName[] = ['add'];
 
 const CROWD = { members: 3, clients: 6 } as const;
@@ -135,7 +135,7 @@ function print(measured: readonly Measured[]): void {
 const { values } = parseArgs({
   options: { seed: { type: 'string', default: '1' }, runs: { type: 'string', default: '200' } },
 });
-// Use the same settings of V8 as `quorate simulate`.
+// Use the same V8 settings as `quorate simulate`.
 tuneEngine();
 const measured = Object.entries(LOADS).map(([load, change]) =>
   measure(load, change, Number(values.seed), Number(values.runs)),

@@ -32,7 +32,7 @@ function keyOf(index: number): string {
   return `user/${mixed.toString(16).padStart(8, '0')}/${index.toString(10).padStart(KEY_BYTES - 14, '0')}`;
 }
 
-/** Size of the blocks that contain the encoded commands. A member also gets them as views of larger blocks, from sockets or files. */
+/** Size of the buffers that hold the encoded commands. A real member also gets commands as slices of larger buffers. */
 const ARRIVAL_BYTES = 64 * 1024;
 let arrival = platform.allocate(ARRIVAL_BYTES);
 let arrived = 0;
@@ -103,7 +103,7 @@ row('put, existing keys', thousands(updates, putAll(store, 0, updates).ms), '>= 
 const gets = 1_000_000;
 const keys: string[] = [];
 for (let index = 0; index < gets; index++) {
-  // Make flat strings, as a member does from a socket's bytes. V8 joins the parts of a template string only at the first use.
+  // Build flat strings, like those that a member decodes from a socket. V8 would flatten a template string only on first use.
   const bytes = Buffer.from(keyOf((index * 7919) % keyCount), 'latin1');
   keys.push(platform.latin1(bytes, 0, bytes.length));
 }

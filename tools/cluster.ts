@@ -15,7 +15,7 @@ import { parseEnv } from 'node:util';
 
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
 const QUORATE = path.join(ROOT, 'packages', 'server', 'dist', 'programs', 'quorate.js');
-/** Milliseconds for a graceful stop, before the members are killed. */
+/** Milliseconds to wait for a graceful stop before killing the members. */
 const STOP_TIMEOUT_MS = 10_000;
 const POLL_MS = 100;
 /** Milliseconds to wait for a leader before this program gives up waiting. The members' own lines show the reason. */

@@ -28,9 +28,9 @@ import { fileURLToPath } from 'node:url';
 import { constants, gzipSync } from 'node:zlib';
 
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
-/** Id of the image's user, as in deploy/Dockerfile. Kubernetes can check only numbers to exclude root. */
+/** The image's user id, as in deploy/Dockerfile. It must be numeric for Kubernetes to verify that the user is not root. */
 const USER = 65_532;
-/** Names of processors in OCI images, where Node.js has another name. */
+/** OCI architecture names that differ from Node.js's names. */
 const ARCHITECTURES: Readonly<Record<string, string>> = { x64: 'amd64' };
 const PROGRAMS = ['quorate', 'quorate-etcd'] as const;
 /** Libraries that glibc before 2.34 loads to look up hosts. ldd does not list them. */

@@ -1,6 +1,6 @@
 /**
- * Checks links to the manual: the file and the heading that a link names must exist, and so must each page under docs/ that a source
- * file cites. A citation may stop within a name: docs/decisions/0010 stands for the file that begins so.
+ * Checks that every linked file and heading exists, as well as every docs/ page cited in source code. A citation may be a file name
+ * prefix, such as docs/decisions/0010.
  */
 import { existsSync, readdirSync } from 'node:fs';
 import path from 'node:path';
@@ -37,7 +37,7 @@ export function checkLinks(
   return problems;
 }
 
-/** The names under which GitHub links to a page's headings, and anchors of the page's own. */
+/** Returns a page's anchors: those that GitHub generates for headings, and explicit ones. */
 function anchorsOf(text: string): ReadonlySet<string> {
   const headings = [...text.replaceAll(/^```.*?^```/gms, '').matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) =>
     heading

@@ -7,7 +7,7 @@
 import path from 'node:path';
 import { read, sources } from './files.js';
 
-/** Rooms of each package in their order; `.` is `src/` itself. */
+/** Each package's folders ("rooms") in dependency order; `.` is `src/` itself. */
 const ROOMS: Readonly<Record<string, readonly string[]>> = {
   client: ['common', 'arguments', 'transport', '.', 'browser'],
   grpc: ['common', 'hpack', 'grpc', 'http2', '.'],
@@ -63,12 +63,12 @@ const PACKAGES = ['client', 'grpc', 'proto', 'raft', 'recipes', 'replica', 'serv
   (name) => `packages/${name}`,
 );
 
-/** Packages that are checked for circles. */
+/** Packages that are checked for import cycles. */
 const WITHOUT_CIRCLES = ['client', 'grpc', 'proto', 'raft', 'recipes', 'replica', 'server', 'simulator'].map(
   (name) => `packages/${name}`,
 );
 
-/** Pure rooms, with the rooms and packages that they may import. They import nothing from Node.js. */
+/** Side-effect-free folders and the folders and packages that each may import. None may import from Node.js. */
 const PURE: Readonly<Record<string, readonly string[]>> = {
   'packages/raft/src': [],
   'packages/proto/src': [],
@@ -88,7 +88,7 @@ const PURE: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-/** Rooms that may import only types from a package: they store or send Raft's data, and need none of its code. */
+/** Folders that may import only types from a package. They store or send Raft's data but need none of its code. */
 const TYPES_ONLY: Readonly<Record<string, string>> = {
   'packages/replica/src/wal': '@quorate/raft',
   'packages/replica/src/wire': '@quorate/raft',
@@ -131,7 +131,7 @@ function* pureProblems(): Generator<string> {
 function* orderProblems(): Generator<string> {
   for (const [name, rooms] of Object.entries(ROOMS)) {
     const folder = `packages/${name}/src`;
-    // A folder that is not listed is a part of the room around it.
+    // An unlisted folder belongs to its nearest listed parent.
     const roomOf = (file: string): string => {
       const own = path.posix.relative(folder, path.posix.dirname(file)) || '.';
       const around = path.posix.dirname(own);
@@ -160,7 +160,7 @@ function* manifestProblems(): Generator<string> {
   }
 }
 
-/** Follows the imports of each file. A file that is reached again from its own imports closes a circle. */
+/** Finds import cycles by following each file's imports. */
 function* circles(files: readonly string[]): Generator<string> {
   const done = new Set<string>();
   const trail: string[] = [];

@@ -18,8 +18,8 @@ const FILES_AT_ONCE = availableParallelism() + 3;
 /** Milliseconds after which a file counts as hanging. It fails, and the others go on. */
 const FILE_TIMEOUT_MS = 600_000;
 /**
- * Parts of the paths of long tests, in the order in which they start. Tests that wait a lot come first, beside some that compute.
- * Short ones that only compute come last, so that no processor is idle at the end.
+ * Path fragments of the long tests, in starting order. Tests that mostly wait start first, alongside some CPU-bound ones; short CPU-bound
+ * tests come last to keep all processors busy.
  */
 const LONG = [
   '/processes/',
@@ -66,7 +66,7 @@ const SHARED: Readonly<Record<string, number>> = {
   'packages/simulator/dist/test': 1,
 };
 
-/** Files of shared folders that get a process of their own. */
+/** Test files that need their own process, although their folder shares processes. */
 const ALONE = [
   // These files count the sockets, warnings or memory of the whole process.
   'packages/client/dist/test/connection',
@@ -78,7 +78,7 @@ const ALONE = [
   'packages/replica/dist/test/adapters/other-systems',
   'packages/replica/dist/test/hung-disk',
   'packages/replica/dist/test/process',
-  // These files are long enough to fill a process.
+  // These files run long enough to deserve their own process.
   'packages/server/dist/test/every-call',
   'packages/server/dist/test/foreign/clients',
   'packages/server/dist/test/installed',
@@ -98,7 +98,7 @@ function hasSource(compiled: string): boolean {
   return statSync(source, { throwIfNoEntry: false }) !== undefined;
 }
 
-/** Position of the file among the long ones; after them all others are equal. */
+/** Returns the file's index in LONG. Unlisted files all rank last. */
 function rankOf(file: string): number {
   const name = file.replaceAll(path.sep, '/');
   const rank = LONG.findIndex((part) => name.includes(part));
@@ -115,7 +115,7 @@ function processorTimes(): readonly [idleMs: number, allMs: number] {
   return [idleMs, allMs];
 }
 
-/** Deals the files out to processes. The processes keep the order of their first files. */
+/** Distributes the files among processes. Processes start in the order of their first files. */
 function groupsOf(files: readonly string[]): string[][] {
   const groups = new Map<string, string[]>();
   const dealt = new Map<string, number>();
@@ -151,9 +151,9 @@ const files = [...folders, path.join(ROOT, 'bench')]
   .filter((file) => wanted.length === 0 || wanted.some((part) => file.includes(part)))
   .toSorted((a, b) => rankOf(a) - rankOf(b) || (a < b ? -1 : 1));
 
-// Test processes inherit this flag. They are too short-lived to gain from inlining, which takes most of the time of V8's compiler.
+// Test processes inherit this flag. Inlining dominates V8's compile time, and they exit too soon to benefit from it.
 process.execArgv.push('--no-turbo-inlining');
-// Each of a thousand processes would parse these certificates for 50 ms. Only npm needs them: see installerEnvironment().
+// Hide the extra CA certificates, which each test process would spend 50 ms parsing. Only npm needs them: see installerEnvironment().
 const { NODE_EXTRA_CA_CERTS: certificates } = process.env;
 if (certificates !== undefined) process.env['INSTALLER_CA_CERTS'] = certificates;
 delete process.env['NODE_EXTRA_CA_CERTS'];
@@ -165,7 +165,7 @@ let skipped = 0;
 
 const scratch = mkdtempSync(path.join(tmpdir(), 'quorate-tests-'));
 process.once('exit', () => rmSync(scratch, { recursive: true, force: true }));
-// Continuous integration makes all rounds, and starts every member from the programs as they are shipped.
+// Local runs use fewer rounds and precompiled programs. CI runs all rounds on the programs as shipped.
 if (process.env['CI'] !== 'true') {
   process.env['FEWER_ROUNDS'] ??= 'true';
   await precompile(scratch);

@@ -1,4 +1,4 @@
-/** Draws the ratios as horizontal bars, with the spread of the rounds and the goal, if the row has one. */
+/** Draws the throughput ratios as horizontal bars. Each bar shows the spread across rounds and the goal, if there is one. */
 import type { SummaryRow } from './report.js';
 
 const WIDTH = 960;

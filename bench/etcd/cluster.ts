@@ -1,4 +1,4 @@
-/** Questions to a running system through etcd's API, and to the machine. */
+/** Helpers that query a running cluster through etcd's API and check the machine for required tools. */
 import { execFile, execFileSync } from 'node:child_process';
 import os from 'node:os';
 import path from 'node:path';
@@ -18,7 +18,7 @@ const INSTALL = path.join(
   'install-test-tools.sh',
 );
 const STATUS = '/etcdserverpb.Maintenance/Status';
-/** Interval of polling. Each poll opens a connection: one every 5 ms would slow a restart by a tenth. */
+/** Polling interval. Each poll opens a connection, so polling every 5 ms would slow a restart by 10%. */
 export const POLL_MS = 20;
 const GRPC_PREFIX_BYTES = 5;
 const CALL_TIMEOUT_MS = 1_000;
@@ -32,7 +32,7 @@ export async function statusOf(origin: string): Promise<StatusResponse | undefin
   return reply && StatusResponse.decode(reply);
 }
 
-/** Makes one call over a new connection. Returns the message of the answer; undefined after a refusal or without an answer. */
+/** Makes one call over a new connection. Returns the response message, or undefined if the call is refused or unanswered. */
 export async function callOnce(origin: string, rpc: string, message: Uint8Array): Promise<Uint8Array | undefined> {
   let connection: LoadConnection;
   try {
@@ -52,7 +52,10 @@ export async function callOnce(origin: string, rpc: string, message: Uint8Array)
   }
 }
 
-/** Repeats a call until it is accepted. Both systems refuse changes of members soon after another, and a new Quorate cluster those of users. */
+/**
+ * Retries a call until it succeeds. Both systems reject membership changes in quick succession, and a new Quorate cluster briefly rejects
+ * changes to users.
+ */
 export async function untilDone(origin: string, rpc: string, message: Uint8Array): Promise<Uint8Array> {
   const giveUpAt = performance.now() + REFUSED_TIMEOUT_MS;
   for (;;) {

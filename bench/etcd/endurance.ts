@@ -51,7 +51,7 @@ function sliced(beganMs: Float64Array, latenciesMs: Float64Array): readonly Slic
   });
 }
 
-/** Work of the leader beside the puts, by Quorate's metrics. etcd has no such counters. */
+/** Quorate metrics that count the leader's background work. etcd has no such counters. */
 const ACTIVITIES = {
   snapshots: 'quorate_snapshots_taken_total',
   compactions: 'quorate_compactions_total',
@@ -98,7 +98,7 @@ try {
   const block = headerBlock(leader.origin, '/etcdserverpb.KV/Put');
   const value = new Uint8Array(256).fill(0x77);
   let i = 0;
-  // A step that shares no factor with the number of keys visits all of them, far apart.
+  // The stride is coprime with the key count, so it visits every key in a scattered order.
   const next = (): { block: Buffer; framedMessage: Uint8Array } => {
     i = (i + 618_033) % keys;
     return { block, framedMessage: framed(PutRequest.encode({ key: spreadKey(i), value })) };

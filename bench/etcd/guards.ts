@@ -1,4 +1,4 @@
-/** TLS and users, as both compared systems can have them. */
+/** Sets up TLS and user authentication in the same way for Quorate and etcd. */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import {
@@ -16,13 +16,13 @@ import { untilDone } from './cluster.js';
 export interface Guards {
   /** Whether clients and members connect over TLS. Members also check each other's certificates. */
   readonly tls: boolean;
-  /** Whether the load is that of a user who may read and write all keys. */
+  /** Whether the benchmark authenticates as a user with read and write access to all keys. */
   readonly users: boolean;
 }
 
 export const UNGUARDED: Guards = { tls: false, users: false };
 
-/** Reads `tls`, `users` or `tls,users`. */
+/** Parses `tls`, `users` or `tls,users`. */
 export function guardsOf(list: string): Guards {
   const names = new Set(list.split(',').filter((name) => name !== ''));
   const guards = { tls: names.delete('tls'), users: names.delete('users') };

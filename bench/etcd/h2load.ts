@@ -10,7 +10,7 @@ export interface Load {
   readonly connections: number;
   readonly streams: number;
   readonly calls: number;
-  /** Calls per second of each connection. Default: as many as are answered. */
+  /** Calls per second on each connection. Default: as fast as the server answers. */
   readonly rate?: number;
 }
 
@@ -45,7 +45,7 @@ export async function h2load(origin: string, rpc: string, message: Uint8Array, l
       ...(load.rate === undefined ? [] : [`--rps=${load.rate}`]),
       '--header=content-type: application/grpc',
       '--header=te: trailers',
-      // As gRPC clients: those that also offer HTTP/1.1 get that from Quorate.
+      // Offer only HTTP/2, like a gRPC client. Quorate picks HTTP/1.1 if a client offers both.
       '--npn-list=h2',
       ...(username === '' ? [] : [`--header=token: ${decodeURIComponent(username)}`]),
       `${protocol}//${host}${rpc}`,

@@ -29,7 +29,7 @@ const GRANT = '/etcdserverpb.Lease/LeaseGrant';
 const REVOKE = '/etcdserverpb.Lease/LeaseRevoke';
 const SNAPSHOT = '/etcdserverpb.Maintenance/Snapshot';
 const LEASE = 7n;
-/** A heavy read that takes less is repeated for this time. After a deletion, small requests go on for as long. */
+/** A fast heavy read is repeated until this time has passed. Small requests also continue this long after a deletion. */
 const HEAVY_MS_MIN = 2_000;
 /** Pause between two small requests. */
 const SMALL_PAUSE_MS = 1;
@@ -45,7 +45,7 @@ type Ask = (rpc: string, message: Uint8Array) => Promise<boolean>;
 
 interface Heavy {
   readonly name: string;
-  /** Writes what the request deletes. Undefined: the request only reads. */
+  /** Creates the keys that the request will delete. Undefined for read-only requests. */
   readonly prepare?: (origin: string, keys: number) => Promise<void>;
   /** Resolves with the number of refused calls. */
   run(ask: Ask, keys: number, revision: number): Promise<number>;
@@ -55,7 +55,7 @@ function one(name: string, rpc: string, message: Uint8Array): Heavy {
   return { name, run: async (ask) => ((await ask(rpc, message)) ? 0 : 1) };
 }
 
-/** Revokes a lease with a tenth of all keys, which are `step` apart. Each put goes `stride` of these keys further than the one before. */
+/** Revokes a lease that holds a tenth of all keys, spaced `step` apart. A `stride` above 1 writes the keys in shuffled order. */
 function revocation(name: string, step: number, stride = 1): Heavy {
   const prepare = async (origin: string, keys: number): Promise<void> => {
     await callOnce(origin, GRANT, LeaseGrantRequest.encode({ ID: LEASE, TTL: 3_600 }));
@@ -138,7 +138,7 @@ async function runHeavy({ origin, heavy, keys }: Order): Promise<Outcome> {
   return { seconds, refused };
 }
 
-/** Puts and linearizable reads in turn, one at a time, until `isOver`. Resolves with their times in milliseconds. */
+/** Alternates puts and linearizable reads, one at a time, until `isOver`. Resolves with their latencies in milliseconds. */
 async function smallRequests(origin: string, isOver: () => boolean): Promise<number[]> {
   const connection = await LoadConnection.open(origin);
   const key = Buffer.from('small');
@@ -167,7 +167,7 @@ async function main(): Promise<void> {
       keys: { type: 'string', default: '1000000' },
       rounds: { type: 'string', default: '3' },
       rows: { type: 'string', default: '' },
-      // For the heavy client.
+      // Internal option that passes the job to the heavy client's process.
       order: { type: 'string' },
     },
   });

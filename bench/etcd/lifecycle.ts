@@ -25,7 +25,10 @@ import { fillStore, spreadKey } from './rows.js';
 import { SYSTEMS, System, type SystemMember, type SystemName } from './systems.js';
 
 const RESULTS = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', 'results');
-/** Most puts that a stopped follower misses. etcd must then send a snapshot: it takes one every 100,000 entries and keeps 5,000 before it. */
+/**
+ * Maximum number of puts that a stopped follower misses. This many force etcd to send a snapshot, because it snapshots every 100,000
+ * entries and keeps only 5,000 older ones.
+ */
 const MISSED_MAX = 100_000;
 
 const { values } = parseArgs({

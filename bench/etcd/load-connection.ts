@@ -23,10 +23,10 @@ const PADDED = 0x8;
 const SETTINGS_INITIAL_WINDOW_SIZE = 4;
 const WINDOW_BYTES_MAX = 2 ** 31 - 1;
 const WINDOW_BYTES_DEFAULT = 65_535;
-/** Received bytes after which the connection's receive window is extended. */
+/** The connection's receive window is refilled each time this many bytes have arrived. */
 const WINDOW_REFILL_BYTES = 2 ** 26;
 
-/** Header block of all calls of one method. */
+/** Encoded request headers, shared by all calls to one method. */
 export type HeaderBlock = Buffer;
 
 /** HPACK literals without indexing (RFC 7541 6.2.2): the same bytes for each call, on every connection. See also SystemMember.origin. */

@@ -43,7 +43,7 @@ const groups = matchingGroups(new RegExp(values.rows));
 const guards = guardsOf(values.with);
 const systems = SYSTEMS.filter((name) => values.systems.split(',').includes(name));
 
-/** Place of the result in a page. */
+/** Markers that enclose the results table in a Markdown page. */
 const BEGIN = '<!-- measured -->\n';
 const END = '\n<!-- /measured -->';
 const PLACE = new RegExp(`${BEGIN}[^]*${END}`);
@@ -70,7 +70,7 @@ async function measure(row: Row, system: System, leader: SystemMember, round: nu
 
 await requireTools();
 for (let round = 1; round <= rounds; round++) {
-  // Alternate the order, because a system may suffer from the load before it.
+  // Alternate the order, because the previous system's load may slow down the next one.
   for (const name of round % 2 === 1 ? systems : systems.toReversed()) {
     const { burst, warmUpCalls } = form;
     await runRound(name, { groups, burst, warmUpCalls, guards }, (row, system, leader) =>

@@ -1,4 +1,4 @@
-/** Summarises the rounds, with one line for each row: medians of both systems, and the ratios of the rounds. */
+/** Summarises each benchmark across all rounds: the medians of both systems and the per-round ratios. */
 import type { Row } from './rows.js';
 import type { SystemName } from './systems.js';
 
@@ -58,7 +58,7 @@ function medians(rounds: readonly Measured[]): Figures {
   ) as unknown as Figures;
 }
 
-/** `p99Ms` is 0 in rows without calls. */
+/** Formats the latencies. `p99Ms` is 0 for benchmarks that make no calls. */
 function latencies({ p50Ms, p99Ms }: Figures): string {
   return p99Ms === 0 ? '' : `${p50Ms.toFixed(2)} / ${p99Ms.toFixed(2)}`;
 }

@@ -1,4 +1,4 @@
-/** Runs one round with one system: starts it with empty folders, and fills the store as the rows need it. */
+/** Runs one round on one system: starts it with empty data folders and fills the store as the benchmarks require. */
 import { leaderMember } from './cluster.js';
 import { type Guards, loginAsNewUser, UNGUARDED } from './guards.js';
 import type { Measured } from './report.js';
@@ -19,9 +19,9 @@ export function formOf(name: string): Form {
 
 export interface RoundOptions {
   readonly groups: readonly Group[];
-  /** Number of unmeasured calls before the first row of each group. */
+  /** Number of warm-up calls before each group of benchmarks. */
   readonly warmUpCalls: number;
-  /** Number of puts between the rows of a fresh store and the others. */
+  /** Number of puts in the burst that follows the fresh-store benchmarks. */
   readonly burst: number;
   /** See SystemOptions. */
   readonly preload?: string;
@@ -32,7 +32,7 @@ export interface RoundOptions {
 
 export type RowRunner = (row: Row, system: System, leader: SystemMember) => Promise<void>;
 
-/** The groups with only those rows whose name and phase match. Empty groups are omitted. */
+/** Selects the benchmarks whose name and phase match the pattern. Omits groups that end up empty. */
 export function matchingGroups(pattern: RegExp): readonly Group[] {
   return GROUPS.map((group) => ({
     ...group,
@@ -49,7 +49,7 @@ export async function runRound(name: SystemName, options: RoundOptions, runRow: 
       for (const row of group.rows) await runRow(row, system, leader);
     }
   };
-  // These calls need clusters of their own, which have served nothing before.
+  // Cold-start benchmarks each need a new cluster that has not served any request.
   for (const cold of ['first seconds after the start', 'first minute'] as const) {
     if (!wanted.has(cold)) continue;
     await onFreshCluster(name, options, async (system, leader) => {

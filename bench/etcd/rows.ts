@@ -1,6 +1,4 @@
-/**
- * The rows of the comparison. Each row is one kind of load, for one system at a time, in the phase that the row names.
- */
+/** The benchmarks that compare Quorate with etcd. Each is one row of the results table: one workload in one phase of a cluster's life. */
 import {
   LeaseGrantRequest,
   LeaseKeepAliveRequest,
@@ -29,7 +27,7 @@ const FIXED_KEY = utf8('a-fixed-key');
 export interface Effort {
   /** Approximate duration of a measurement, in seconds. */
   readonly seconds: number;
-  /** Rate of this row's previous measurement on the same cluster. If there is one, the row needs no warm-up. */
+  /** Rate from the previous run of this benchmark on the same cluster. When set, the warm-up is skipped. */
   readonly lastPerSecond?: number | undefined;
   /** Runs the measured part of the load, without its warm-up. The caller measures processor time meanwhile, or takes a profile. */
   readonly measured: (load: () => Promise<LoadResult>) => Promise<LoadResult>;
@@ -40,18 +38,18 @@ export type Phase = 'first seconds after the start' | 'first minute' | 'fresh' |
 export interface Row {
   readonly name: string;
   readonly phase: Phase;
-  /** Wanted ratio of Quorate's throughput to etcd's, if there is a goal. */
+  /** Target ratio of Quorate's throughput to etcd's, if any. */
   readonly goal: number | undefined;
-  /** Clients make no calls. The rate is the number of idle members that one processor could run. */
+  /** True if clients make no calls. The reported rate is then the number of idle members that one CPU could run. */
   readonly isIdle?: boolean;
   run(origin: string, effort: Effort): Promise<LoadResult>;
 }
 
-/** Rows with the same kind of call in the same phase. */
+/** Benchmarks that make the same kind of call in the same phase. */
 export interface Group {
   readonly phase: Phase;
   readonly rows: readonly Row[];
-  /** Makes unmeasured calls before the first row. Undefined: the group needs none. */
+  /** Makes warm-up calls before the group's first benchmark. Undefined if the group needs no warm-up. */
   readonly warmUp: ((origin: string, calls: number) => Promise<unknown>) | undefined;
 }
 
@@ -69,10 +67,10 @@ const ONE: Shape = { connections: 1, streams: 1 };
 const SOME: Shape = { connections: 16, streams: 4 };
 const MANY: Shape = { connections: 16, streams: 63 };
 
-/** Duration of a row's own warm-up, as a fraction of its measured time. */
+/** Duration of each benchmark's warm-up, as a fraction of its measured time. */
 const WARM_UP = 0.5;
 
-/** Measures for about `seconds`. h2load takes a number of calls, so two shorter runs first show how many fit. */
+/** Measures for about `seconds`. h2load needs a call count, so two short trial runs estimate the count first. */
 async function timed(
   origin: string,
   { rpc, message }: Kind,
@@ -93,7 +91,7 @@ interface Kind {
   readonly name: string;
   readonly rpc: string;
   readonly message: Uint8Array;
-  /** Goals (see Row) on a fresh store, with 1, 64 and 1,008 calls in flight. */
+  /** Target throughput ratios on a fresh store, with 1, 64 and 1,008 calls in flight. */
   readonly goals: readonly number[];
 }
 
@@ -127,7 +125,7 @@ function h2loadGroup(kind: Kind, phase: Phase): Group {
   return { phase, rows, warmUp };
 }
 
-/** Calls of FIRST_PUTS for each second of a measurement. Both systems get the same number, which takes them about that long. */
+/** FIRST_PUTS makes this many calls per requested second. Both systems get the same count, which takes them roughly a second. */
 const FIRST_CALLS_PER_SECOND = 1_000;
 
 /** Puts right after the start, without any warm-up. */
@@ -141,11 +139,11 @@ const FIRST_PUTS: Row = {
   },
 };
 
-/** Most applications call now and then. Then the code is cold: the processor's caches hold other things. */
+/** Call rate of a mostly idle application. Between such rare calls, the CPU caches go cold. */
 const LONE_CALLS_PER_SECOND = 2;
 const LONE_CALLS_MIN = 10;
 
-/** Calls that come alone. The rate is that of calls that follow each other at once, but take as long. */
+/** Measures the latency of infrequent calls. The reported rate is the inverse of the median latency. */
 function loneRow({ name, rpc, message }: Kind): Row {
   const run = async (origin: string, { seconds, measured }: Effort): Promise<LoadResult> => {
     const calls = Math.max(LONE_CALLS_MIN, Math.round(seconds * LONE_CALLS_PER_SECOND));
@@ -157,7 +155,7 @@ function loneRow({ name, rpc, message }: Kind): Row {
 }
 
 const IDLE_SECONDS_MIN = 8;
-/** Time in which both systems finish what their start has left to do. */
+/** Time for both systems to finish their startup work. */
 const SETTLE_MS = 15_000;
 const MEMBERS = 3;
 
@@ -196,7 +194,7 @@ const BESIDE_LISTS: Row = {
   },
 };
 
-/** Puts the key that the reads of a fresh store use. */
+/** Writes the key for the fresh-store read benchmarks. */
 export async function putFixedKey(origin: string): Promise<void> {
   if ((await callOnce(origin, PUTS.rpc, PUTS.message)) === undefined) throw new Error('the first put was refused');
 }
@@ -224,7 +222,7 @@ export async function fillStore(
   for (const connection of connections) connection.close();
 }
 
-/** Returns a generator of key numbers. Unlike Math.random(), it gives both systems the same keys in the same order. */
+/** Returns a generator of key numbers. It is deterministic, so both systems get the same keys in the same order. */
 function draw(): () => number {
   let state = 0x2545f491;
   return () => {
@@ -364,9 +362,7 @@ const KEEP_ALIVES: Row = {
   run: (origin, effort) => warmed((seconds) => keepAlive(origin, seconds), effort),
 };
 
-/**
- * All rows, in the order in which they run. Reads of a fresh store come before its puts and the burst, which would slow them down.
- */
+/** All benchmarks, in running order. Fresh-store reads run first, because the puts would slow them down. */
 export const GROUPS: readonly Group[] = [
   { phase: FIRST_PUTS.phase, rows: [FIRST_PUTS], warmUp: undefined },
   { phase: 'first minute', rows: [loneRow(PUTS), loneRow(LINEARIZABLE_READS), IDLE], warmUp: undefined },
@@ -385,7 +381,7 @@ export const GROUPS: readonly Group[] = [
       spreadRow('spread: compare and put', transactions),
       KEEP_ALIVES,
       BESIDE_LISTS,
-      // Last, because a server may still send events to the watchers after the measurement.
+      // This benchmark runs last, because a server may still be sending watch events after the measurement.
       watchedRow(100),
       watchedRow(1_000),
     ],

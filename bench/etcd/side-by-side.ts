@@ -44,7 +44,7 @@ const [first] = sides;
 if (first === undefined || sides.length < 2)
   throw new Error('name two sides or more: etcd, or folders of built clones');
 
-/** Continuations of the sides that wait for the machine, in order. */
+/** Queue of callbacks that resume the clusters waiting for their turn to run. */
 const waiting: (() => void)[] = [];
 const ownTurn = (): Promise<void> => new Promise((resolve) => void waiting.push(resolve));
 const passOn = (): void => waiting.shift()?.();
@@ -55,7 +55,7 @@ async function runSide({ label, measured }: Side): Promise<void> {
     const [program = '', guards = ''] = label.split('+');
     const options = { ...form, groups, guards: guardsOf(guards), clone: path.resolve(program) };
     await runRound(program === 'etcd' ? 'etcd' : 'quorate', options, async (row, system) => {
-      // A cluster is new only once.
+      // Cold-start benchmarks cannot be repeated on the same cluster.
       const repeats = row.phase.startsWith('first') ? 1 : Number(values.repeats);
       for (let repeat = 0; repeat < repeats; repeat++) {
         await system.pauseDuring(() => {
@@ -93,7 +93,7 @@ await requireTools();
 for (let round = 0; round < Number(values.rounds ?? form.rounds); round++) {
   const runs = (round % 2 === 0 ? sides : sides.toReversed()).map(runSide);
   passOn();
-  // Every side must end its processes before an error ends this program.
+  // Let every cluster stop its processes before an error ends this program.
   await Promise.allSettled(runs);
   await Promise.all(runs);
 }

@@ -14,7 +14,7 @@ export interface SpreadLoad {
   readonly connections: number;
   readonly streams: number;
   readonly durationMs: number;
-  /** Most calls per second over all connections. Default: no limit. */
+  /** Maximum calls per second across all connections. Default: no limit. */
   readonly perSecondMax?: number;
 }
 

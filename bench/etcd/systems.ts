@@ -16,7 +16,7 @@ export const SYSTEMS: readonly SystemName[] = ['etcd', 'quorate'];
 
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
 const QUORATE_ETCD = path.join('packages', 'server', 'dist', 'programs', 'quorate-etcd.js');
-/** Path of the program in separate modules, whose paths show in a profile which package a function belongs to. */
+/** Path of the unbundled program. Its module paths let a profile attribute each function to a package. */
 const QUORATE_ETCD_MODULES = path.join('packages', 'server', 'dist', 'src', 'etcd-bin.js');
 const PRELOAD_FLAG = '--import';
 const STATE_FLAG = '--initial-cluster-state=';
@@ -26,7 +26,7 @@ const LOG_LINES_SHOWN = 12;
 /** Room for a million keys of 288 bytes, their history, and the burst of puts. */
 const QUOTA_BYTES = 8 * 1024 ** 3;
 
-/** CPU time of the threads and memory of one process, from /proc. */
+/** CPU time and memory use of one process, read from /proc. */
 export interface Usage {
   readonly cpuSeconds: number;
   readonly residentBytes: number;
@@ -152,11 +152,11 @@ function folderBytes(folder: string): number {
 }
 
 export interface SystemOptions {
-  /** Module that Quorate's processes load first; see ask(). */
+  /** Module to preload into Quorate's processes; see ask(). */
   readonly preload?: string | undefined;
   /** Whether clients and members connect over TLS. */
   readonly tls?: boolean;
-  /** Folder of the built clone whose Quorate runs. Default: this one. */
+  /** Folder of the built Quorate checkout to run. Default: this checkout. */
   readonly clone?: string | undefined;
 }
 
@@ -212,7 +212,7 @@ export class System {
     return new System(name, members, folder, access);
   }
 
-  /** All later calls are those of the token's user. */
+  /** Authenticates all later calls with this token. */
   useToken(token: string): void {
     this.#access.token = token;
   }

@@ -6,7 +6,7 @@
  */
 import type { Profiler } from 'node:inspector';
 
-/** The rooms, in the order in which a call passes through a member. */
+/** The code areas ("rooms") of a profile, in the order in which a request passes through them. */
 export const ROOMS = [
   'grpc',
   'proto',
@@ -26,7 +26,7 @@ export const ROOMS = [
 ] as const;
 export type Room = (typeof ROOMS)[number];
 
-/** Room of a function by its file; the first match counts. Adapters belong to the room that uses them. */
+/** Maps a source file to its code area; the first match wins. An adapter belongs to the area that uses it. */
 const ROOM_OF_FILE: readonly (readonly [RegExp, Room])[] = [
   [/\/grpc\/dist\//, 'grpc'],
   [/\/proto\/dist\//, 'proto'],
@@ -41,7 +41,7 @@ const ROOM_OF_FILE: readonly (readonly [RegExp, Room])[] = [
   [/^node:(?:internal\/)?fs/, 'fs'],
 ];
 
-/** Rooms of V8's names for work outside of functions. */
+/** Code areas for V8's pseudo-functions, such as garbage collection. */
 const NO_FUNCTION: Readonly<Record<string, Room>> = {
   '(garbage collector)': 'collection',
   '(program)': 'kernel, libuv',
@@ -58,7 +58,7 @@ export interface Call {
   readonly self: number;
   /** Samples in the function and in the functions that it calls. */
   readonly total: number;
-  /** Called functions, those with most samples first. */
+  /** Callees, sorted by sample count in descending order. */
   readonly calls: readonly Call[];
 }
 
@@ -101,7 +101,7 @@ function roomOf(url: string): Room {
   return ROOM_OF_FILE.find(([file]) => file.test(url))?.[1] ?? 'node';
 }
 
-/** Native functions belong to their caller's room, except writes to sockets, which have a room of their own. */
+/** Attributes a native function to its caller's code area. Socket writes have an area of their own. */
 function nativeRoom(caller: { readonly room: Room; readonly url: string }): Room {
   return caller.url === 'node:internal/stream_base_commons' ? 'socket writes' : caller.room;
 }
@@ -110,7 +110,7 @@ function shortened(url: string): string {
   return url.replace(/^.*\/packages\//, '').replace('/dist/src/', '/');
 }
 
-/** Each room's share of the samples that are not idle. The shares add up to 1. */
+/** Returns each code area's share of the non-idle samples. The shares add up to 1. */
 export function roomShares({ root }: CallTree): ReadonlyMap<Room, number> {
   const samples = new Map<Room, number>(ROOMS.map((room) => [room, 0]));
   const add = (call: Call): void => {

@@ -8,16 +8,16 @@ const WIDTH = 1400;
 const TOP = 52;
 const ROW_HEIGHT = 17;
 const FONT_WIDTH = 6.4;
-/** Narrowest bar that is drawn, in pixels. There are thousands of narrower ones. */
+/** Minimum bar width in pixels. Narrower bars are omitted, because there are thousands of them. */
 const BAR_MIN = 0.6;
 const LEGEND_COLUMN = 92;
 
-/** Gives neighbouring rooms very different hues. */
+/** Gives neighbouring code areas clearly different hues. */
 function colour(room: Room): string {
   return `hsl(${(ROOMS.indexOf(room) * 137) % 360} 62% 74%)`;
 }
 
-/** The name, or file and line of a function without a name. */
+/** Returns the function's name, or its file and line if it is anonymous. */
 function labelOf({ name, place }: Call): string {
   return name === ANONYMOUS ? place.slice(place.lastIndexOf('/') + 1) : name;
 }
@@ -26,7 +26,7 @@ function escaped(text: string): string {
   return text.replace(/&/g, '&amp;').replace(/</g, '&lt;').replace(/>/g, '&gt;');
 }
 
-/** `micros`: processor time of the root, for one call. */
+/** Draws the chart as SVG. `micros` is the root function's CPU time per request. */
 export function flameChart(root: Call, micros: number, title: string): string {
   const bars: string[] = [];
   let depthMax = 0;

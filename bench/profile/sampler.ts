@@ -4,7 +4,7 @@
  */
 import { Session } from 'node:inspector/promises';
 
-/** Interval of samples. With a shorter one, sampling itself would take much of the time. */
+/** Sampling interval. A shorter one would add too much overhead. */
 const INTERVAL_MICROS = 250;
 
 const session = new Session();

@@ -1,11 +1,11 @@
-/** The profile's arithmetic on a small profile: which room a sample counts for, and what the charts say. */
+/** Tests how samples of a small profile are attributed to code areas, and what the charts show. */
 import assert from 'node:assert/strict';
 import type { Profiler } from 'node:inspector';
 import { test } from 'node:test';
 import { type CallTree, callTree, roomShares } from '../profile/call-tree.js';
 import { flameChart, textChart } from '../profile/flame-chart.js';
 
-/** "name url samples" a line, a function below its caller and indented; "-" for what is native. */
+/** Builds a profile from lines of "name url samples". Callees are indented below their caller, and "-" marks native code. */
 function profile(text: string): Profiler.Profile {
   const nodes: Profiler.ProfileNode[] = [];
   const path: number[] = [];

@@ -22,7 +22,7 @@ class Scene {
     this.#absent = new AbsentMembers(this.member, log, { afterMs: 60_000, keep: 3, nowMs: () => this.#nowMs });
   }
 
-  /** Checks the members every second. `heard`: those that send something meanwhile. Returns the ids of the members that are left. */
+  /** Runs the absence check once a second while the members in `heard` keep sending. Returns the ids of the remaining members. */
   async pass(seconds: number, ...heard: readonly number[]): Promise<readonly number[]> {
     for (let passed = 0; passed < seconds; passed += 1) {
       this.#nowMs += 1000;

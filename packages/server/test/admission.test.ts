@@ -1,4 +1,4 @@
-/** Requests of web pages, and those that are answered alike at every path. */
+/** Tests requests from web pages, and requests that get the same answer on every path. */
 import assert from 'node:assert/strict';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { test } from 'node:test';
@@ -15,7 +15,7 @@ async function statusOf(address: string, line: string, headers: readonly string[
   return connection.received;
 }
 
-/** Browsers send text to other origins without asking them first. */
+/** Writes a key as text/plain, which browsers send cross-origin without a preflight request. */
 async function put(address: string, host: string, origin?: string): Promise<number> {
   const body = '{"value":"b"}';
   const headers = [`Host: ${host}`, 'Content-Type: text/plain', `Content-Length: ${body.length}`];
@@ -32,7 +32,7 @@ test('a web page may write only if it came from this server by a name of its own
   member.members = member.members.map((one) => ({ ...one, clientAddress: 'kv.example.org:8888' }));
   const port = address.split(':').at(-1);
   const rows: readonly (readonly [host: string, origin: string | undefined, status: number])[] = [
-    // Programs name no origin, and may use any name that leads here.
+    // Non-browser clients send no Origin header, and may use any host name that resolves to this server.
     ['quorate.default.svc.cluster.local', undefined, 201],
     [`localhost:${port}`, `http://localhost:${port}`, 200],
     [`127.0.0.1:${port}`, `http://127.0.0.1:${port}`, 200],
@@ -43,7 +43,7 @@ test('a web page may write only if it came from this server by a name of its own
     [`localhost:${port}`, 'http://localhost:3000', 403],
     [`localhost:${port}`, 'https://evil.example', 403],
     [`localhost:${port}`, 'null', 403],
-    // A name that its owner leads to this machine.
+    // DNS rebinding: the domain's owner points it at this machine.
     ['evil.example:8888', 'http://evil.example:8888', 403],
   ];
   for (const [host, origin, status] of rows)
@@ -70,7 +70,7 @@ test('load balancers and proxies are answered as by etcd', async (t) => {
     ['GET //version?a=//b', /^HTTP\/1\.1 307 [^]*location: \/version\?a=\/\/b\r\n/],
     ['POST /v3//kv/./a/../range/', /^HTTP\/1\.1 307 [^]*location: \/v3\/kv\/range\/\r\n/],
     ['GET http://x/version', /^HTTP\/1\.1 200 /],
-    // A segment of a key's path is a key.
+    // In a key's path, ".." is an ordinary key.
     ['GET /key/..', /^HTTP\/1\.1 404 [^]*key not found\n$/],
   ];
   for (const [line, answer] of rows) assert.match(await statusOf(address, line, ['Host: x']), answer, line);
@@ -92,14 +92,14 @@ test('a page whose host name leads here reads nothing, and programs may use any 
     ['127.0.0.1:8888', BROWSER, 200],
     ['localhost:8888', BROWSER, 200],
     ['kv.example.org', [], 200],
-    // fetch() of Node.js, and requests of Python.
+    // Headers as sent by Node.js's fetch() and Python's `requests` library.
     ['kv.example.org', [...BROWSER, 'Sec-Fetch-Mode: cors'], 200],
     ['kv.example.org', ['Accept-Encoding: gzip, deflate', 'Accept: */*'], 200],
   ];
   for (const [host, fields, status] of rows) {
     const headers = [`Host: ${host}`, ...fields];
     const expected = new RegExp(`^HTTP/1.1 ${status} `);
-    // node:http reads requests that want to close the connection, and the fast reader the others.
+    // Cover both parsers: node:http handles requests with `Connection: close`, and the fast parser handles the rest.
     assert.match(await statusOf(address, 'GET /key/a', headers), expected, headers.join());
     const connection = await RawConnection.open(address);
     connection.write(`GET /key/a HTTP/1.1\r\n${headers.join('\r\n')}\r\n\r\n`);

@@ -1,6 +1,6 @@
 /**
- * Holes that etcd has had, each under the id of its advisory. The tests of TLS, rights and users cover the others, and have their
- * ids in their names.
+ * Regression tests for etcd's past vulnerabilities, named by advisory id. The TLS, permission and user tests cover the remaining
+ * advisories.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -1,4 +1,4 @@
-/** `quorate certificates`, and commands that use what it makes. */
+/** Tests `quorate certificates` and the commands that use its output. */
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -19,7 +19,7 @@ function folder(t: TestContext): string {
   return path.join(dir, 'made');
 }
 
-/** The address of a server with the certificate of node1. */
+/** Starts a server with node1's certificate and returns its address. */
 async function secured(t: TestContext, dir: string): Promise<string> {
   const file = (name: string): string => path.join(dir, name);
   const credentials = await TlsCredentials.load({
@@ -142,7 +142,7 @@ test('a new client changes no other certificate, and a renewal keeps names, host
   await quorate(['certificates', 'kv1', '--dir', dir, '--host', 'kv.example.org,10.0.0.7,fd00::7', '--days', '30']);
   const first = terms();
   assert.deepEqual(await written(dir, '--client', 'alice'), [0, 'alice.crt']);
-  // Another CA comes first in the file, as during a change of the CA.
+  // Another CA comes first in the file, as happens during CA rotation.
   const both = ['members-ca.crt', 'ca.crt'].map((name) => readFileSync(path.join(dir, name), 'utf8'));
   writeFileSync(path.join(dir, 'ca.crt'), both.join(''));
   assert.deepEqual(await written(dir), [0, 'alice.crt', 'client.crt', 'kv1.crt', 'kv1.member.crt']);

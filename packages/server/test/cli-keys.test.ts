@@ -1,4 +1,4 @@
-/** `quorate put`, `get` and `del`: bytes as they are, exit codes, and when the next endpoint is asked. */
+/** Tests `quorate put`, `get` and `del`: raw bytes, exit codes, and failover to the next endpoint. */
 import assert from 'node:assert/strict';
 import { isUtf8 } from 'node:buffer';
 import { execFile } from 'node:child_process';
@@ -81,7 +81,7 @@ const LINUX = process.platform === 'linux' ? false : 'only Linux shows a program
 
 test('arguments are the bytes that were typed', { skip: LINUX }, async (t) => {
   const { member, address } = await runEtcd(t);
-  // A shell makes the bytes: Node.js starts programs with text only.
+  // Use a shell to produce the raw bytes, because Node.js can pass only text as arguments.
   const script = `exec "$0" "$@" "$(printf 'k\\377')" "$(printf '\\376\\200\\303\\244b')"`;
   const { stdout } = await execute('sh', ['-c', script, process.execPath, BIN, 'put', '-e', address]);
   assert.equal(stdout, 'created\n');

@@ -1,4 +1,4 @@
-/** The commands that are made of the recipes: listings, exports, transactions, locks, elections and completion. */
+/** Tests the commands built on the recipes package: listings, exports, transactions, locks, elections and completion. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

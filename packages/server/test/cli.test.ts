@@ -76,7 +76,7 @@ test('status without an endpoint asks the members that this one would join', asy
   const { address } = await run(t, member);
   const env = { SERVICE_RAFT_JOIN_ADDR: `"${address}"` };
   const nobody = await nobodyAt();
-  // The usual port may be somebody's on this machine.
+  // Another program on this machine may be using the default port.
   const told = await quorate(['status'], { ...env, QUORATE_ENDPOINTS: nobody });
   assert.deepEqual([told.code, told.out], [4, ''], 'only whom it was told to ask');
   assert.deepEqual(neighbours(env), [address, 'localhost:8889', 'localhost:8890']);
@@ -198,7 +198,7 @@ test('help prints what --help does, for any command', async () => {
 test('simulate runs clusters from their seeds, and its exit code says whether all were right', async () => {
   const { code, out, err } = await quorate(['simulate', '--seed', '5', '--runs', '2']);
   assert.equal(code, 0);
-  // On a slow machine it also tells how far it has come.
+  // stderr may not be empty: on a slow machine the command also reports its progress.
   assert.doesNotMatch(err, /FAILED/);
   assert.match(out, /^2 runs, 0 failed; .* times real time\); \d+ operations, \d+ faults, \d+ crashes, \d+ events\n/);
   const json = await quorate(['simulate', '--json', '--seed', '11']);

@@ -1,4 +1,4 @@
-/** Runs the command line in this process, and makes endpoints that answer nothing. */
+/** Runs the command line in this process, and provides endpoints that never answer. */
 import type { AddressInfo } from 'node:net';
 import { createServer } from 'node:net';
 import type { TestContext } from 'node:test';

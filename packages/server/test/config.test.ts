@@ -1,4 +1,4 @@
-/** Configuration: sources and their order, every kind of value, every error, the two ways to print it. */
+/** Tests the configuration: source precedence, every value type, every error, and both output formats. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { editDistance } from '@quorate/recipes/nearest';
@@ -26,7 +26,7 @@ interface Given {
   readonly flags?: Partial<Record<SettingKey, string>>;
   readonly env?: Record<string, string>;
   readonly file?: string;
-  /** Names of members, by the folder that has their data. */
+  /** Maps each data folder to the name of the member that owns it. */
   readonly members?: Readonly<Record<string, string>>;
 }
 
@@ -356,7 +356,7 @@ test('the nearest name is suggested only if it is near', () => {
   assert.equal(nearest('QUORATE_A', ['SERVICE_RAFT_JOIN_ADDR']), undefined);
 });
 
-/** As `docker run --env-file` hands on a line that was written for a shell. */
+/** Quotes and whitespace that `docker run --env-file` leaves in a value, although a shell would strip them. */
 const KEPT: readonly ((value: string) => string)[] = [
   (value) => `"${value}"`,
   (value) => `'${value}'`,

@@ -1,4 +1,4 @@
-/** The metrics of a member of etcd 3.7.4 that has served a few requests, with `--metrics extensive`: names by type. */
+/** Metric names by type, as exported by etcd 3.7.4 with `--metrics extensive` after a few requests. */
 export const ETCD_METRICS: Readonly<Record<string, readonly string[]>> = {
   gauge: [
     'etcd_cluster_version',

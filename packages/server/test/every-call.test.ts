@@ -1,6 +1,6 @@
 /**
- * Public functions called with every kind of value, for a few seconds, and for a minute in continuous integration. A failure names its seed, and
- * QUORATE_CALLS_SEED=N runs the same again.
+ * Fuzzes the public functions with every kind of value, for a few seconds locally and a minute in CI. A failure prints its seed; replay
+ * it with QUORATE_CALLS_SEED=N.
  */
 import { test } from 'node:test';
 import { callEverything, summaryOf } from './every-call/run.js';
@@ -10,7 +10,7 @@ const OPTIONS = {
   callsMax: Number.POSITIVE_INFINITY,
   secondsMax: IS_LONG ? 60 : 5,
   callsAtATime: 800,
-  // Members that live for seconds would spend much of their time on source maps and in V8's optimizing compiler.
+  // Skip source maps and V8's optimizing compiler, which would dominate the run time of such short-lived members.
   ...(!IS_LONG && { nodeFlags: ['--no-opt'] }),
 };
 const SEED = Number(process.env['QUORATE_CALLS_SEED'] ?? Date.now() % 1_000_000_000);

@@ -1,4 +1,4 @@
-/** The choice of founders when QUORATE_EXPECT members with the same settings are started. */
+/** Tests which members bootstrap the cluster when QUORATE_EXPECT members start with identical settings. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { staticIds } from '@quorate/replica';

@@ -25,7 +25,7 @@ export class FakeMember implements Member {
   trouble: Trouble = 'none';
   /** Number of calls that `slow` holds back. */
   waiting = 0;
-  /** Lets the last of them go. */
+  /** Releases the most recently delayed call. */
   release: () => void = () => {};
   readonly entries: Map<string, KeyValue> = new Map();
   readonly joins: JoinRequest[] = [];
@@ -46,7 +46,7 @@ export class FakeMember implements Member {
     this.stopped = new Promise((resolve) => (this.settleStopped = resolve));
   }
 
-  /** The door to a store of its own. Writes through the door do not change the Map. */
+  /** Low-level interface to a separate store. Writes through it do not change the Map. */
   readonly door: MemberDoor = openStandalone().door;
   readonly kv: Kv = {
     get: async (key, options = {}) => {

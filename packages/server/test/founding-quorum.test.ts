@@ -1,4 +1,4 @@
-/** Whether a founder may found a cluster, by the answers of all join addresses. */
+/** Tests whether a member may bootstrap a cluster, given the answers from all join addresses. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Answer, judgeFounder } from '../src/run/founding-quorum.js';

@@ -1,4 +1,4 @@
-/** Pieces of a body put together. */
+/** Tests assembling a body from its chunks. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';

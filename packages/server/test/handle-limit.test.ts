@@ -1,4 +1,4 @@
-/** Connections leave file handles to the log. */
+/** Client connections must leave enough file handles for the log. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';

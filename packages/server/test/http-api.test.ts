@@ -33,7 +33,7 @@ async function call(
 
 const entry = (key: string, value = 'b'): string => JSON.stringify({ key, value });
 
-/** Each row on a store that holds a=b; limits as above. */
+/** Test cases. Each runs on a store that holds a=b, with the limits above. */
 const LETTER: readonly (readonly [
   method: string,
   path: string,
@@ -434,7 +434,7 @@ test('the revision is raised above a number, and other values are refused', asyn
 
 test('/health knows of an alarm that another member has heard of first', async () => {
   const { api, member } = setUp();
-  // The read brings this member up to date.
+  // Simulate a member that learns of an alarm only when a read makes it catch up.
   const kv = { ...member.kv };
   Object.assign(member.kv, {
     get: async (...args: Parameters<typeof kv.get>) => {

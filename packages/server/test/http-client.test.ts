@@ -1,4 +1,4 @@
-/** Requests to other members: the error shows whether the member may have received the request. */
+/** Tests that a failed request to another member reports whether it may have been received. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { RequestFailure, send } from '../src/http-api/client.js';

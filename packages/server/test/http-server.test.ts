@@ -170,7 +170,7 @@ test('a write that takes too long is answered with 504 that says that the outcom
   pass(20);
   assert.match(await read.until(/timed out\n$/), /^HTTP\/1\.1 504 [^]*\r\n\r\nrequest timed out\n$/);
   assert.deepEqual(observed, ['POST /key 504']);
-  // The connection is still good, and what the member says late is dropped.
+  // The connection stays usable, and the member's late answer is dropped.
   other.release();
   read.write(get('/hello'));
   assert.match(await read.until(/world!/), /HTTP\/1\.1 200 OK/);
@@ -298,9 +298,9 @@ test('a request that is refused whatever its body says is refused before that is
 
 test('answers announce a little less than the time after which an idle connection is closed', async (t) => {
   const { address } = await run(t, { keepAliveMs: 1000 });
-  // No test clock reaches the timeouts of sockets, so this test reads the timeout and fires it.
+  // Mock timers do not affect socket timeouts, so this test reads the timeout and fires it directly.
   const { mock } = t.mock.method(Socket.prototype, 'setTimeout');
-  // node:http answers one of the requests.
+  // Cover both parsers: one request takes the fast path, and node:http answers the other.
   for (const request of [get('/key/a'), get('/hello')]) {
     const connection = await RawConnection.open(address);
     connection.write(request);

@@ -1,4 +1,4 @@
-/** The package `quorate` as users install it: its archive, made in a clone, in a folder outside of this repository. */
+/** Tests the `quorate` package as users get it: packed from a fresh clone and installed outside this repository. */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import {
@@ -24,7 +24,7 @@ import { installerEnvironment, ProcessCluster } from '@quorate/replica/testing';
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 const INSTALL_MS_MAX = 300_000;
-/** As the bundler writes them: each on a line, or as a call. */
+/** Matches the static and dynamic imports in the bundler's output. */
 const IMPORTS = /(?:^(?:import|export)\b[^"\n]*|\bimport\()"([^"\n]+)"/gm;
 
 let folder = '';
@@ -46,7 +46,7 @@ function linked(at: string, name: string): string {
   return path.join(at, 'node_modules', '.bin', process.platform === 'win32' ? `${name}.cmd` : name);
 }
 
-/** An empty folder in which npm installs that. */
+/** Runs `npm install` for `what` in a new empty folder. */
 async function install(name: string, what: string): Promise<string> {
   const at = path.join(folder, name);
   mkdirSync(at);
@@ -55,7 +55,9 @@ async function install(name: string, what: string): Promise<string> {
   return at;
 }
 
-/** Links the installed packages of others, and copies the links of the workspace, which then lead to the clone's own folders. */
+/**
+ * Fills the clone's node_modules. Third-party packages are symlinked, and workspace links are copied so that they point into the clone.
+ */
 function linkModules(to: string): void {
   const from = path.join(ROOT, 'node_modules');
   mkdirSync(to);
@@ -67,8 +69,8 @@ function linkModules(to: string): void {
 }
 
 /**
- * Gives the clone's settings the age of the originals, where both are equal. The compiler compares sources by their content, but
- * compiles everything again after settings that are newer than its output.
+ * Copies the original modification times to the clone's unchanged config files. Otherwise the compiler would rebuild everything, because
+ * the configs would be newer than its output.
  */
 async function ageSettings(clone: string): Promise<void> {
   const listed = await run('git', ['ls-files', '*tsconfig*.json', '*package.json'], clone);
@@ -86,7 +88,7 @@ async function sources(): Promise<string> {
   const clone = path.join(folder, 'clone');
   await run('git', ['clone', '--quiet', '--depth', '1', pathToFileURL(ROOT).href, clone], folder);
   linkModules(path.join(clone, 'node_modules'));
-  // The compiler checks these against the clone's sources, which takes much less time than compiling them again.
+  // Reuse the existing build output: checking it against the clone's sources is much faster than recompiling.
   for (const name of ['tools', ...readdirSync(path.join(ROOT, 'packages')).map((one) => path.join('packages', one))]) {
     cpSync(path.join(ROOT, name, 'dist'), path.join(clone, name, 'dist'), {
       recursive: true,
@@ -219,7 +221,7 @@ test('programs with every recipe compile, and those with a mistake do not', asyn
     );
     assert.equal(shown, '', resolution);
   }
-  // The present compiler no longer knows the resolution `node10`.
+  // The current compiler no longer supports `node10` module resolution.
   assert.equal(errorsOfFormerCompiler(file, [...options, '--module', 'commonjs', '--moduleResolution', 'node10']), '');
 });
 

@@ -29,7 +29,7 @@ function folder(t: TestContext): string {
   return made;
 }
 
-/** A pipe whose reader is this test; without room if `full`. */
+/** Creates a pipe that this test reads. If `full` is set, the pipe's buffer starts out full. */
 function pipe(t: TestContext, full: boolean): { readonly reader: number; readonly writer: number } {
   const file = path.join(folder(t), 'pipe');
   execFileSync('mkfifo', [file]);
@@ -49,8 +49,8 @@ function fits(descriptor: number, bytes: Buffer): boolean {
 }
 
 /**
- * Logs `lines` lines, says on standard output that it goes on, and logs one more for each line of standard input. `lostMin`: lines that are
- * surely lost.
+ * Starts a process that logs `lines` lines, prints "goes on", and then logs once per line of standard input. `lostMin` is the minimum
+ * number of lines that will be dropped.
  */
 function logging(
   t: TestContext,

@@ -39,7 +39,7 @@ class Scene {
     });
   }
 
-  /** Looks every three seconds; `hears` are the members that send something meanwhile. */
+  /** Advances time and runs the check every three seconds, while the members in `hears` keep sending. */
   pass(seconds: number, ...hears: readonly number[]): void {
     for (let passed = 0; passed < seconds; passed += 3) {
       this.nowMs += 3000;
@@ -48,7 +48,7 @@ class Scene {
     }
   }
 
-  /** Messages so far, which are forgotten then. */
+  /** Returns the messages logged so far and clears them. */
   said(): readonly string[] {
     return this.lines.splice(0).map(({ level, msg }) => `${String(level)}: ${String(msg)}`);
   }
@@ -87,7 +87,7 @@ test('the leader reports a follower that does not answer, and its return', () =>
   assert.deepEqual(scene.said(), ['info: a member answers again']);
 });
 
-/** The advice of the one line that is there after some time without a leader. */
+/** Lets time pass without a leader, and returns the advice from the resulting log line. */
 async function adviceWithout(scene: Scene, ...hears: readonly number[]): Promise<string> {
   scene.member.trouble = 'no-leader';
   scene.member.role = 'pre-candidate';

@@ -9,7 +9,7 @@ import { Metrics } from '../src/metrics/metrics.js';
 import { ETCD_METRICS } from './etcd-metrics.js';
 import { FakeMember } from './fake-member.js';
 
-/** A line of a sample, as the format's grammar has it. */
+/** Matches one sample line of the Prometheus text format. */
 const SAMPLE =
   /^[a-zA-Z_:][a-zA-Z0-9_:]*(\{[a-zA-Z_][a-zA-Z0-9_]*="[^"]*"(,[a-zA-Z_][a-zA-Z0-9_]*="[^"]*")*\})? (\S+)$/;
 

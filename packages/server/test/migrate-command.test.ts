@@ -1,4 +1,4 @@
-/** `quorate migrate`: a real etcd moves into Quorate while it is written to. */
+/** Tests `quorate migrate` from a real etcd while clients keep writing to it. */
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
 import { Client } from '@quorate/client';

@@ -1,4 +1,4 @@
-/** `quorate migrate --users` takes users and roles along, and gives the users new passwords. */
+/** `quorate migrate --users` copies users and roles, and gives the users new passwords. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -9,7 +9,7 @@ import { Migration, type MigrationOptions } from '../src/migrate/migration.js';
 import type { Replacement } from '../src/migrate/replacement.js';
 import { doorWith, runEtcd } from './etcd/support.js';
 
-/** As an etcd from 3.7 on, which lists keys without their values from its index, where leases are not; another cluster than the target. */
+/** Imitates a separate cluster of etcd 3.7 or later, whose keys-only ranges omit lease ids. */
 function otherEtcd(door: MemberDoor): MemberDoor {
   const store = door.store();
   const range = (operation: RangeOperation): ReturnType<Store['range']> => {
@@ -64,7 +64,7 @@ describe('a migration', () => {
     const lease = await source.leases.grant(60);
     const candidates = ['e/3', 'e/1', 'e/2'];
     for (const key of candidates) await source.kv.put(key, key, { lease: lease.id });
-    // The leader proclaims a value: its key has the latest change, but is still the oldest.
+    // The election leader proclaims a value, so its key is now the last modified but still the first created.
     await source.kv.put('e/3', 'new', { lease: lease.id });
     await migrate();
     const copied = await queue(target, 'e/');

@@ -1,4 +1,4 @@
-/** The versions of Node.js that the programs run on are those that the packages declare. */
+/** The programs must accept exactly the Node.js versions that the packages declare. */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';

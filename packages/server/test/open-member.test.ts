@@ -1,4 +1,4 @@
-/** From the server's settings to an open member, with real ones. */
+/** Tests opening real members from the server's settings. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';

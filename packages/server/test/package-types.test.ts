@@ -1,4 +1,4 @@
-/** The types of every package, for compilers that do not read `exports` (`moduleResolution: node`). */
+/** Every package must expose its types to compilers that ignore `exports` (`moduleResolution: node`). */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';

@@ -1,4 +1,4 @@
-/** Plain requests for keys, which node:http does not read: the answers are the same. All other requests go to node:http. */
+/** Simple key requests bypass node:http but must get the same answers. All other requests go to node:http. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { parsePlainRequest } from '../src/listen/plain-request.js';
@@ -26,7 +26,7 @@ const create = (key: string, value: string): Asked => ({
 const get = (key: string): Asked => ({ method: 'GET', path: `/key/${key}` });
 const text = (asked: Asked, more = ''): string => head(asked, more) + (asked.body ?? '');
 
-/** The body of the last answer is whole. */
+/** Whether the last response's body has fully arrived. */
 function isWhole(received: string): boolean {
   const end = received.indexOf('\r\n\r\n');
   const length = /content-length: (\d+)/i.exec(received)?.[1];
@@ -122,7 +122,7 @@ describe('plain requests', () => {
       const connection = await RawConnection.open(address);
       connection.socket.setNoDelay(true);
       connection.write(whole.slice(0, cut));
-      // Another connection's answer: what was sent before it has been read.
+      // A round trip on another connection ensures that the server has read the first part.
       await answerTo(await RawConnection.open(address), text(get('a')));
       assert.match(await answerTo(connection, whole.slice(cut)), / 201 /, `cut at ${cut}`);
     }

@@ -1,11 +1,11 @@
-/** The manual's tables of settings and of etcd's flags are those of the code. REWRITE=1 writes them. */
+/** Checks that the manual's tables of settings and etcd flags match the code. REWRITE=1 regenerates them. */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { type Setting, settings } from '../src/config/settings.js';
 import { type EtcdFlag, etcdFlags } from '../src/etcd-command/flags.js';
 
-/** From packages/server/dist/test. */
+/** The docs folder, relative to packages/server/dist/test. */
 const DOCS = new URL('../../../../docs/', import.meta.url);
 
 /** `heading`: the heading above the table. */

@@ -1,4 +1,4 @@
-/** Limits on requests a second: for each user and address, over every protocol, with the time to try again. */
+/** Tests rate limits per user and per address over every protocol, including the suggested retry delay. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SERVICES } from '@quorate/proto';

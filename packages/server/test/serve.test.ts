@@ -1,4 +1,4 @@
-/** How a server is put together, joins, founds and stops, with fake members behind real sockets. */
+/** Tests how a server starts, joins or creates a cluster, and stops. Uses fake members on real sockets. */
 import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
 import { createServer } from 'node:http';
@@ -134,7 +134,7 @@ test('clients get https URLs as soon as all members are reached over TLS', async
     });
     return clientUrls;
   };
-  // Undefined is http.
+  // Undefined means the default http URL.
   assert.deepEqual([await told('allowed'), await told('probes')], [undefined, ['https://kv1:2379']]);
 });
 
@@ -294,7 +294,7 @@ test('a founder founds as soon as a majority belongs to no cluster', async (t) =
   const [own, second] = addresses;
   const raftJoinAddresses = addresses.join();
   let joined: unknown;
-  // All members have the same list, in which each finds itself too.
+  // All members share one join list, which includes their own addresses.
   const founding = start(t, { serverAddress: own ?? '', raftJoinAddresses }, async (options) => {
     joined = await options.join?.(request);
     return new FakeMember();

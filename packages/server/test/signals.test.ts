@@ -17,7 +17,7 @@ function start(t: TestContext, argv: readonly string[], env: Record<string, stri
   return child;
 }
 
-/** Resolves when the process has written that to standard error. */
+/** Resolves when the process has written `text` to standard error. */
 async function logged(child: ChildProcess, text: string): Promise<void> {
   for await (const chunk of child.stderr?.iterator({ destroyOnReturn: false }) ?? []) {
     if (String(chunk).includes(text)) return;

@@ -4,7 +4,7 @@ import { connect, type Socket } from 'node:net';
 
 export class RawConnection {
   readonly socket: Socket;
-  /** All that came so far. */
+  /** All text received so far. */
   received = '';
   readonly ended: Promise<unknown>;
   #waiting: (() => void) | undefined;

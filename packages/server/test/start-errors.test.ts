@@ -1,4 +1,4 @@
-/** A server that cannot start says why in one sentence, on real processes. */
+/** A real server process that cannot start must explain why in one sentence. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-/** TLS on the port for clients: protocols side by side, and who is let in under which name. */
+/** Tests TLS on the client port: several protocols on one port, which clients are admitted, and as which user. */
 import assert from 'node:assert/strict';
 import { request } from 'node:https';
 import { connect as connectPlainly } from 'node:net';

@@ -97,7 +97,7 @@ test('the audit log takes only harmless fields from a request', () => {
   assert.deepEqual(aboutOf({ ...put, ignoreLease: false, change: 'SET' }), { key: 'a', lease: '1' });
 });
 
-/** A store with the user anna, whose hash fits no password. */
+/** Returns a store with the user anna, whose hash matches no password. */
 function storeWithAnna(): Store {
   const store = new Store(nodePlatform);
   const changes = [
@@ -123,7 +123,7 @@ describe('a token', () => {
       assert.equal(here.userOf(auth, token), 'anna');
     }
     assert.equal(there.userOf(auth, token), undefined);
-    // The member has got its state from another one.
+    // The token still works with a copy of the key, as after receiving a snapshot from another member.
     assert.equal(here.userOf({ ...auth, tokenKey: Uint8Array.from(auth.tokenKey) }, token), 'anna');
     nowMs += 1001;
     assert.equal(here.userOf(auth, token), undefined);
@@ -208,7 +208,7 @@ describe('a JSON Web Token', () => {
     assert.throws(() => new Jwt({ ...options, method: 'RS256' }), /needs a key of type rsa/u);
     assert.throws(() => new Jwt({ ...options, method: 'none' }), /the method none is unknown/u);
     assert.throws(() => new Jwt({ ...options, method: 'ES384' }), /curve secp384r1, and this one is of prime256v1/u);
-    // An empty file: anybody could make a token.
+    // An empty key file must be rejected, because anybody could then forge a token.
     assert.throws(() => new Jwt({ ...options, publicKey: new Uint8Array(0), method: 'HS256' }), /needs a secret/u);
   });
 });
@@ -230,7 +230,7 @@ test('failed logins make the next ones wait, for one user at one address only', 
   failures.failed('root', '10.0.0.1');
   assert.equal(failures.waitMs('root', '10.0.0.1'), 0);
   for (let attempt = 0; attempt < 30; attempt += 1) failures.failed(`user ${attempt}`, '10.0.0.1');
-  // Others may share the address: they are slowed down and not refused.
+  // Other users may share the address, so their logins are delayed instead of refused.
   assert.deepEqual([failures.waitMs('root', '10.0.0.1'), failures.pauseMs('10.0.0.1')], [0, 1000]);
   assert.equal(failures.pauseMs('10.0.0.2'), 0);
 });

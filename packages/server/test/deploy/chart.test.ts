@@ -1,4 +1,4 @@
-/** The Helm chart: its output, and its pods as processes while clients write. */
+/** Tests the Helm chart's output, and runs its pods as local processes while clients write. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -11,7 +11,7 @@ import { Pods } from './pods.js';
 import { DEPLOY, ROOT, toolFor } from './tools.js';
 
 const CHART = path.join(DEPLOY, 'helm', 'quorate');
-/** Ten minutes are long for a test. */
+/** Removes absent members after two seconds, because the chart's ten minutes are too long for a test. */
 const SOONER = { QUORATE_REMOVE_ABSENT_AFTER: '2s' };
 const RENDERED = path.join(DEPLOY, 'kubernetes.yaml');
 
@@ -58,7 +58,7 @@ describe('the pods', { skip: process.platform !== 'linux' && 'each needs a loopb
       pods.kill('quorate-3', { losesVolume: false });
       await pods.scale(3);
       await pods.settle();
-      // With the volume that the fourth pod left.
+      // The fourth pod returns with its old volume.
       await pods.scale(4);
       await pods.settle();
     });

@@ -1,4 +1,4 @@
-/** The image that is written without a container engine, and the Dockerfile that makes the same with one. */
+/** Tests the image built without a container engine, and the Dockerfile that builds an equivalent one. */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** Members with the environment that the Compose file and the systemd unit give them: they found a cluster, and find it again. */
+/** Starts members with the environments from the Compose file and the systemd unit. They must form a cluster and rejoin it. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -13,7 +13,7 @@ import { DEPLOY, toolFor } from './tools.js';
 const COMPOSE_FILE = path.join(DEPLOY, 'compose', 'compose.yaml');
 const options = { skip: process.platform !== 'linux' && 'each member needs a loopback address of its own' };
 
-/** By host name. `mount` is the path of the volume. */
+/** `environments` maps host names to their variables. `mount` is the path of the volume. */
 async function livesOn(environments: ReadonlyMap<string, Env>, mount: string): Promise<void> {
   const cluster = await ProcessCluster.create({ size: 0, command: shortLivedCommand });
   try {

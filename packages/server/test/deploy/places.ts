@@ -14,16 +14,16 @@ import { shortLivedCommand } from '../processes/support.js';
 
 export type Env = Readonly<Record<string, string>>;
 
-/** A range in which nothing else on this machine listens, by chance. */
+/** A random loopback range, so that clashes with other listeners on this machine are unlikely. */
 const NETWORK = `127.${randomInt(64, 250)}.${randomInt(1, 250)}`;
 let placesSoFar = 0;
 
 export interface PlaceOptions {
-  /** As others call it. */
+  /** Host name that other containers use to reach this one. */
   readonly name: string;
-  /** Holds what it mounts. */
+  /** Local folder that holds the mounted volumes. */
   readonly folder: string;
-  /** Paths in the container that are folders of their own. The first one holds the data. */
+  /** Mount points inside the container. The first one holds the data. */
   readonly mounts: readonly string[];
 }
 
@@ -43,7 +43,7 @@ export class Place {
     this.mount();
   }
 
-  /** Makes the missing folders of the mounts. */
+  /** Creates any missing mount folders. */
   mount(): void {
     for (const mount of this.#mounts) mkdirSync(this.path(mount), { recursive: true });
   }
@@ -55,8 +55,8 @@ export class Place {
   }
 
   /**
-   * Returns one value of the environment, or a word of a command, with the addresses and paths of this machine. `hostOf` returns the
-   * address of a host name; undefined for other texts.
+   * Rewrites an environment value or command argument to use this machine's addresses and paths. `hostOf` resolves a host name, and
+   * returns undefined for any other text.
    */
   value(text: string, hostOf: (name: string) => string | undefined): string {
     const words = text.split(',').map((word) => {
@@ -72,7 +72,7 @@ export class Place {
     return Object.fromEntries(Object.entries(env).map(([name, text]) => [name, this.value(text, hostOf)]));
   }
 
-  /** `quorate serve` with that environment, already in its place. Its data folder is the whole volume. */
+  /** Creates a `quorate serve` process from an already rewritten environment. Its data folder is the whole volume. */
   member(env: Env): ProcessMember {
     const [data = '/'] = this.#mounts;
     return new ProcessMember({

@@ -44,9 +44,9 @@ interface ConfigMap {
 const NAMESPACE = 'quorate';
 const ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount';
 const TOKEN = 'a token';
-/** Pause before a container starts again. Kubernetes pauses longer from the second restart on. */
+/** Delay before a container restarts. Kubernetes waits longer after the first restart. */
 const RESTART_MS = 200;
-/** A member on an old volume may need sixty election timeouts to believe that it was removed. */
+/** A member on an old volume may need sixty election timeouts to conclude that it was removed. */
 const SETTLE_TIMEOUT_MS = 180_000;
 
 interface Pod {
@@ -77,7 +77,7 @@ export class Pods {
     this.#scripts = ((manifests as readonly ConfigMap[]).find(({ kind }) => kind === 'ConfigMap') as ConfigMap).data;
   }
 
-  /** Starts the pods of a rendered chart. `instead`: variables that replace those of the chart, or are added. */
+  /** Starts the pods of a rendered chart. Variables in `instead` override or extend the chart's environment. */
   static async start(file: string, instead: Env = {}): Promise<Pods> {
     const manifests = parseAllDocuments(readFileSync(file, 'utf8')).map((document) => document.toJS() as unknown);
     const pods = new Pods(await ProcessCluster.create({ size: 0, command: shortLivedCommand }), manifests, instead);
@@ -90,7 +90,7 @@ export class Pods {
     return [...this.#pods.keys()];
   }
 
-  /** Resolves when the pods that go have gone; new ones may still be starting. */
+  /** Resolves when the surplus pods have stopped. New pods may still be starting. */
   async scale(replicas: number): Promise<void> {
     this.#replicas = replicas;
     const { name } = this.#set.metadata;
@@ -130,7 +130,7 @@ export class Pods {
     await pod.member.kill('SIGTERM');
   }
 
-  /** Whether the cluster consists of the StatefulSet's pods, all of which vote and agree about that. */
+  /** Whether every pod of the StatefulSet is a voter, there are no other members, and all pods agree on this. */
   async isWhole(): Promise<boolean> {
     const names = this.names.toSorted().join();
     const statuses = [...(await this.cluster.statuses()).values()];
@@ -181,7 +181,7 @@ export class Pods {
     return this.#placeOf(name).address;
   }
 
-  /** A place stays when its pod ends, so a pod that returns finds its volume. */
+  /** A pod's address and folder outlive the pod, so a restarted pod finds its volume. */
   #placeOf(name: string): Place {
     const [container] = this.#set.spec.template.spec.containers;
     const mounts = [...container.volumeMounts.map(({ mountPath }) => mountPath), ACCOUNT];
@@ -238,7 +238,7 @@ export class Pods {
     this.cluster.members.splice(this.cluster.members.indexOf(pod.member), 1);
   }
 
-  /** Only in a container that runs. */
+  /** Runs the pod's preStop hook, but only if its container is running. */
   async #runHook({ place, member, env }: Pod): Promise<void> {
     if (!member.isRunning) return;
     const [, ...words] = this.#set.spec.template.spec.containers[0].lifecycle.preStop.exec.command;

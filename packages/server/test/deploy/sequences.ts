@@ -1,8 +1,8 @@
 /**
- * Random sequences of what happens to pods, while clients write: pods are killed, one or all, some with their volumes; the StatefulSet is
- * scaled; pods are restarted as by a rolling update. Sometimes one follows at once, sometimes the cluster is whole again before.
+ * Applies random pod events while clients write: kills (some with volume loss), scaling and rolling restarts. Some events follow each
+ * other at once, and others wait for the cluster to recover.
  *
- * A majority of the members keeps its volumes: where most are lost, acknowledged writes are too, and no cluster can help it.
+ * A majority of the members always keeps its volumes, because no cluster can preserve acknowledged writes otherwise.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { underLoad } from '../processes/support.js';
@@ -13,7 +13,7 @@ const STEPS = 4;
 const HURRY_MS_MAX = 1500;
 const LOOK_EVERY_MS = 100;
 
-/** Numbers from 0 to 1 that follow from a seed (mulberry32). */
+/** Returns a seeded generator of numbers between 0 and 1 (mulberry32). */
 function randomFrom(seed: number): () => number {
   // Neighbouring seeds must not begin with similar numbers.
   let state = Math.imul(seed, 0x85ebca6b);
@@ -25,7 +25,7 @@ function randomFrom(seed: number): () => number {
   };
 }
 
-/** Checks all the time whether a pod belongs to another cluster. */
+/** Continuously checks that no pod belongs to another cluster. */
 function watchForOthers(pods: Pods, clusterId: number): { readonly end: () => Promise<void> } {
   const over = new AbortController();
   const watched = (async () => {
@@ -37,7 +37,7 @@ function watchForOthers(pods: Pods, clusterId: number): { readonly end: () => Pr
       await delay(LOOK_EVERY_MS);
     }
   })();
-  // Told by end().
+  // end() reports the error.
   watched.catch(() => {});
   return {
     end: () => {

@@ -1,4 +1,4 @@
-/** The systemd unit, as systemd-analyze rates it. */
+/** Checks the systemd unit with systemd-analyze. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,10 +6,10 @@ import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { DEPLOY, toolFor } from './tools.js';
 
-/** systemd-analyze calls ratings up to 2.0 OK, and lower ones good, for a service on a network. */
+/** Highest acceptable exposure score from systemd-analyze. Lower scores are safer. */
 const EXPOSURE_MAX = 2;
 
-/** The unit with a program that is there. */
+/** Writes a copy of the unit that points to an existing executable. */
 function unitFile(t: TestContext): string {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-unit-'));
   t.after(() => rmSync(folder, { recursive: true, force: true }));

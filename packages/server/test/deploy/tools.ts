@@ -1,4 +1,4 @@
-/** The programs that check the files in deploy/. A test without its program is skipped; where CI could have installed it, it fails. */
+/** Finds the tools that check the files in deploy/. A test is skipped if its tool is missing, but fails if CI could have installed it. */
 import { execFile } from 'node:child_process';
 import { accessSync, constants } from 'node:fs';
 import path from 'node:path';
@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 export const ROOT: string = fileURLToPath(new URL('../../../../..', import.meta.url));
 export const DEPLOY: string = path.join(ROOT, 'deploy');
 
-/** The PATH, the folders of root's programs, which a PATH may lack, and those that tools/install-test-tools.sh fills. */
+/** Folders to search: PATH, the sbin folders that PATH may lack, and the install folders of tools/install-test-tools.sh. */
 const FOLDERS: readonly string[] = [
   ...(process.env['PATH'] ?? '').split(path.delimiter),
   '/usr/sbin',
@@ -18,7 +18,7 @@ const FOLDERS: readonly string[] = [
   path.join(ROOT, 'node_modules', '.tools', 'python', 'bin'),
 ];
 
-/** The programs with which tools/install-test-tools.sh installs them, where CI is set. */
+/** The installer that tools/install-test-tools.sh uses for each tool in CI. */
 const INSTALLERS: Readonly<Record<string, string>> = {
   'docker-compose': 'micromamba',
   hadolint: 'python3',
@@ -48,7 +48,7 @@ export class Tool {
   }
 }
 
-/** Returns the path of a program. Undefined: it is missing, and the test is skipped. */
+/** Finds a program. If it is missing, skips the test and returns undefined. */
 export function toolFor(test: TestContext, name: string): Tool | undefined {
   const file = findTool(name);
   if (file !== undefined) return new Tool(file);

@@ -1,4 +1,4 @@
-/** Places in the queues of locks and elections whose calls are cancelled, some of them long after a later call of the same session. */
+/** Tests the wait queues of locks and elections when calls are cancelled, sometimes long after the same session has called again. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { ClientUnaryCall } from '@grpc/grpc-js';
@@ -20,7 +20,7 @@ async function start(t: Parameters<typeof runEtcd>[0], door?: (door: MemberDoor)
   return server;
 }
 
-/** Watches never hear of anything while `isPaused`, as at a member that stands still. */
+/** Withholds all watch events while `isPaused` is set, to simulate a stalled member. */
 function pausable(): { isPaused: boolean; door: (door: MemberDoor) => MemberDoor } {
   const pause = {
     isPaused: false,
@@ -40,7 +40,7 @@ interface Begun<Response> {
   readonly ended: Promise<Response | number | undefined>;
 }
 
-/** A call that can be cancelled. Its end is the response or the code of its error. */
+/** Starts a cancellable call. It ends with either the response or an error code. */
 function begin<Request, Response>(
   { client }: RunningEtcd,
   method: Method<Request, Response, 'unary'>,
@@ -113,7 +113,7 @@ test('a Lock whose place in the queue was given up and taken again does not repo
   await until(() => watchers(server) === 1);
   const second = begin(server, Lock, { name: NAME, lease: 3n });
   await until(() => watchers(server) === 2);
-  // The session of lease 2 goes to the end of the queue, behind that of lease 3.
+  // Lease 2's session moves to the end of the queue, after lease 3's.
   await call(server, Unlock, { key: bytes('name/2') });
   const last = begin(server, Lock, { name: NAME, lease: 2n });
   await until(() => watchers(server) === 3);

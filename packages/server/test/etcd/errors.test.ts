@@ -1,11 +1,11 @@
-/** Every refusal of a member, as an etcd client receives it. */
+/** Tests how each of a member's errors appears to an etcd client. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { GRPC_CODES } from '@quorate/proto';
 import { type ErrorCode, QuorateError } from '@quorate/replica';
 import { errorFailure } from '../../src/etcd/errors.js';
 
-/** Codes and texts are those of etcd 3.7 on the wire. */
+/** Expected status codes and messages, exactly as etcd 3.7 sends them. */
 const EXPECTED: Readonly<Record<ErrorCode, readonly [code: keyof typeof GRPC_CODES, text: string]>> = {
   'no-leader': ['UNAVAILABLE', 'etcdserver: no leader'],
   'not-leader': ['FAILED_PRECONDITION', 'etcdserver: not leader'],

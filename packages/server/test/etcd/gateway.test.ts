@@ -15,7 +15,7 @@ test('every method that has a path is served, and every method of the API', asyn
   const served = new Set(etcd.services.map(({ method }) => method.path));
   for (const [path, method] of METHODS_BY_HTTP_PATH) assert.ok(served.has(method.path), path);
   const missing = [...METHODS_BY_PATH.keys()].filter((path) => !served.has(path));
-  // gRPC's own service of that name answers these.
+  // The standard gRPC health service handles the grpc.health methods.
   assert.deepEqual(
     missing.filter((path) => !path.startsWith('/grpc.health.')),
     [],

@@ -12,7 +12,7 @@ import type { RunningEtcd } from './support.js';
 
 const AUTH = SERVICES['etcdserverpb.Auth'];
 export const PASSWORD = 'correct horse battery';
-/** A hash states its own cost. With the lowest one, logins take no time. */
+/** A password hash with the lowest scrypt cost, so that logins are instant. */
 export const CHEAP_HASH: string = `scrypt$1$1$1$$${scryptSync(PASSWORD, '', 32, { N: 2, r: 1, p: 1 }).toString('base64')}`;
 
 export type Tokens = Readonly<Record<TokenCaller, string>>;
@@ -46,7 +46,7 @@ async function logIn(client: Client): Promise<Tokens> {
   return tokens as Tokens;
 }
 
-/** Makes the users of the table and enables authentication. Returns each caller's token. */
+/** Creates the users from rights-table.ts and enables authentication. Returns each caller's token. */
 export async function guard({ address, member }: RunningEtcd): Promise<Tokens> {
   const client = new Client({ endpoints: [address] });
   try {
@@ -83,7 +83,7 @@ export async function startWithPasswords(t: TestContext, command: readonly strin
 /** Starts etcd or `quorate-etcd` for the callers with certificates and JSON Web Tokens. */
 export async function startWithCertificates(t: TestContext, command: readonly string[]): Promise<GuardedProcess> {
   const ca = new TestCa(t);
-  // A gateway that called with the server's certificate would make every caller root.
+  // Name the server certificate "root": if the gateway wrongly authenticated with it, every caller would become root.
   const server = ca.issue('root', 'server');
   const secret = 'the secret that signs the tokens';
   const [plain = '', secure = ''] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);

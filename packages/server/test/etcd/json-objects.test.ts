@@ -1,4 +1,4 @@
-/** Cutting a stream into JSON objects. */
+/** Tests splitting a stream into JSON objects. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';

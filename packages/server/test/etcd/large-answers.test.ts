@@ -40,7 +40,7 @@ test('as JSON, an answer may be longer than all that may wait', async (t) => {
     assert.equal(status, 200);
     assert.ok(Buffer.from(valueOf(body), 'base64').equals(value), path);
   }
-  // Many small ones, whose text is what waits.
+  // Use many small values, so that the buffered response is mostly JSON text.
   for (let count = 0; count < 3000; count += 1) await server.member.kv.put(`many/${count}`, 'v'.repeat(100));
   const { body } = await postJson(server, '/v3/kv/range', { key: base64('many/'), range_end: base64('many0') });
   assert.equal(body.kvs.length, 3000);
@@ -103,7 +103,7 @@ test('as JSON, where too much text waits, others wait until the client has lost 
   const value = Buffer.alloc(2000);
   for (let count = 0; count < 8000; count += 1) await server.member.kv.put(`all/${count}`, value);
   const range = { key: base64('all/'), range_end: base64('all0') };
-  // Lists are made while their clients read them. The answer to a transaction that writes is made at once, so its text waits.
+  // Range responses are generated as the client reads. A writing transaction's response is built at once, so it stays buffered.
   const writing = { success: [{ request_range: range }, { request_put: { key: FOO } }] };
   const first = await askWithoutReading(server, '/v3/kv/txn', JSON.stringify(writing));
   await until(() => first.bytesRead > 0);
@@ -115,13 +115,13 @@ test('as JSON, where too much text waits, others wait until the client has lost 
   assert.ok(first.bytesRead < 20_000_000);
 });
 
-/** A door whose store returns this pair for every range. */
+/** Wraps the member so that every range returns this key-value pair. */
 const finding = (door: MemberDoor, keyValue: object): MemberDoor => {
   const response = { kind: 'range', revision: 1, keyValues: [keyValue], more: false, count: 1 };
   const store = { range: () => response, alarms: () => [] } as unknown as Store;
   return doorWith(door, { store: () => store });
 };
-/** A door whose answers cannot be encoded. */
+/** Wraps the member so that its answers cannot be encoded. */
 const atOnce = (door: MemberDoor): MemberDoor => finding(door, { ...FOUND, version: 0.5, value: bytes('') });
 const FOUND = { key: 'foo', createRevision: 1, modRevision: 1, version: 1, lease: 0n };
 

@@ -1,4 +1,4 @@
-/** Ranges of many keys: read and sent a slice at a time, so that nobody else waits for them. */
+/** Large ranges are read and sent in slices, so that they do not block other requests. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type MessageInit, RangeRequest, RangeResponse, SERVICES, TxnRequest, TxnResponse } from '@quorate/proto';

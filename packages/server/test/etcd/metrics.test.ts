@@ -73,7 +73,7 @@ test('a call that its deadline has ended is counted so', async (t) => {
   const { Range } = SERVICES['etcdserverpb.KV'];
   const metrics = new Metrics(() => server.member, { process: false });
   metrics.addCalls(server.etcd);
-  // A client that leaves it to the server to look at the time.
+  // Use a raw HTTP/2 client, so that only the server enforces the deadline.
   const client = connect(`http://${server.address}`);
   const stream = client.request({
     ':method': 'POST',

@@ -1,4 +1,4 @@
-/** Numbers from clients that a JavaScript number cannot hold exactly: etcd just compares them. */
+/** Tests client integers that a JavaScript number cannot hold exactly. etcd simply compares them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type MessageInit, type RangeRequest, SERVICES, type TxnRequest } from '@quorate/proto';
@@ -11,11 +11,11 @@ const Lease = SERVICES['etcdserverpb.Lease'];
 const { Proclaim, Resign } = SERVICES['v3electionpb.Election'];
 
 const A = bytes('a');
-/** The extremes of an int64, as numbers, and what is just beyond a safe integer. */
+/** Values from just above the safe integer range up to the int64 limit. */
 const LARGE = [2 ** 53, 2 ** 60, 2 ** 63];
 const HUGE = [...LARGE, ...LARGE.map((number) => -number)];
 
-/** As a member of a cluster has it, where commands go through the log as bytes. */
+/** Encodes and decodes each command, as the log of a real cluster does. */
 const encoding = (door: MemberDoor): MemberDoor =>
   doorWith(door, {
     execute: (command, done) => door.execute(decodeCommand(nodePlatform, encodeCommand(nodePlatform, command)), done),

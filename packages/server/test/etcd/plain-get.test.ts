@@ -1,4 +1,4 @@
-/** The two paths of a read give the same results: from bytes to bytes, and through messages. */
+/** The byte-level fast path for reads must give the same results as the path that decodes messages. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { RangeRequest, RangeResponse } from '@quorate/proto';
@@ -8,7 +8,7 @@ import { Headers } from '../../src/etcd/header.js';
 import { answerPlainGet, plainGet } from '../../src/etcd/plain-get.js';
 import { rangeMessage, rangeOperation } from '../../src/etcd/translate.js';
 
-/** Whether the request takes the short path, which must read it as the ordinary one does. */
+/** Whether the request takes the fast path. If so, checks that both paths parse it identically. */
 function isPlain(bytes: Uint8Array): boolean {
   const get = plainGet(bytes);
   if (get === undefined) return false;

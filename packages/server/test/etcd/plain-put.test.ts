@@ -1,4 +1,4 @@
-/** The two paths of a put give the same results: from bytes to bytes, and through messages and operations. */
+/** The byte-level fast path for puts must give the same results as the path that decodes messages. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ProtoError, PutRequest, PutResponse, SERVICES } from '@quorate/proto';
@@ -15,7 +15,7 @@ const RUNS = 3_000;
 
 const success = (value: Response): Result<Response> => ({ ok: true, value });
 
-/** The command of the ordinary way; undefined if there is none. */
+/** Returns the command that the ordinary path builds, or undefined if it builds none. */
 function ordinaryCommand(request: Uint8Array): Uint8Array | undefined {
   try {
     return encodeCommand(nodePlatform, { operation: putOperation(PutRequest.decode(request)), limits: undefined });
@@ -25,7 +25,7 @@ function ordinaryCommand(request: Uint8Array): Uint8Array | undefined {
   }
 }
 
-/** The short way answers a plain put as the ordinary one does. */
+/** Checks that the fast path handles a plain put like the ordinary path. */
 function check(request: Uint8Array): boolean {
   const command = plainPutCommand(request);
   if (command !== undefined) assert.deepEqual(Buffer.from(command), Buffer.from(ordinaryCommand(request) ?? []));
@@ -150,7 +150,7 @@ test('a plain put gets the same answer on both paths, however the member ends it
   ];
   for (end of ends) {
     const short = await outcome({ key: Buffer.from('a'), value: Buffer.from('1') });
-    // With an empty value there is no second field, so the ordinary way is taken.
+    // An empty value omits the second field, so the request takes the ordinary path.
     assert.deepEqual(short, await outcome({ key: Buffer.from('a') }));
   }
 });

@@ -1,4 +1,4 @@
-/** Renewals that follow each other closely: which of them are logged, and what they answer. */
+/** Tests lease renewals in quick succession: which ones reach the log, and what they return. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Command, type LeaseId, type Response, type Result, renewalSlackMs } from '@quorate/replica/internal';
@@ -53,7 +53,7 @@ class Member {
     this.deadlineMs = this.moment.monotonicMs + 1000 * ttlSeconds + slackMs;
   }
 
-  /** The answer at that time. */
+  /** Renews the lease at the given time and returns the answer. */
   renew(monotonicMs: number, wallMs: number = monotonicMs): string {
     this.moment = { monotonicMs, wallMs };
     let answer = 'none';

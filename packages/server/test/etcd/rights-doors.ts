@@ -1,4 +1,4 @@
-/** Sends a row of rights-table.ts over gRPC, the JSON gateway or the key API. The answer of a stream is its first message. */
+/** Sends a request from rights-table.ts over gRPC, the JSON gateway or the key API. For a stream, returns only the first message. */
 import { type IncomingMessage, request as requestPlainly } from 'node:http';
 import { request as requestSecurely } from 'node:https';
 import { createInterface } from 'node:readline';
@@ -18,7 +18,7 @@ export interface Login {
   readonly tls?: { readonly ca: string; readonly cert: string; readonly key: string };
 }
 
-/** The doors of a server as one caller uses them. etcd's API answers `ok`, or the name of a gRPC status and its text. */
+/** Calls each of a server's APIs as one caller. Calls to etcd's API return `ok`, or the gRPC status name and message. */
 export class Doors {
   readonly #login: Login;
   readonly #client: Client;
@@ -27,7 +27,7 @@ export class Doors {
     const { address, tls } = login;
     this.#login = login;
     const secure = tls && credentials.createSsl(Buffer.from(tls.ca), Buffer.from(tls.key), Buffer.from(tls.cert));
-    // TLS allows no IP address as the name of a server.
+    // TLS does not allow an IP address as the server name.
     const options = tls && { 'grpc.ssl_target_name_override': 'localhost' };
     this.#client = new Client(address, secure ?? credentials.createInsecure(), options);
     t.after(() => this.#client.close());

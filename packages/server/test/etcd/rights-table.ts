@@ -1,6 +1,6 @@
 /**
- * Every method of etcd's API with the callers who may use it, as one description: rights.test.ts runs it through each door of a member, and
- * foreign/users.test.ts against a real etcd.
+ * Lists every method of etcd's API and who may call it. rights.test.ts checks the table over each protocol, and foreign/users.test.ts
+ * checks it against a real etcd.
  */
 import { type AnyMethod, type MessageInit, type Method, SERVICES } from '@quorate/proto';
 
@@ -18,17 +18,17 @@ export type HttpCall = readonly [method: string, path: string, body?: unknown];
 export interface Row {
   readonly method: AnyMethod;
   readonly request: object;
-  /** Callers who are not refused for want of a right. */
+  /** Callers who have permission to make this call. */
   readonly may: readonly CallerName[];
   readonly name?: string;
-  /** A real etcd has no such method, or a hole there. */
+  /** Set if real etcd lacks this method or fails to check its permissions. */
   readonly isOurs?: true;
   /** Calls below `/key` and `/cluster` that need the same right. */
   readonly http?: readonly HttpCall[];
 }
 
 const ROOT: readonly CallerName[] = ['root', 'JWT of root'];
-/** As in etcd, administration asks for the role and not for the age of a JWT. */
+/** As in etcd, admin calls check the caller's role but ignore the age of a JWT. */
 const ADMIN: readonly CallerName[] = [...ROOT, 'old JWT of root'];
 const READER: readonly CallerName[] = ['reader', 'certificate of reader', ...ROOT];
 const WRITER: readonly CallerName[] = ['writer', 'certificate of writer', ...ROOT];
@@ -66,9 +66,9 @@ const pastLeader = { name: POST, key: bytes('shared/post/1'), rev: 1, lease: LOC
 const putMine = { requestPut: { key: MINE, value: bytes('1') } };
 const putOther = { requestPut: { key: OTHER, value: bytes('1') } };
 
-/** None of the requests changes what a later one needs. */
+/** The requests to test. None of them changes state that a later one depends on. */
 export const ROWS: readonly Row[] = [
-  // These come first: later requests take the key from the lease.
+  // The lease requests come first, because later requests detach the key from its lease.
   row(KV.Put, { key: MINE, value: bytes('1'), lease: LEASE }, WRITER, { name: 'Put, with a lease' }),
   row(LEASES.LeaseGrant, { TTL: 100 }, USERS),
   row(LEASES.LeaseTimeToLive, { ID: LEASE }, USERS),
@@ -167,11 +167,11 @@ export const ROWS: readonly Row[] = [
   row(AUTH.RoleDelete, { role: 'missing' }, ADMIN),
   row(AUTH.RoleGrantPermission, { name: 'missing', perm: { key: MINE } }, ADMIN),
   row(AUTH.RoleRevokePermission, { role: 'missing', key: MINE }, ADMIN),
-  // This comes last, and root is the last caller.
+  // Disabling authentication must be the last request, and root must be its last caller.
   row(AUTH.AuthDisable, {}, ADMIN),
 ];
 
-/** The text with which etcd's API refuses a caller without the right, and the status with which the key API does. */
+/** Returns etcd's error message and the key API's HTTP status for a caller without permission. */
 export function refusalOf(caller: CallerName): readonly [text: string, status: number] {
   if (caller === 'nobody') return ['user name is empty', 401];
   if (caller === 'old JWT of root') return ['revision of auth store is old', 401];

@@ -18,7 +18,7 @@ test('GHSA-q8m4-xhhv-38mg: every method has a row in the table of rights, and no
   assert.throws(() => rightOf('/etcdserverpb.KV/Steal'), /no row in the table of rights/u);
   const tested = new Set(ROWS.map(({ method }) => method.path));
   const untested = etcd.services.filter(({ method }) => !tested.has(method.path));
-  // A login needs no right.
+  // Logging in requires no permission.
   assert.deepEqual(
     untested.map(({ method }) => method.path.replace(/^.*\//, '')),
     ['Authenticate'],
@@ -26,7 +26,7 @@ test('GHSA-q8m4-xhhv-38mg: every method has a row in the table of rights, and no
 });
 
 const REFUSAL = /etcdserver: (user name is empty|permission denied|invalid auth token|revision of auth store is old)$/u;
-/** Many rows name something that does not exist, so a caller with the right gets an error too. */
+/** Answers that count as authorized. Many requests name something that does not exist, so even a permitted caller gets an error. */
 const ADMITTED: readonly RegExp[] = [
   /^ok$/u,
   /^(?:NOT_FOUND|FAILED_PRECONDITION|INVALID_ARGUMENT|OUT_OF_RANGE|UNIMPLEMENTED) /u,

@@ -64,7 +64,7 @@ function collect<Request, Response>(
   });
 }
 
-/** A door that answers reads late: by then the server has reused the buffer of the request. */
+/** Delays reads until the server has reused the request's buffer. */
 const answeringLater = (door: MemberDoor): MemberDoor =>
   doorWith(door, { read: (consistency, done) => setImmediate(() => setImmediate(() => door.read(consistency, done))) });
 
@@ -259,7 +259,7 @@ test('Lease: a stream reads no more renewals than it may have in progress, and a
   assert.equal(underWay.length, 1024);
   while (underWay.length > 0) {
     assert.ok(underWay.length <= 1024);
-    // The last first: answers have to wait for those before them.
+    // Complete the newest renewal first, so that its answer must wait for the earlier ones.
     underWay.pop()?.();
   }
   assert.deepEqual(
@@ -269,7 +269,7 @@ test('Lease: a stream reads no more renewals than it may have in progress, and a
   assert.equal(stream.isEnded, true);
 });
 
-/** A client that sends so many renewals as fast as it may. */
+/** A client that sends a given number of renewals as fast as flow control allows. */
 class PausingStream implements Duplex<unknown, unknown> {
   readonly answers: bigint[] = [];
   isEnded = false;
@@ -339,7 +339,7 @@ test('transactions nest as deep as their operations reach', async (t) => {
   await refuses(call(server, KV.Txn, { success: [{ requestTxn: { success: [nested] } }] }), 'TooManyOps');
 });
 
-/** Puts of as many keys. */
+/** Builds a transaction that puts `count` keys. */
 const puts = (count: number): MessageInit<TxnRequest> => ({
   success: Array.from({ length: count }, (_, index) => ({ requestPut: { key: bytes(`key ${index}`) } })),
 });
@@ -391,7 +391,7 @@ test('the list of alarms is linearizable', async (t) => {
   const server = await runEtcd(t, {
     door: (door) =>
       doorWith(door, {
-        // An alarm that others have raised is applied here when the read is confirmed.
+        // Simulate an alarm that was raised elsewhere and reaches this member only during a linearizable read.
         read: (consistency, done) => {
           if (consistency === 'serializable') door.read(consistency, done);
           else door.execute({ operation: raise, limits: undefined }, () => door.read(consistency, done));

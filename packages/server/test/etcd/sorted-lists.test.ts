@@ -1,4 +1,4 @@
-/** Long sorted lists share a limited memory. */
+/** Large sorted ranges share one memory budget. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { rangeOf, type Store } from '@quorate/replica/internal';

@@ -1,4 +1,4 @@
-/** A server of the etcd services over a map of its own, in this process, and clients of both of its carriers. */
+/** An in-process etcd API server with a standalone store, and gRPC and JSON clients for it. */
 import assert from 'node:assert/strict';
 import { type ClientRequest, request as httpRequest, type IncomingMessage } from 'node:http';
 import type { TestContext } from 'node:test';
@@ -37,7 +37,7 @@ export interface RunningEtcd {
 }
 
 export interface EtcdOptions extends Partial<EtcdSettings> {
-  /** Wraps the member's door, for behaviour that a member alone does not have. */
+  /** Wraps the member's low-level interface, to simulate behaviour that a standalone member lacks. */
   readonly door?: (door: MemberDoor) => MemberDoor;
   readonly callsMax?: number;
   readonly receiveTimeoutMs?: number;
@@ -109,7 +109,7 @@ export async function runEtcd(t: TestContext, options: EtcdOptions = {}): Promis
   return { member, etcd, address, client, faults, entries };
 }
 
-/** Returns a door with some functions replaced. */
+/** Returns a copy of the member's interface with some functions replaced. */
 export function doorWith<Door extends MemberDoor>(door: Door, changes: Partial<MemberDoor>): Door {
   return Object.create(door, Object.getOwnPropertyDescriptors(changes)) as Door;
 }
@@ -154,7 +154,7 @@ export function call<Request, Response>(
   });
 }
 
-/** Expects etcd's error for a call. `code`: the expected code, if it differs from that of the table. */
+/** Asserts that a call fails with the named etcd error. `code` overrides that error's usual status code. */
 export async function refuses(answer: Promise<unknown>, name: EtcdErrorName, code?: number): Promise<void> {
   const error = await answer.then(
     () => assert.fail(`not refused: ${name}`),
@@ -164,7 +164,7 @@ export async function refuses(answer: Promise<unknown>, name: EtcdErrorName, cod
   assert.deepEqual({ code: error.code, text: error.details }, { code: code ?? expected.grpcCode, text: expected.text });
 }
 
-/** A stream of calls whose answers are taken one by one, or not at all. */
+/** A bidirectional stream whose responses the test can read one by one or leave unread. */
 export class Conversation<Request, Response> {
   readonly stream: ClientDuplexStream<MessageInit<Request>, Response>;
   readonly received: Response[] = [];
@@ -230,14 +230,14 @@ export class Watching extends Conversation<WatchRequest, WatchResponse> {
     this.send({ createRequest: request });
   }
 
-  /** Takes the next response that is no answer to a progress request. */
+  /** Returns the next response, skipping progress responses. */
   override async next(): Promise<WatchResponse> {
     let response = await super.next();
     while (isProgress(response)) response = await super.next();
     return response;
   }
 
-  /** The responses before the answer to a progress request, which is repeated until there is an answer, and that answer. */
+  /** Repeats a progress request until it is answered. Returns all responses up to and including that answer. */
   async untilProgress(): Promise<readonly WatchResponse[]> {
     const responses: WatchResponse[] = [];
     for (;;) {

@@ -32,7 +32,7 @@ const sorted = (ids: readonly number[]): readonly number[] => ids.toSorted((a, b
 const shown = ({ events }: WatchResponse): string[] =>
   events.map(({ type, kv }) => `${type === 'PUT' ? '+' : '-'}${text(kv?.key)}@${kv?.modRevision}`);
 
-/** A stream whose queue is full when it is told so. */
+/** A fake stream whose send queue the test can mark as full. */
 class FullQueue implements Duplex<WatchRequest, WatchResponse> {
   sent = 0;
   events = 0;
@@ -442,9 +442,9 @@ test('a watch whose stream ends with its confirmation watches nothing', async (t
 
 test('a watch that catches up gets up to 1,000 revisions at once, with the present revision in the header, as in etcd', async (t) => {
   const server = await runEtcd(t);
-  // Clients take messages up to 4 MiB, so these need four.
+  // Clients accept messages up to 4 MiB, so these events need four messages.
   for (let count = 0; count < 8; count += 1) await server.member.kv.put('large', Buffer.alloc(1_400_000));
-  // Its other changes lie far apart in the history.
+  // The changes to `sparse` lie far apart in the history.
   for (let count = 0; count < 3000; count += 1) await server.member.kv.put(count % 1000 === 0 ? 'sparse' : 'other', '');
   const watching = new Watching(server);
   for (const [key, events, answersMax] of [

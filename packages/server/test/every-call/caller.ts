@@ -20,7 +20,7 @@ interface Live {
   readonly at: number;
   /** Whether the object belongs to the cluster whose store is compared with the model. */
   readonly isCluster: boolean;
-  /** The object whose end also ends this one: itself, or the one that it came from. */
+  /** The object that owns this one and closes it when it closes. May be this object itself. */
   readonly root: object;
 }
 
@@ -38,7 +38,7 @@ interface Choices {
 }
 
 export interface Journal {
-  /** Before the call is made. */
+  /** Records a write before its call is made. */
   begin(name: string, write: Write): void;
   end(how: End): void;
 }
@@ -48,7 +48,7 @@ export interface CallerOptions {
   readonly random: Stream;
   readonly about: Surroundings;
   readonly journal: Journal;
-  /** Whether the member with this id is one of the processes. */
+  /** Whether this member is one of the test's own processes, which calls must not remove. */
   readonly mustStay: (id: number) => boolean;
 }
 
@@ -65,7 +65,7 @@ const PACKAGES: Readonly<Record<string, object>> = { client, raft, replica };
 const PATIENCE_MS = 60_000;
 const LIVE_MAX = 4;
 const ANY_PLACE = 1_000_000;
-/** Share of a writer's calls that are chosen among the functions that write. */
+/** Probability that a writing caller picks a function that writes. */
 const WRITES_CHANCE = 0.5;
 
 /** Functions that are not called, and why. */
@@ -81,11 +81,11 @@ const LEFT_OUT: Readonly<Record<string, string>> = {
   'client.ClientStore': 'connect() makes it',
   'client.connect': 'packages/recipes tests the interface of its store',
 };
-/** Types that are not used: errors, and parts for people, logs and tests. */
+/** Exports that are never called: errors and helpers for display, logging and tests. */
 const FOR_OTHERS = /Error$|^raft\.(?:describe|check|snapshotState)/;
-/** Objects of a package's own machinery, though a type shows them, and the rights that a server asks for before each request. */
+/** Types to skip: internals that public types happen to expose, and the server's per-request permission checks. */
 const MACHINERY = /^(?:raft\.Core$|client\.ClientStore$|replica\.StoreRights$|recipes\.)/;
-/** Members also have the interface of every store, which packages/recipes tests. Here only the functions of Member are called. */
+/** Call only Member's own functions here. packages/recipes tests the generic store interface that members also implement. */
 const CALLED_AS: Readonly<Record<string, string>> = { 'replica.MemberStore': 'replica.Member' };
 
 export class Caller {
@@ -97,7 +97,7 @@ export class Caller {
   readonly #live = new Map<number, Live[]>();
   /** Objects that must stay open. */
   readonly #kept = new Set<object>();
-  /** The functions that can be called now. Undefined: the objects have changed since the last look. */
+  /** Cache of the functions that can be called now. Reset to undefined whenever the objects change. */
   #choices: Choices | undefined;
   #writing: Promise<unknown> = Promise.resolve();
 
@@ -112,14 +112,14 @@ export class Caller {
     }
   }
 
-  /** An object of the cluster itself, of an exported type. */
+  /** Registers one of the cluster's own objects under its exported type name. The object is never closed. */
   adopt(typeName: string, value: object): void {
     const at = this.#options.surface.objects.findIndex(({ name }) => name === typeName);
     this.#kept.add(value);
     this.#adopt({ kind: 'object', at }, value, true, value);
   }
 
-  /** Resolves when all have ended. */
+  /** Makes `count` calls, `atOnce` at a time, and resolves when all have finished. */
   async run(count: number, atOnce: number, mayWrite: boolean): Promise<void> {
     let left = count;
     const work = async (): Promise<void> => {
@@ -156,7 +156,7 @@ export class Caller {
     return random.pick(random.pick(isToWrite ? this.#choices.writing : this.#choices.all));
   }
 
-  /** By name. */
+  /** Groups the callable functions by name. */
   #sorted(): Choices {
     const byName = new Map<string, PublicFunction[]>();
     for (const one of this.#functions()) {
@@ -334,7 +334,7 @@ export class Caller {
   }
 }
 
-/** Ends an object by the function that it has for this. */
+/** Closes an object with whichever cleanup method it has. */
 function letGo(value: object | undefined): void {
   const { close, release, cancel } = (value ?? {}) as Readonly<Record<string, (() => unknown) | undefined>>;
   const end = close ?? release ?? cancel;
@@ -387,7 +387,7 @@ function outcomeOf(name: string, error: unknown, fit: Fit): replica.Outcome | un
     error instanceof raft.ConfigChangeDecodeError
   )
     return 'invalid';
-  // An argument that is right in itself may not fit the core's state.
+  // A well-typed argument may still be invalid in the Raft core's current state.
   const isMisuse = error instanceof Error && error.message.startsWith('assertion failed');
   return isMisuse && fit !== 'no' ? 'invalid' : undefined;
 }

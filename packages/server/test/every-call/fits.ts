@@ -1,8 +1,8 @@
-/** Whether a value is of a type. */
+/** Checks at run time whether a value matches a type. */
 import { types } from 'node:util';
 import type { Shape, Surface } from './public-types.js';
 
-/** `perhaps`: the compiler could not decide either, or only for a literal at this place. */
+/** `perhaps` means that the compiler could not decide either, or could decide only for a literal argument. */
 export type Fit = 'yes' | 'no' | 'perhaps';
 
 const DEPTH_MAX = 12;

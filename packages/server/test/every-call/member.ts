@@ -23,7 +23,7 @@ export interface Orders {
   readonly endpoints: readonly string[];
 }
 
-/** One stretch of calls. */
+/** One batch of calls. */
 export interface Task {
   readonly calls: number;
   readonly atOnce: number;
@@ -124,7 +124,7 @@ async function takeOrders(member: Member, { seed, surface, endpoints }: Orders):
   server.listen(socketFile);
 }
 
-// A member without `onFault` throws errors of a program's callbacks again, outside of its own turn.
+// Without `onFault`, a member rethrows errors from user callbacks asynchronously.
 process.on('uncaughtException', (error) => {
   if (isOwnFailure(error)) return;
   process.stderr.write(`uncaught: ${detailsOf(error)}\n`);

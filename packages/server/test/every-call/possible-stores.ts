@@ -1,6 +1,6 @@
 /**
- * All states that the store may have, each as a simple model. A write without an answer may have been applied, may be applied later, or
- * never is. Each further answer excludes the states that would have answered otherwise.
+ * Tracks every state that the store could be in. An unanswered write may be applied now, later or never, and each new answer rules out
+ * the states that contradict it.
  */
 import { inspect, isDeepStrictEqual } from 'node:util';
 import type { Command } from '@quorate/replica';
@@ -9,30 +9,30 @@ import type { End, Told } from './writes.js';
 
 interface Possible {
   readonly model: StoreModel;
-  /** Not carried out so far. */
+  /** Unanswered writes that this state has not applied yet. */
   readonly open: readonly OpenWrite[];
 }
 
 export interface Written {
-  /** The function's. */
+  /** Name of the function that made the write. */
   readonly name: string;
   readonly command: Command;
 }
 
 interface OpenWrite {
   readonly command: Command;
-  /** Writes that were answered since. */
+  /** Number of writes answered since this one was sent. */
   age: number;
 }
 
 const OPERATIONS_MAX = 128;
-/** An open write that has not been carried out after this number of later writes never is. */
+/** An unanswered write counts as lost if it is still unapplied after this many later writes. */
 const AGE_MAX = 200;
 const POSSIBLE_MAX = 2_000;
 const PAST_MAX = 60;
 
 export class PossibleStores {
-  /** The last answers, for people. */
+  /** The most recent answers, for error messages. */
   readonly #past: string[] = [];
   #all: readonly Possible[] = [{ model: new StoreModel(OPERATIONS_MAX), open: [] }];
 
@@ -67,7 +67,7 @@ export class PossibleStores {
     if (this.#all.length > POSSIBLE_MAX) throw new Error(`${this.#all.length} stores are possible`);
   }
 
-  /** Keeps the states that have the contents of a member. Throws if there is none. */
+  /** Keeps only the states that match a member's contents. Throws if none matches. */
   found(contents: readonly string[]): void {
     const all = this.#all
       .flatMap((one) => later(one))
@@ -124,7 +124,7 @@ function distinct(all: readonly Possible[]): Possible[] {
 /** Whether the answer agrees with the model's response. */
 function isTold(response: unknown, told: Told): boolean {
   if ('response' in told) return isDeepStrictEqual(response, told['response']);
-  // To a member's own program, history that is gone already is no error.
+  // The embedded API does not treat compacting already compacted history as an error.
   if ('isCompacted' in told) return ['compact', 'compacted'].includes(codeOf(response));
   const { previous, responses } = response as {
     previous?: unknown;

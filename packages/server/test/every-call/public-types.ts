@@ -17,7 +17,7 @@ export type Shape =
   /** A type of the language or of Node.js, such as Uint8Array or Promise. */
   | { readonly kind: 'native'; readonly name: string; readonly of: readonly Shape[] }
   | { readonly kind: 'function'; readonly isClass: boolean; readonly signatures: readonly Signature[] }
-  /** The place in Surface.objects: types may contain themselves. */
+  /** An index into Surface.objects, because types may be recursive. */
   | { readonly kind: 'object'; readonly at: number };
 
 export type SimpleName = 'string' | 'number' | 'bigint' | 'boolean' | 'symbol' | 'undefined' | 'null';
@@ -39,13 +39,13 @@ export interface ObjectShape {
   /** With the package that declares it, such as `client.Kv`. */
   readonly name: string;
   readonly fields: readonly Field[];
-  /** The type of fields with any name. */
+  /** Value type of the index signature, if there is one. */
   readonly others: Shape | undefined;
 }
 
 export interface Surface {
   readonly objects: readonly ObjectShape[];
-  /** By package: what it exports and a program can use when it runs. */
+  /** The run-time exports of each package. */
   readonly packages: Readonly<Record<string, readonly Field[]>>;
 }
 
@@ -92,7 +92,7 @@ const SIMPLE: readonly (readonly [flag: TypeFlags, name: SimpleName])[] = [
 const ANY: Shape = { kind: 'any' };
 const DEPTH_MAX = 20;
 
-/** The package; undefined for what is the language's or another's. */
+/** Returns the package that owns a declaration, or undefined for built-in and third-party declarations. */
 function ownerOf(declaration: { readonly path: string } | undefined): string | undefined {
   return /\/packages\/(\w+)\//.exec(declaration?.path ?? '')?.[1];
 }
@@ -121,7 +121,7 @@ class Reader {
     if (type.isLiteralType() && typeof type.value !== 'bigint') return { kind: 'literal', value: type.value };
     const simple = SIMPLE.find(([flag]) => (type.flags & flag) !== 0);
     if (simple !== undefined) return { kind: 'simple', name: simple[1] };
-    // Some types have no end: each holds a new one.
+    // Limit the depth, because some types expand forever.
     if (this.#depth > DEPTH_MAX) return ANY;
     this.#depth += 1;
     try {
@@ -133,7 +133,7 @@ class Reader {
 
   #structureOf(type: Type): Shape {
     if (type.isUnionType()) return { kind: 'union', of: type.getTypes().map((one) => this.#shapeOf(one)) };
-    // A type parameter: its bound says what fits.
+    // For a type parameter, use its constraint.
     if (type.isTypeParameter()) {
       const bounds = this.#checker.getBaseConstraintOfType(type);
       return bounds === undefined || bounds.id === type.id ? ANY : this.#shapeOf(bounds);

@@ -1,4 +1,4 @@
-/** Arguments that fit a function's types and, by their names, the cluster: so most calls succeed. */
+/** Generates valid arguments from parameter types and names, so that most calls succeed against the cluster. */
 import { SERVICES } from '@quorate/proto';
 import { encodeCommand, putOf } from '@quorate/replica';
 import { nodePlatform } from '@quorate/replica/internal';
@@ -6,16 +6,16 @@ import { OWN_FAILURE } from '@quorate/replica/testing';
 import type { Stream } from '@quorate/simulator';
 import type { Field, Shape, Signature, Surface } from './public-types.js';
 
-/** The cluster and folders that right values refer to. */
+/** The cluster and folders that generated arguments refer to. */
 export interface Surroundings {
   /** host:port of the cluster's members, for clients. */
   readonly endpoints: readonly string[];
-  /** host:port where nobody serves. The port belongs to the caller, so no other process can take it. */
+  /** A host:port that serves nothing. The calling process holds the port, so no other process can take it. */
   readonly nowhere: string;
-  /** Ids of all members at present, of those that calls have added too. */
+  /** Ids of all current members, including those that calls have added. */
   members(): readonly number[];
   revision(): number;
-  /** A data folder that is new, or was used before. */
+  /** Returns a data folder, either new or previously used. */
   folder(): string;
   /** A saved state. */
   readonly state: Uint8Array;
@@ -36,7 +36,7 @@ const member: Make = (random, about) => random.pick([...about.members(), 99, 0])
 const urls: Make = (_random, { nowhere }) => [`http://${nowhere}`];
 const nowhere: Make = (_random, about) => about.nowhere;
 
-/** Values by the name of a parameter or field, where the type alone says too little. */
+/** Value generators keyed by parameter or field name, for cases where the type is not specific enough. */
 const BY_NAME: Readonly<Record<string, Make>> = {
   key,
   prefix: (random) => random.pick(['d/', 'k', '', 'a']),
@@ -160,7 +160,7 @@ export class RightValues {
     this.#about = about;
   }
 
-  /** Optional arguments are sometimes there. */
+  /** Generates an argument list. Optional arguments are included at random. */
   listFor(name: string, { parameters, hasRest }: Signature): unknown[] {
     const { [name]: make } = BY_FUNCTION;
     if (make !== undefined) return make(this.#random, this.#about);
@@ -232,7 +232,7 @@ export class RightValues {
     return undefined;
   }
 
-  /** Types may contain functions that return the same type again. */
+  /** Generates a callback. `depth` limits the recursion, because a callback may return the type that contains it. */
   #callback(returns: Shape, depth: number): () => unknown {
     const fate = this.#random.fraction();
     const answer = depth > DEPTH_MAX ? undefined : this.of(returns, depth);

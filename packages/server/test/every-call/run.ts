@@ -19,7 +19,7 @@ import type { End } from './writes.js';
 
 export interface RunOptions {
   readonly seed: number;
-  /** The run ends after this number of calls, or when the time is over, and makes some calls in any case. */
+  /** Maximum number of calls. The run may end earlier at its time limit, but always makes some calls. */
   readonly callsMax: number;
   readonly secondsMax: number;
   /** Number of calls that each member makes before the results are compared with the model. Default: 3,000. */
@@ -43,15 +43,15 @@ type Entry = Written | { readonly end: End };
 
 const PACKAGES = ['replica', 'client', 'raft'];
 const MEMBER_PROGRAM = fileURLToPath(new URL('./member.js', import.meta.url));
-/** In the cluster's folder. */
+/** Name of the members' instruction file in the cluster's folder. */
 const ORDERS_FILE = 'orders.json';
 const CALLS_AT_A_TIME_DEFAULT = 3_000;
 const CALLS_AT_ONCE = 24;
 const KILL_CHANCE = 0.5;
 const KILL_WITHIN_MS = 5_000;
-/** Time for requests of a killed member that are still on their way. */
+/** Time for a killed member's in-flight requests to arrive. */
 const SETTLE_MS = 3_000;
-/** Time for a process that ends to log the reason. */
+/** Time for an exiting process to log why it exits. */
 const LAST_WORDS_MS = 200;
 const LOG_LINES = 40;
 
@@ -136,7 +136,7 @@ class Run {
     await this.#cluster.waitReady();
   }
 
-  /** Kills members and starts them again at once: calls may have added a member, and then there may be no quorum without them. */
+  /** Kills members and restarts them at once. Calls may have grown the cluster, so it may lack a quorum while they are down. */
   async #kill(victims: readonly ProcessMember[], afterMs: number, writer: ProcessMember): Promise<void> {
     if (victims.length === 0) return;
     await setTimeout(afterMs);
@@ -164,7 +164,7 @@ class Run {
     for (const fault of report.faults) this.#faults.add(fault);
   }
 
-  /** Undefined: the member's process has ended. */
+  /** Sends a task to a member and returns its report, or undefined if the process has exited. */
   async #ask(member: ProcessMember, task: Task): Promise<Report | undefined> {
     const file = path.join(this.#cluster.folder, `${member.name}.socket`);
     const socket = await waitUntil(
@@ -186,7 +186,7 @@ class Run {
     }
   }
 
-  /** Takes the member's writes from its journal, in order, into the model. */
+  /** Replays the writes in the member's journal on the model, in order. */
   #followJournal({ name }: ProcessMember): void {
     const lines = readFileSync(path.join(this.#cluster.folder, `${name}.journal`), 'utf8').split('\n');
     const entries = lines.slice(0, -1).map((line) => deserialize(Buffer.from(line, 'base64')) as Entry);
@@ -194,7 +194,7 @@ class Run {
       if (!('command' in entry)) continue;
       const next = entries[index + 1];
       this.#result.writes += 1;
-      // Without an end the member was killed meanwhile.
+      // If no result was recorded, the member was killed during the call.
       this.#stores.wrote(
         entry,
         next !== undefined && 'end' in next ? next.end : { outcome: 'unknown', reason: 'killed' },
@@ -236,7 +236,7 @@ async function contentsAt(address: string): Promise<string[]> {
   }
 }
 
-/** False if nobody listens yet. */
+/** Connects to the socket file. Resolves with false if nobody listens yet. */
 function connected(file: string): Promise<Socket | false> {
   return new Promise((resolve) => {
     const socket = connect(file);

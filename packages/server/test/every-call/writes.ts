@@ -1,4 +1,4 @@
-/** Calls that change the store: the command of each, and the part of the response that its answer shows. */
+/** Maps each call that changes the store to its command, and to the response fields that the caller can see. */
 import { op } from '@quorate/client';
 import {
   type AnyMethod,
@@ -22,7 +22,7 @@ import { nodePlatform } from '@quorate/replica/internal';
 import { comparable } from '@quorate/replica/testing';
 import { deleteOperation, putOperation, txnOperation } from '../../src/etcd/translate.js';
 
-/** A part of what the model says: see facts() in possible-stores.ts. */
+/** The response fields that a caller saw, for comparison with the model: see isTold() in possible-stores.ts. */
 export type Told = Readonly<Record<string, unknown>>;
 
 export interface Write {
@@ -46,7 +46,7 @@ const OPERATIONS_MAX = 128;
 /** Shorter leases could end during a run. */
 const TTL_SECONDS_MIN = 10_000;
 
-/** The parts that the client's transactions hold so far. */
+/** The comparisons and operations added to each client transaction so far. */
 const transactions = new WeakMap<object, Record<'compare' | 'success' | 'failure', unknown[]>>();
 
 function keyOf(bytes: unknown): string {
@@ -73,7 +73,7 @@ function commandOf(operation: Command['operation'] | Operation, limits?: Limits)
   return { operation: operation as Command['operation'], limits };
 }
 
-/** A put by the client's options. */
+/** Builds the put operation for the given client options. */
 function clientPut(key: unknown, value: unknown, options: unknown): Operation {
   const { lease = NO_LEASE, keepLease = false } = (options ?? {}) as {
     readonly lease?: bigint;
@@ -82,7 +82,7 @@ function clientPut(key: unknown, value: unknown, options: unknown): Operation {
   return putOf(keyOf(key), bytesOf(value), { lease, ignoreLease: keepLease });
 }
 
-/** As a server reads it. */
+/** Encodes and decodes a message, to get what the server would see. */
 function asSent<T>(
   codec: { encode(message: MessageInit<T>): Uint8Array; decode(bytes: Uint8Array): T },
   message: unknown,
@@ -96,13 +96,11 @@ function deletion(keys: unknown): Operation {
   );
 }
 
-/**
- * Returns a command that a caller has made, as it can be compared: with time 0, and without short leases. Undefined: do not make the call.
- */
+/** Sets a command's time to 0, so that its result can be compared. Returns undefined for commands to skip, such as short leases. */
 function given(command: Command): Command | undefined {
   const { operation, limits } = command;
   if (operation.kind === 'lease-grant' && !(operation.ttlSeconds >= TTL_SECONDS_MIN)) return undefined;
-  // An alarm would refuse most of what follows.
+  // An active alarm would make most later writes fail.
   if (operation.kind === 'alarm' && operation.action === 'activate') return undefined;
   return { operation: 'timeMs' in operation ? { ...operation, timeMs: 0 } : operation, limits };
 }
@@ -139,7 +137,7 @@ function called(values: readonly unknown[]): Write | undefined {
   }
 }
 
-/** The write of each function. Undefined: do not make the call, because its result cannot be compared. */
+/** Builds the expected write for each function. Undefined means that the call is skipped, because its result cannot be compared. */
 const WRITES: Readonly<Record<string, (call: Call) => Write | undefined>> = {
   'replica.Kv.put': ({ values: [key, value, options] }) => ({
     command: commandOf(putOf(keyOf(key), bytesOf(value), { returnPrevious: true }), limitsOf(options)),
@@ -247,7 +245,7 @@ export function writeOf(name: string, call: Call): Write | undefined {
   }
 }
 
-/** A time to live, at any depth, would end a key at a moment that the model does not know. */
+/** Whether a value has a TTL at any depth. A TTL would expire a key at a time that the model cannot predict. */
 function hasTimeToLive(value: unknown): boolean {
   if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return false;
   return ('ttlMs' in value && Number(value.ttlMs) > 0) || Object.values(value).some(hasTimeToLive);

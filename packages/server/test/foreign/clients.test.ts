@@ -37,7 +37,7 @@ interface Refusals {
   readonly wrongPassword: string;
 }
 
-/** Undefined after skipping the test: the language is missing, or its package manager cannot get the client. In CI, the latter fails. */
+/** Installs and starts a client. Skips the test if the language is missing or the install fails; in CI, a failed install is an error. */
 async function program(t: TestContext, language: Language, caFile: string): Promise<ClientProgram | undefined> {
   for (const tool of language.tools) {
     if (await isToolThere(tool)) continue;
@@ -67,7 +67,7 @@ function loginsOf({ byPassword, byCertificate, worker, viewer }: Guarded): reado
   return [
     { endpoint: byPassword, password: PASSWORD },
     { endpoint: byCertificate, certificate: worker },
-    // The password's user counts: the certificate's may not write.
+    // The password's user takes precedence over the certificate's user, who cannot write.
     { endpoint: byCertificate, certificate: viewer, password: PASSWORD },
   ];
 }
@@ -77,7 +77,7 @@ function connectCall({ endpoint, certificate, password }: Login): string {
   return `connect ${endpoint} ${files} ${password === undefined ? '- -' : `worker ${password}`}`;
 }
 
-/** Checks the script in each way to log in, and both refusals. */
+/** Runs the script with each login method, and checks both refusals. */
 async function speaks(client: ClientProgram, members: Guarded, refusals: Refusals): Promise<void> {
   for (const login of loginsOf(members)) {
     const connect = connectCall(login);
@@ -97,7 +97,7 @@ async function leaderOf(store: ClientStore): Promise<string | undefined> {
   return undefined;
 }
 
-/** The program waits for its turn in the same line as the store. */
+/** Checks that the third-party client and Quorate's client wait in the same queues for locks and elections. */
 async function takesTurns(client: ClientProgram, { byCertificate, worker, store }: Guarded): Promise<void> {
   assert.equal(await client.ask(connectCall({ endpoint: byCertificate, certificate: worker })), 'done');
   const lined = (name: string, count: number) =>
@@ -136,7 +136,7 @@ interface Case {
   readonly name: string;
   readonly language: Language;
   readonly refusals: Refusals;
-  /** Whether its locks and elections have the keys of etcd's `concurrency` package. */
+  /** Whether the client's locks and elections use the same keys as etcd's `concurrency` package. */
   readonly sharesTurns: boolean;
 }
 

@@ -1,4 +1,4 @@
-/** docs/etcd-compatibility.md has every method once, and names fields and tests that exist. */
+/** Checks that docs/etcd-compatibility.md lists every method once, and that the fields and tests it names exist. */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';

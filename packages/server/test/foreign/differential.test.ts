@@ -7,7 +7,7 @@ import { GrpcClient } from './support/grpc-client.js';
 import { ForeignSystem } from './support/systems.js';
 import { isToolThere, optionalTool } from './support/tools.js';
 
-/** For longer sessions: differential/bin.ts. */
+/** Number of requests in this test. Use differential/bin.ts for longer runs. */
 const REQUESTS = 800;
 
 describe('beside a real etcd', () => {
@@ -25,7 +25,7 @@ describe('beside a real etcd', () => {
     const result = await new DifferentialSession(etcd, quorate, { seed, requests: REQUESTS }).run();
     const replay = `node packages/server/dist/test/foreign/differential/bin.js --seed ${seed} --requests ${REQUESTS}`;
     assert.deepEqual(result.differences, [], `replay: ${replay}`);
-    // Most requests are sound, and some are refused.
+    // Most requests should succeed, but some should be refused.
     assert.ok(result.refused > REQUESTS / 50 && result.refused < REQUESTS / 2, `${result.refused} refused`);
   });
 

@@ -1,4 +1,4 @@
-/** The npm package etcd3, with all that it offers, at three members of Quorate. */
+/** Runs every feature of the npm package etcd3 against a three-member Quorate cluster. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { Etcd3, EtcdLeaseInvalidError, EtcdLockFailedError, type IKeyValue, LeaseState } from 'etcd3';
@@ -104,7 +104,7 @@ describe('the npm package etcd3', () => {
     lease.on('keepaliveSucceeded', () => (renewals += 1));
     await lease.put('lease/kept').value('x');
     assert.equal((await lease.keepaliveOnce()).TTL, String(TTL_SECONDS_MIN));
-    // Longer than the lease lasts without renewals. The client renews after a third of its time to live.
+    // Wait longer than the lease's TTL. The client renews every third of the TTL.
     await until('renewals for more than its time', () => renewals > 4);
     assert.equal(await client.get('lease/kept').string(), 'x');
     const lost = new Promise<Error>((resolve) => {
@@ -210,7 +210,7 @@ describe('the npm package etcd3', () => {
       await writeSomewhere(system.members, value);
     };
     await write();
-    // The client chooses the member for its watch. So the members are killed in turn, until the watch has lost its own.
+    // The client picks which member serves its watch, so kill the members in turn until the watch is interrupted.
     for (const member of system.members) {
       await member.stop('SIGKILL');
       await system.leader();

@@ -1,6 +1,6 @@
 /**
- * Debian's etcdctl through its commands, at three members of Quorate and at a real etcd of three beside it, started with the same flags.
- * Its output and exit codes must be the same, but for ids, addresses, times and sizes.
+ * Runs Debian's etcdctl against three-member clusters of Quorate and etcd with the same flags. Output and exit codes must match, except
+ * for ids, addresses, times and sizes.
  */
 import assert from 'node:assert/strict';
 import { statSync } from 'node:fs';
@@ -10,7 +10,7 @@ import { comparable, etcdctl, type Printed, RunningCommand } from './support/etc
 import { ForeignSystem } from './support/systems.js';
 import { isToolThere, optionalTool } from './support/tools.js';
 
-/** A command, or one that depends on its system. */
+/** Command arguments, or a function that builds them for a given system. */
 type Arguments = readonly string[] | ((system: ForeignSystem) => readonly string[]);
 
 interface Step {
@@ -25,7 +25,7 @@ function words(line: string): Step {
   return { args: line.split(' ') };
 }
 
-/** More megabytes than a gRPC client takes in one message by default. */
+/** Enough large values to exceed a gRPC client's default message size limit. */
 const LARGE_VALUES = 6;
 
 /** Lines of a table that may belong to any member. */
@@ -77,7 +77,7 @@ describe('etcdctl', () => {
   });
   after(() => Promise.all(systems.map((system) => system.stop())));
 
-  /** Runs the steps one after the other at both systems; the output of each must be the same. Returns what Quorate's printed. */
+  /** Runs the steps in order on both systems and asserts that their outputs match. Returns the output for Quorate. */
   async function same(...steps: readonly Step[]): Promise<string> {
     let last = '';
     for (const step of steps) {
@@ -190,7 +190,7 @@ describe('etcdctl', () => {
       ['watch', 'w1', 'w3', '-w', 'json'],
       ['watch', 'w', '--prefix', '-w', 'fields'],
     ];
-    // The watches begin at an earlier revision, so that none can be late.
+    // Start the watches at an earlier revision, so that a slow start cannot miss events.
     const from = revisionOf(await same(words('put before w -w json'))) + 1;
     const writes = ['put w1 a', 'put w2 b', 'put w1 c', 'del w1', 'put w1 d'];
     await sameLines(writes);
@@ -223,7 +223,7 @@ describe('etcdctl', () => {
   it('grants, renews, shows and revokes leases', async (t) => {
     if (!(await tools(t))) return;
     const leases = new Map<ForeignSystem, string>();
-    // The leader is asked: etcd 3.4 lists the leases of the member that is asked, and their keys from the leader.
+    // Ask the leader, because etcd 3.4 lists leases from the local member but reads their keys from the leader.
     const leaders = new Map<ForeignSystem, string>();
     for (const system of systems) {
       const { endpoint } = await system.leader();
@@ -246,7 +246,7 @@ describe('etcdctl', () => {
             comparable(system, stdout)
               .replaceAll(leases.get(system) ?? '', 'HEX')
               .replace(/remaining\(4[5-9]\ds\)/, 'remaining(N)')
-              // etcd keeps these in a map, whose order differs from answer to answer.
+              // Sort the keys, because etcd returns them in random map order.
               .replace(/keys\(\[(.+)\]\)/, (_, keys: string) => `keys(${keys.split(' ').toSorted().join(' ')})`)
           );
         }),
@@ -278,7 +278,7 @@ describe('etcdctl', () => {
         const first = new RunningCommand(system, ['lock', 'mutex', '--ttl=10']);
         await first.lines(1);
         const second = new RunningCommand(system, ['lock', 'mutex', 'echo', 'second']);
-        // The second one waits as soon as its key exists.
+        // The second client is waiting once its key exists.
         for (;;) {
           const { stdout } = await etcdctl(system, ['get', 'mutex/', '--prefix', '--keys-only']);
           if (stdout.split('\n').filter((line) => line.startsWith('mutex/')).length === 2) break;
@@ -330,7 +330,7 @@ describe('etcdctl', () => {
         systems.map(async (system) => {
           const { exitCode, stdout, stderr } = await etcdctl(system, args);
           const table = comparable(system, stdout + stderr)
-            // A hash with few digits does not look like an id.
+            // Mask short hashes too, which the id pattern misses.
             .replaceAll(/, (?:HEX|\d+)$/gm, ', HASH')
             .replaceAll(/[-+]{3,}/g, '---')
             .replaceAll(/ {2,}/g, ' ')
@@ -340,7 +340,7 @@ describe('etcdctl', () => {
       );
       assert.deepEqual(outputs[1], outputs[0], args.join(' '));
     }
-    // Members that hold the same have the same hash.
+    // Members with the same data have the same hash.
     for (const system of systems) {
       const { stdout } = await etcdctl(system, ['endpoint', 'hashkv']);
       assert.equal(new Set([...stdout.matchAll(/, (\d+)$/gm)].map(([, hash]) => hash)).size, 1, stdout);
@@ -398,7 +398,8 @@ describe('etcdctl', () => {
     await same(
       list,
       words('member add another --learner --peer-urls=http://127.0.0.1:2'),
-      // Not promoted: etcd 3.4 may ask its leader again and again until the time is over. Not listed after this: in etcd 3.4 it makes a learner look like a voter.
+      // Skip promotion, because etcd 3.4 may retry it until the timeout. Do not list members right after the update either: etcd 3.4 then
+      // shows a learner as a voter.
       of('member', 'update', 'MEMBER', '--peer-urls=http://127.0.0.1:3'),
       of('member', 'remove', 'MEMBER'),
       of('member', 'remove', 'MEMBER'),

@@ -1,11 +1,11 @@
-/** Clients that read slowly, or give up together: nobody is refused, and no watch is lost. In full: slow-readers/bin.ts. */
+/** Slow readers and mass timeouts must not cause refused calls or lost watches. slow-readers/bin.ts runs the full-size version. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { FLAGS, listAtOnce, timeOutTogether, watchSlowly } from './slow-readers/load.js';
 import type { ProbeResult } from './slow-readers/probe.js';
 import { type ForeignMember, ForeignSystem } from './support/systems.js';
 
-/** Far more than any call takes, and far less than a client waits. */
+/** Latency limit for other clients: far above a normal call's latency and far below a client's timeout. */
 const OTHERS_WAIT_MS_MAX = 5000;
 
 function expectUndisturbed({ calls, failures, worstMs }: ProbeResult): void {

@@ -36,7 +36,7 @@ describe('with passwords', () => {
     for (const line of ['user add root:r', 'user add anna:a', 'role add worker', 'user grant-role anna worker'])
       etcdctl(address, line);
     etcdctl(address, 'role grant-permission worker readwrite jobs/ --prefix=true');
-    // Relies on the text of a refusal: see AuthEnable.
+    // etcdctl depends on the exact text of an error here: see AuthEnable.
     assert.match(etcdctl(address, 'auth enable'), /Authentication Enabled/u);
     assert.equal(etcdctl(address, '--user anna:a put jobs/1 x'), 'OK\n');
     assert.equal(etcdctl(address, '--user anna:a get jobs/ --prefix'), 'jobs/1\nx\n');
@@ -94,7 +94,7 @@ describe('with passwords', () => {
 });
 
 function isKnownDifference({ method }: Row, ours: string, etcds: string): boolean {
-  // etcd ends a refused observation without a reason.
+  // etcd ends a refused Observe stream without an error.
   if (method.name === 'Observe') return etcds === 'no answer' && ours.includes('etcdserver: ');
   // etcd's locks and elections lose the status of this error.
   if (etcds === 'UNKNOWN etcdserver: invalid auth token')

@@ -1,4 +1,4 @@
-/** A watch that continues at another member when its own member is killed: every change once, in order. */
+/** A watch that resumes on another member after a kill must receive every change exactly once and in order. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { type Event, SERVICES } from '@quorate/proto';
@@ -14,7 +14,7 @@ const PREFIX_END = TEXT.encode('seq0');
 const KILLS = 2;
 const WRITES_BETWEEN = 40;
 
-/** A client that watches at one member, and after its end at the next one, from the revision after the last event. */
+/** A watch client that fails over to the next member and resumes after the last revision it has seen. */
 class ResumingWatch {
   readonly seen: string[] = [];
   #revision: number;

@@ -6,7 +6,7 @@ import { type OpenWatchStream, WatchPair } from './differential/watch-pair.js';
 
 const MARK = new TextEncoder().encode('mark');
 
-/** A fake system that confirms every creation and every end at once, and sends the events that the test gives it. */
+/** A fake system that confirms watch creations and cancellations at once, and sends only the events that the test supplies. */
 class ScriptedSystem {
   readonly requests: WatchRequest[] = [];
   tell: (response: MessageInit<WatchResponse>) => void = () => undefined;
@@ -48,7 +48,7 @@ describe('the comparison of watches', () => {
     }
     early.afterCreation = (watchId) => early.event(watchId, 6);
     const caughtUp = pair.caughtUp(MARK, 6);
-    // A watch that is ended too soon is ended before anything else gets its turn: all answers so far came within the asking.
+    // The fakes answer synchronously, so a premature cancellation would show up within one event loop turn.
     await new Promise((resolve) => setImmediate(resolve));
     assert.deepEqual(
       late.requests.filter((request) => request.cancelRequest !== undefined),

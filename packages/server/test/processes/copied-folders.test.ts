@@ -46,14 +46,14 @@ describe('a copy of a data folder', () => {
     const said = member.logLines(since).join('\n');
     assert.match(said, /empty folder/);
     assert.doesNotMatch(said, /\bat .*\.js:\d+/);
-    // The advice.
+    // Follow the advice in the error message.
     member.wipe();
     member.start();
     await cluster.waitReady();
     expectStatus(await member.call({ method: 'GET', path: '/key/c' }), 200);
   });
 
-  // Last, because the others may know the member only at the address of the copy afterwards, until an operator corrects that.
+  // This test runs last, because afterwards the other members may know only the copy's address for this member.
   it('that runs beside the original is named in the log of the others', async () => {
     await takeCopy();
     const [httpPort = 0, peerPort = 0] = await freePorts(2);

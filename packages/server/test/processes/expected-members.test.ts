@@ -1,4 +1,4 @@
-/** Three members with the same settings found one cluster, and never a second one. */
+/** Three members with identical settings must create exactly one cluster. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { ProcessCluster } from '@quorate/replica/testing';

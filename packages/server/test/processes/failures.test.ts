@@ -10,7 +10,7 @@ import { bringAllBack, expectStatus, forSeconds, startCluster, statusOf, underLo
 const KIB = 1024;
 const VALUE_BYTES = 16 * KIB;
 const BULK_KEYS = 32;
-/** Longer than any graceful stop: a request that has no answer by then hangs. */
+/** A request counts as hung after this time, which exceeds any graceful stop. */
 const HANGS_MS = 15_000;
 
 describe('three members', () => {
@@ -69,7 +69,7 @@ describe('three members', () => {
       const next = await cluster.leader();
       expectStatus(await next.call({ ...put, body: { value: 'after' } }), 200);
       await writesGoOn(cluster, workload);
-      // These reads are in the old leader's sockets when it goes on: it must notice its lost lead before it answers.
+      // These reads wait in the old leader's sockets until it resumes. It must notice that it is no longer leader before answering.
       const reads = Array.from({ length: 5 }, () =>
         paused.call({ method: 'GET', path: '/key/paused', timeoutMs: 30_000 }),
       );
@@ -97,7 +97,7 @@ describe('three members', () => {
       return 'status' in result ? result.status : 0;
     };
     const keys = Array.from({ length: 60 }, (_, at) => `held${at}`);
-    // The follower has begun the early ones when it stops; the late ones wait in its sockets.
+    // The follower is paused while the early writes are in progress. The late writes wait in its sockets.
     const early = keys.slice(0, 30).map(create);
     await early[0];
     follower.pause();
@@ -148,7 +148,7 @@ describe('three members', () => {
   });
 });
 
-/** A request without an answer was refused, or met a connection that the server had closed already; none was accepted and reset. */
+/** Asserts that no accepted request was reset. Unanswered requests must have hit a refused or already closed connection. */
 function expectNoneLost({ operations }: Workload): void {
   for (const operation of operations) {
     const { outcome, status, reason } = operation;

@@ -6,7 +6,7 @@ import { after, before, describe, it } from 'node:test';
 import { freePorts, type ProcessCluster, ProcessMember } from '@quorate/replica/testing';
 import { expectStatus, serveCommand, startCluster } from './support.js';
 
-/** A container's view: process ids of its own, in which the first process is 1. */
+/** Runs a command in its own PID namespace, as a container does, so its process id is 1. */
 const CONTAINER = ['unshare', '-r', '--kill-child=KILL', '-pf', '--mount-proc'];
 const containerSkip =
   spawnSync(CONTAINER[0] as string, [...CONTAINER.slice(1), 'true']).status === 0 ? false : 'no namespaces here';
@@ -22,7 +22,7 @@ describe('a data folder', () => {
     await cluster?.stop();
   });
 
-  /** Starts another process on the folder of node1, under another name. `wrapper`: a command that runs the member's own. */
+  /** Starts a second process on node1's folder under another name. `wrapper` is a command prefix for that process. */
   async function intruder(name: string, wrapper: readonly string[] = []): Promise<ProcessMember> {
     const owner = cluster.member('node1');
     const [httpPort = 0, peerPort = 0] = await freePorts(2);

@@ -63,7 +63,7 @@ describe('quorate-etcd', () => {
       const variables = Object.entries(settings).map(
         ([flag, value]) => [`ETCD_${flag.toUpperCase().replaceAll('-', '_')}`, value] as const,
       );
-      // Stands for systemd's own program, and writes its arguments to a file.
+      // A fake systemd-notify that writes its arguments to a file.
       const notes = path.join(folder, 'notes');
       const program = path.join(folder, 'systemd-notify');
       writeFileSync(program, `#!/bin/sh\necho "$@ $NOTIFY_SOCKET" > ${notes}\n`, { mode: 0o755 });

@@ -8,7 +8,7 @@ import { after, before, describe, it } from 'node:test';
 import { freePorts, ProcessMember, QUORATE_ETCD } from '@quorate/replica/testing';
 import { serveCommand } from './support.js';
 
-/** Runs the command behind it in namespaces after that preparation. */
+/** Returns a command prefix that enters new namespaces and runs the `prepare` script first. */
 function within(namespaces: string, prepare: string): readonly string[] {
   return ['unshare', namespaces, 'sh', '-c', `${prepare} && exec "$@"`, 'sh'];
 }

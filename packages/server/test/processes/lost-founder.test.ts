@@ -1,4 +1,4 @@
-/** The founder lost its data folder while all members were down, and founds a second cluster: it must notice the first one. */
+/** The founding member loses its data while all members are down and creates a second cluster. It must detect the first one. */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { expectStatus, startCluster } from './support.js';

@@ -1,4 +1,4 @@
-/** Two of three members are gone for good: the two ways of docs/lost-majority.md, with the commands that stand there. */
+/** Tests both recovery procedures in docs/lost-majority.md after two of three members are permanently lost. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import path from 'node:path';
@@ -34,7 +34,7 @@ describe('the last of three members', () => {
   });
   after(() => cluster?.stop());
 
-  /** Starts the remaining member in another way. */
+  /** Restarts the surviving member with the given data folder and flags. */
   function startAgain(dataFolder: string, ...flags: readonly string[]): ProcessMember {
     const { name, address, peerAddress } = survivor;
     const command = [...serveCommand(), '--env-file', path.join(cluster.folder, `${name}.env`), ...flags];
@@ -43,7 +43,7 @@ describe('the last of three members', () => {
     return successor;
   }
 
-  /** Writes are taken, the data is there, and a member with an empty folder joins. */
+  /** Checks that the member accepts writes, still has its data, and lets a new member join. */
   async function goesOn(member: ProcessMember): Promise<void> {
     await member.waitReady();
     const read = await member.call({ method: 'GET', path: '/key/a' });

@@ -1,4 +1,4 @@
-/** More client connections than the process may have open files: the member refuses some of them, and its log goes on. */
+/** When connections exceed the open-file limit, the member must refuse some of them and keep writing its log. */
 import assert from 'node:assert/strict';
 import { Agent, request } from 'node:http';
 import { connect, type Socket } from 'node:net';
@@ -7,7 +7,7 @@ import { serveCommand, startCluster } from './support.js';
 
 const FILES_MAX = 300;
 const VALUE = 'x'.repeat(16 * 1024);
-/** Several segments of the log and some snapshots, each a new file. */
+/** Enough writes to create several log segments and snapshots, each of which needs a new file. */
 const WRITES = 100;
 
 function limitedCommand(): string[] {

@@ -11,11 +11,11 @@ import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { ProcessCluster, type ProcessMember, SHORT_LIVED_NODE } from '@quorate/replica/testing';
 
-/** Tests run from dist, fixtures are not copied there. */
+/** Root of the package. Tests run from dist, but fixtures are not copied there. */
 const PACKAGE = fileURLToPath(new URL('../../..', import.meta.url));
 const FIXTURE = path.join(PACKAGE, 'test', 'fixtures', 'quorate-0.1.0.json.gz');
 const NODE_MODULES = path.join(PACKAGE, '..', '..', 'node_modules');
-/** Within the folder of a release. */
+/** Path of the program within a release's folder. */
 const PROGRAM = path.join('dist', 'programs', 'quorate.js');
 
 export type Release = 'first' | 'present';
@@ -36,7 +36,7 @@ export class Programs {
     this.#releases = { first, present: PACKAGE };
   }
 
-  /** A cluster whose members begin with these releases; each runs from a link of its own. */
+  /** Creates a cluster whose members start on the given releases. Each member runs from its own symlink. */
   async cluster(releases: readonly Release[]): Promise<ProcessCluster> {
     let seats = 0;
     const command = (): readonly string[] => {

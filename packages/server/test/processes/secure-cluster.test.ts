@@ -1,4 +1,4 @@
-/** A cluster where both ports ask for certificates, used by other people's clients while its certificates are exchanged. */
+/** Third-party clients use a cluster with mutual TLS on both ports while its certificates are rotated. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -75,7 +75,7 @@ test('clients with certificates are served without a failure while the members g
   const done = { calls: 0, isOver: false };
   const load = Array.from({ length: CLIENTS }, async (_, index) => {
     while (!done.isOver) {
-      // Each call has a new connection, whose handshake may meet a half-written pair of files.
+      // Each call opens a new connection, so a handshake may happen while the certificate and key files are half replaced.
       const client = new Client({ endpoints: [endpoints[done.calls % endpoints.length] ?? ''], tls });
       await client.kv.put(`load/${index}`, 'x');
       await Promise.all([client.close(), steady.kv.get('a'), etcd3.put('c').value('d')]);
@@ -86,7 +86,7 @@ test('clients with certificates are served without a failure while the members g
   for (let count = 0; done.calls < CALLS; count += 1) {
     newest = ca.issue('server', 'server');
     memberCa.issue('member', 'server');
-    // Every second time a signal asks the members to read the files. Otherwise they notice the change themselves.
+    // On every other rotation, signal the members to reload the files. Otherwise they must notice the change themselves.
     for (const index of [0, 1]) if (count % 2 === 0) servers.signal(index, 'SIGHUP');
     await delay(100);
   }

@@ -19,7 +19,7 @@ const QUORATE = fileURLToPath(new URL('../../programs/quorate.js', import.meta.u
 
 /** Enough to be sure that writes go on at every member. */
 const WRITES = 30;
-/** A light load on few keys: clients still meet on each key, and the members keep the processor for their own work. */
+/** A light load on few keys, so that clients contend for each key but leave enough CPU for the members. */
 const LOAD = { keys: 10, thinkMs: 15 } as const;
 
 export function serveCommand(): string[] {
@@ -40,8 +40,8 @@ export function startCluster(
 let workloads = 0;
 
 /**
- * Runs a scenario while clients write through every member; then writes must still be possible, every member that is up must hold every
- * acknowledged write, and all of them the same.
+ * Runs a scenario while clients write through every member. Afterwards the cluster must accept writes, and all running members must hold
+ * the same data, including every acknowledged write.
  */
 export async function underLoad(
   cluster: ProcessCluster,
@@ -73,7 +73,7 @@ export async function underLoad(
   return workload;
 }
 
-/** The judge of simulated histories, for histories of real processes. */
+/** Checks a history from real processes with the simulator's checker. */
 export function judge(history: string): readonly string[] {
   return judgeHistory(readHistory(history)).violations;
 }
@@ -91,12 +91,12 @@ export async function bringAllBack(cluster: ProcessCluster): Promise<void> {
   await cluster.waitReady();
 }
 
-/** Waits for a time that is the subject of the test, such as a pause of five seconds. */
+/** Sleeps for a fixed time. Use it only when the duration itself is under test, such as a five-second pause. */
 export function forSeconds(seconds: number): Promise<void> {
   return delay(seconds * 1000);
 }
 
-/** The status of a member that must answer. */
+/** Returns a member's status, and fails if the member does not answer. */
 export async function statusOf(member: ProcessMember): Promise<MemberStatus> {
   const status = await member.status();
   if (status === undefined) throw new Error(`${member.name} does not answer\n${member.logText(20)}`);

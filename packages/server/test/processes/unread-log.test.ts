@@ -1,4 +1,4 @@
-/** A member whose log nobody reads, in a pipe without room: it starts and takes writes. */
+/** A member must start and accept writes even if its log output goes to a full pipe that nobody reads. */
 import { execFileSync } from 'node:child_process';
 import { closeSync, constants, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,14 +8,14 @@ import { expectStatus, serveCommand, startCluster } from './support.js';
 
 const skip = process.platform === 'win32' ? 'Windows has no named pipes in folders' : false;
 
-/** Until not even a byte has room. */
+/** Fills the pipe until not even one more byte fits. */
 function fill(pipe: string): void {
   const writer = openSync(pipe, constants.O_WRONLY | constants.O_NONBLOCK);
   for (const size of [4096, 1]) {
     try {
       while (writeSync(writer, Buffer.alloc(size)) > 0) continue;
     } catch {
-      // Full for this size.
+      // The pipe has no room for another write of this size.
     }
   }
   closeSync(writer);

@@ -1,4 +1,4 @@
-/** Members of release 0.1.0 and of today in one cluster, which is upgraded while clients write. */
+/** Upgrades a mixed cluster from release 0.1.0 to the current code while clients write. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { ProcessCluster, ProcessMember, Workload } from '@quorate/replica/testing';
@@ -38,7 +38,7 @@ describe('a cluster of two releases', () => {
     const [one, two, three] = cluster.members as [ProcessMember, ProcessMember, ProcessMember];
     await underLoad(cluster, async (workload) => {
       for (const release of ['first', 'present'] as const) {
-        // After a kill of the first release, the present one waits ten seconds for the folder. The founder below covers that case.
+        // If 0.1.0 is killed, the current release waits ten seconds for its data folder. The founder's restart below covers that case.
         await restart(two, release, workload, release === 'first' ? 'SIGKILL' : 'SIGTERM');
         assert.equal((await statusOf(three)).clusterVersion, 1);
       }

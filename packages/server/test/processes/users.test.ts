@@ -1,4 +1,4 @@
-/** Users of a cluster of processes: tokens hold at every member and after a restart, and no secret is written anywhere. */
+/** Tokens must work on every member and after a restart, and no secret may be written anywhere. */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';

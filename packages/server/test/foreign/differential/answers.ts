@@ -12,7 +12,7 @@ export interface Answer {
 
 /** Fields that describe the cluster itself. */
 const OWN_FIELDS: ReadonlySet<string> = new Set(['cluster_id', 'member_id', 'raft_term']);
-/** The Go library has texts of its own for malformed messages. */
+/** Matches the Go gRPC library's error for malformed messages, whose wording differs from ours. */
 const MALFORMED = /^grpc: error unmarshalling request: .*$/s;
 /** Remaining time is rounded down to seconds, so two clocks may differ by one. */
 const TTL_TOLERANCE_SECONDS = 1;
@@ -30,7 +30,7 @@ export function masked(value: JsonValue): JsonValue {
   return Object.fromEntries(kept.map(([name, field]) => [name, masked(field)]));
 }
 
-/** `name`: that of the method. */
+/** Whether two answers are equivalent. `name` is the method's name. */
 export function isSame(name: string, one: Answer, other: Answer): boolean {
   if (name === 'LeaseTimeToLive') return isDeepStrictEqual(...timeToLivePair(one, other));
   return isDeepStrictEqual(one, other);

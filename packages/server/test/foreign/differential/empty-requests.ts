@@ -24,14 +24,14 @@ const RANGE = '/etcdserverpb.KV/Range';
 /** A range request for the key `a`. */
 const KEY_A = new Uint8Array([0x0a, 0x01, 0x61]);
 
-/** How each of them ends. */
+/** Sends an empty request to each method and returns the statuses by path. */
 export async function emptyRequestStatuses(client: GrpcClient): Promise<Readonly<Record<string, Status>>> {
   const statuses: Record<string, Status> = {};
   for (const path of emptyRequestPaths()) {
     const { code, message } = await client.callBytes(path, new Uint8Array(0));
     statuses[path] = { code, message };
-    // etcd's Raft drops a change of the members that comes before it knows that the last one was applied, and nobody is ever answered. A
-    // linearizable read comes back when it knows.
+    // etcd silently drops a membership change if its Raft layer has not yet seen the previous one applied. A linearizable read waits for
+    // that.
     if (path.includes('.Cluster/')) await client.callBytes(RANGE, KEY_A);
   }
   return statuses;

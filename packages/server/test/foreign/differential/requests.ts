@@ -1,6 +1,6 @@
 /**
- * Draws requests: every option of ranges, puts, deletes, transactions (nested ones too), compactions and leases, and requests that are
- * wrong in every way that etcd has words for. Keys, values and leases are few, so that they collide.
+ * Generates random requests with every option of ranges, puts, deletes, nested transactions, compactions and leases, and invalid requests
+ * for each etcd error. It uses few keys, values and leases, so that requests collide.
  */
 import {
   type CompactionRequest,
@@ -17,7 +17,7 @@ import {
 } from '@quorate/proto';
 import type { Random } from '../support/random.js';
 
-/** Facts from earlier answers, which both systems have given alike. They make later requests meaningful. */
+/** Facts learned from earlier answers on which both systems agreed. They keep later requests meaningful. */
 export interface Known {
   revision: number;
   compactRevision: number;
@@ -54,7 +54,7 @@ const VALUES: readonly Uint8Array[] = [
 /** Ids of leases in requests. The last one is never granted. */
 const LEASES: readonly bigint[] = [1n, 2n, 3n, 4n, 2n ** 62n, -5n];
 const UNKNOWN_LEASE = 999n;
-/** Times to live that are longer than a run, and so different that all leases end in a certain order. */
+/** Lease TTLs outlast a run, and are far enough apart that the expiry order is deterministic. */
 const TTL_BASE_SECONDS = 1_000_000;
 const TTL_STEP_SECONDS = 10_000;
 const TTL_STEPS = 1_000;
@@ -62,7 +62,7 @@ const TTL_TOO_LARGE_SECONDS = 9_000_000_001;
 const TXN_OPERATIONS_MAX = 128;
 /** Just above and below the limits on requests. */
 const LARGE_BYTES: readonly number[] = [1_500_000, 1_572_860, 1_600_000, 2_097_000, 2_200_000];
-/** Deeper than the limit on operations allows, and shallow enough for a small request. */
+/** Maximum nesting depth of generated transactions. It is low enough to keep requests small. */
 const NESTING_MAX = 3;
 
 type Bytes = Uint8Array;
@@ -73,8 +73,8 @@ export class RequestSource {
   readonly #known: Known;
   #ttls = 0;
   /**
-   * Allowed difference: a put that keeps what an earlier operation of the same transaction has deleted makes etcd panic, on every member
-   * and at every restart; here it is refused. So a transaction has such puts or deletes.
+   * Allowed difference: etcd panics if a put with ignoreValue or ignoreLease follows a delete of its key in one transaction, while
+   * Quorate refuses it. So a generated transaction never has both.
    */
   #mayIgnore = true;
   #mayDelete = true;
@@ -119,14 +119,14 @@ export class RequestSource {
     const random = this.#random;
     const optional = (isRare: number, draw: () => number): number => (random.oneIn(isRare) ? draw() : 0);
     const rangeEnd = this.rangeEnd();
-    // Allowed difference: etcd's sort keeps the order of equal keys only up to a dozen of them (docs/etcd-compatibility.md).
+    // Allowed difference: etcd's sort is stable only for up to a dozen keys (docs/etcd-compatibility.md).
     const isWide = rangeEnd.length === 1 && rangeEnd[0] === 0;
     return {
       key: this.key(),
       rangeEnd,
       limit: optional(3, () => random.pick([1, 2, 3, 5, 100, -1, 2 ** 40])),
       revision: optional(3, () => this.revision()),
-      // Allowed difference: 3.4 ignores orders and targets that it does not know, since 3.5 they are refused [E6].
+      // Allowed difference: etcd 3.4 ignores unknown sort orders and targets, while 3.5 and later refuse them [E6].
       sortOrder: random.pick(['NONE', 'NONE', 'ASCEND', 'DESCEND']),
       sortTarget: isWide ? 'KEY' : random.pick(['KEY', 'KEY', 'VERSION', 'CREATE', 'MOD', 'VALUE']),
       serializable: random.oneIn(3),
@@ -190,7 +190,7 @@ export class RequestSource {
     };
   }
 
-  /** A number of operations near the limit. */
+  /** Builds a transaction whose operation count is near the limit. */
   #fullTxn(): Init<TxnRequest> {
     const count = TXN_OPERATIONS_MAX - 1 + this.#random.below(3);
     const gets = Array.from({ length: count }, () => ({ requestRange: { key: this.#random.pick(KEYS) } }));
@@ -244,7 +244,7 @@ export class RequestSource {
     // Keep some history for reads of the past.
     const usual = compactRevision + this.#random.below(Math.max(1, revision - compactRevision - 20));
     const drawn = isUsual ? usual : this.revision();
-    // Allowed difference: etcd's compacted revision begins at -1, so the first compaction may be one of revision 0, which changes nothing.
+    // Allowed difference: etcd's compacted revision starts at -1, so etcd accepts a first compaction at revision 0 as a no-op.
     const first = compactRevision === 0 && drawn === 0 ? 1 : drawn;
     return { revision: first, physical: this.#random.oneIn(2) };
   }
@@ -264,7 +264,7 @@ export class RequestSource {
     const random = this.#random;
     const ID = random.pick(LEASES);
     if (random.oneIn(15)) return { ID, TTL: TTL_TOO_LARGE_SECONDS };
-    // A lease with the shortest time to live would end during the run: the pair revokes it at once.
+    // A lease with the minimum TTL would expire during the run, so the session revokes it at once on both systems.
     if (random.oneIn(6)) return { ID: 0n, TTL: random.pick([0, -1, 1, 2, 3]) };
     this.#ttls += 1;
     return { ID, TTL: TTL_BASE_SECONDS + (this.#ttls % TTL_STEPS) * TTL_STEP_SECONDS };

@@ -24,7 +24,7 @@ export interface DifferentialResult {
   readonly differences: readonly string[];
 }
 
-/** One step in WATCH_STEP_IN concerns watches. Their events are compared every WATCH_CHECK_EVERY requests. */
+/** One in WATCH_STEP_IN steps is a watch operation. Watch events are compared every WATCH_CHECK_EVERY requests. */
 const WATCH_STEP_IN = 80;
 const WATCH_CHECK_EVERY = 200;
 const WATCHES_MAX = 12;
@@ -99,7 +99,7 @@ export class DifferentialSession {
     if (granted.every((ID) => ID !== undefined)) await this.#giveBack(step, granted);
   }
 
-  /** Revokes the lease whose id each system has chosen itself. */
+  /** Revokes a lease with a server-chosen id, which differs between the two systems. */
   async #giveBack(step: number, ids: readonly bigint[]): Promise<void> {
     const outcomes = await Promise.all(
       this.#clients.map((client, i) => client.call(LEASE.LeaseRevoke, { ID: ids[i] ?? 0n })),
@@ -126,7 +126,7 @@ export class DifferentialSession {
     if (draw === 0) {
       await this.#watches.cancel(7_777, false);
     } else if (draw < 4 && running.length > 0) {
-      // Wait for all requests in progress before the end.
+      // Let the watches deliver all pending events before one is cancelled.
       await this.#compareWatches(step);
       await this.#watches.cancel(random.pick(running), true);
     } else if (running.length < WATCHES_MAX) {
@@ -145,7 +145,7 @@ export class DifferentialSession {
     return {
       key: this.#source.key(),
       rangeEnd: this.#source.rangeEnd(),
-      // Allowed difference: 3.4 begins a watch at a negative revision and then ends it, newer ones refuse it [E18].
+      // Allowed difference: etcd 3.4 creates and then cancels a watch at a negative revision, while newer versions refuse it [E18].
       startRevision: random.oneIn(2) ? 0 : this.#past(Math.max(0, this.#source.revision())),
       filters: random.pick([[], [], [], ['NOPUT'], ['NODELETE'], ['NOPUT', 'NODELETE'], [9]]),
       prevKv: random.oneIn(2),
@@ -154,7 +154,7 @@ export class DifferentialSession {
     };
   }
 
-  /** Allowed difference: a deletion at the very revision of a compaction is gone for watches in 3.4, newer ones keep it. */
+  /** Allowed difference: watches in etcd 3.4 miss a deletion at exactly the compacted revision, while newer versions deliver it. */
   #past(revision: number): number {
     return revision > 0 && revision === this.#known.compactRevision ? revision + 1 : revision;
   }
@@ -178,7 +178,7 @@ async function ask(client: GrpcClient, { method, request, path, bytes }: Call): 
   return { ...status, reply: told && method.response.decode(told) };
 }
 
-/** Removes the id of a lease that the server chose from the answer, and returns it. */
+/** Removes a server-chosen lease id from the answer and returns the id. */
 function grantedByServer(call: Call, outcome: Outcome<unknown>): bigint | undefined {
   if (call.method.name !== 'LeaseGrant' || (call.request as { ID?: bigint }).ID !== 0n) return undefined;
   const reply = outcome.reply as { ID: bigint } | undefined;

@@ -5,21 +5,21 @@ import { type JsonValue, type MessageInit, type WatchCreateRequest, WatchRequest
 import type { GrpcStream } from '../support/grpc-client.js';
 import { masked } from './answers.js';
 
-/** Limit in polls instead of time, because this process may be paused for any time on a busy machine. */
+/** The timeout counts polls instead of time, because a busy machine may pause this process indefinitely. */
 const POLLS_MAX = 10_000;
 const POLL_MS = 1;
 const ASKED_SHOWN = 8;
 
 type WatchStream = Pick<GrpcStream<WatchRequest, WatchResponse>, 'send' | 'cancel'>;
 
-/** Opens the stream that a system's watches are on. */
+/** Opens the stream that carries a system's watches. */
 export type OpenWatchStream = (receive: (response: WatchResponse) => void) => WatchStream;
 
 /** The events of one system, in order, for each watch. */
 class WatchLog {
   readonly stream: WatchStream;
   readonly lines = new Map<number, JsonValue[]>();
-  /** Responses without events: created and ended watches, and progress. */
+  /** Number of responses without events: watch creations, cancellations and progress notifications. */
   replies = 0;
   #told = 0;
   #newest = -1;
@@ -84,7 +84,7 @@ export class WatchPair {
     await this.#ask({ createRequest: request });
   }
 
-  /** `isKnown`: whether the watch exists. The end of an unknown watch is not confirmed. */
+  /** Cancels a watch on both systems. `isKnown` says whether the watch exists, because cancelling an unknown watch gets no reply. */
   async cancel(watchId: number, isKnown: boolean): Promise<void> {
     await this.#ask({ cancelRequest: { watchId } }, isKnown);
   }
@@ -98,7 +98,7 @@ export class WatchPair {
     return [...this.#logs[0].lines].filter(([id, lines]) => id >= 0 && !isEnded(lines)).map(([id]) => id);
   }
 
-  /** Waits until both systems have sent the same. Returns the first difference that remains. */
+  /** Waits until both systems have sent the same events. Returns the first difference if they never agree. */
   async agree(): Promise<WatchDifference | undefined> {
     for (let polls = 0; ; polls += 1) {
       const difference = this.#difference();
@@ -121,8 +121,8 @@ export class WatchPair {
   }
 
   /**
-   * Waits until watches that begin in the past have caught up, including those without events. etcd serves them together, ten times a
-   * second, and a compaction before that would end them. `revision`: that of the latest change, of `key`.
+   * Waits until all watches on past revisions have caught up, because a compaction would cancel them and etcd serves them only every 100
+   * ms. `key` and `revision` identify the latest change.
    */
   async caughtUp(key: Uint8Array, revision: number): Promise<void> {
     for (const log of this.#logs) log.awaitNextWatch();

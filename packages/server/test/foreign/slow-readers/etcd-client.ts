@@ -1,4 +1,4 @@
-/** Calls as etcd's clients for Node.js do: `@grpc/grpc-js` with its defaults, on one connection of their own. */
+/** A client like etcd's Node.js clients: `@grpc/grpc-js` with default settings, on a dedicated connection. */
 import { Client, type ClientDuplexStream, credentials, Metadata, status } from '@grpc/grpc-js';
 import type { Codec, MessageInit, Method } from '@quorate/proto';
 

@@ -54,7 +54,7 @@ export interface SlowWatches {
   readonly busyMs: number;
 }
 
-/** All watch one key, which is put again and again at once. */
+/** Opens many slow watches on one key while a writer updates the key rapidly. */
 export async function watchSlowly(member: ForeignMember, sizes: SlowWatches): Promise<ProbeResult> {
   const clients = Array.from({ length: sizes.connections }, () => new EtcdClient(member.endpoint));
   const writer = new EtcdClient(member.endpoint);
@@ -82,7 +82,7 @@ export interface Timeouts {
   readonly timeoutMs: number;
 }
 
-/** The other members are paused, so a member's reads time out. They share a connection with a watch, which must continue. */
+/** Pauses the other members, so that one member's reads time out. A watch on the same connection must survive. */
 export async function timeOutTogether(system: ForeignSystem, { reads, timeoutMs }: Timeouts): Promise<ProbeResult> {
   const [member, ...others] = system.members as [ForeignMember, ...ForeignMember[]];
   const client = new EtcdClient(member.endpoint);

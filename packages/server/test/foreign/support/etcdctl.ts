@@ -83,7 +83,7 @@ export async function etcdctl(
   return command.ended();
 }
 
-/** Replaces addresses and folders by names that both systems share, and values that differ between runs by the name of their kind. */
+/** Replaces addresses and folders with names common to both systems, and run-specific values with placeholders. */
 export function comparable(system: ForeignSystem, text: string): string {
   let shown = text.replaceAll(system.folder, 'FOLDER');
   for (const { name, endpoint, peerUrl } of system.members) {
@@ -99,7 +99,7 @@ export function comparable(system: ForeignSystem, text: string): string {
         'N',
       )
       .replaceAll(/(?<="(?:ClusterID|MemberID|RaftTerm|Leader|RaftIndex|DBSize|Hash)" ?: ?)\d+/g, 'N')
-      // Ids of members, clusters and leases in hexadecimal, filled up with spaces where they are shorter than etcd's.
+      // Mask hexadecimal member, cluster and lease ids, including the spaces that pad ids shorter than etcd's.
       .replaceAll(/ *\b[0-9a-f]{8,16}\b/g, (id) => (id.startsWith(' ') ? ' HEX' : 'HEX'))
       .replaceAll(/\b3\.\d+\.\d+\b/g, 'VERSION')
       .replaceAll(/\b[\d.]+ (?:kB|MB|B)\b/g, 'SIZE')

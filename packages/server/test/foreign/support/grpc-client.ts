@@ -3,12 +3,12 @@ import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } f
 import { GRPC_PREFIX_BYTES, type MessageInit, type Method } from '@quorate/proto';
 
 const CALL_TIMEOUT_MS = 30_000;
-/** Memory for the unsent rest of refused calls. With less, Node.js would drop answers. */
+/** Session memory limit. It must hold the unsent data of refused calls, or Node.js drops answers. */
 const SESSION_MEGABYTES = 4_096;
 /** Large enough that flow control delays nothing that a test waits for. */
 const WINDOW_BYTES = 64 * 1024 * 1024;
 
-/** How a call ended: `code` 0 with a reply, or another with its text. */
+/** Result of a call: `code` 0 and a reply, or an error code and its message. */
 export interface Outcome<Reply> {
   readonly code: number;
   readonly message: string;
@@ -22,7 +22,7 @@ function framed(message: Uint8Array): Buffer {
   return bytes;
 }
 
-/** Cuts what arrives into messages. Chunks are put together once for each message: it may have thousands. */
+/** Splits incoming bytes into messages. A message may span thousands of chunks, so they are joined only once. */
 class Unframer {
   #chunks: Buffer[] = [];
   #bytes = 0;
@@ -50,7 +50,7 @@ export interface Status {
   readonly message: string;
 }
 
-/** Calls `tell` with the status of the stream, from its trailers, or from headers that are also the trailers. */
+/** Calls `tell` with the stream's gRPC status, taken from the trailers or from a trailers-only response. */
 function onStatus(stream: ClientHttp2Stream, tell: (status: Status) => void, lost: (error: Error) => void): void {
   let status: Status | undefined;
   const look = (headers: Readonly<Record<string, unknown>>): void => {
@@ -115,7 +115,7 @@ export class GrpcStream<Request, Reply> {
 export class GrpcClient {
   readonly #session: ClientHttp2Session;
 
-  /** `windowBytes`: what the server may send on each stream, and twice that on the connection, before it is read. */
+  /** `windowBytes` is the flow-control window of each stream. The connection's window is twice as large. */
   constructor(endpoint: string, windowBytes: number = WINDOW_BYTES) {
     this.#session = connect(`http://${endpoint}`, {
       settings: { initialWindowSize: windowBytes },
@@ -134,7 +134,7 @@ export class GrpcClient {
     return { ...status, reply: bytes && method.response.decode(bytes) };
   }
 
-  /** Sends bytes that need not be a message. */
+  /** Sends raw bytes, which need not be a valid message. */
   callBytes(path: string, message: Uint8Array): Promise<Status & { readonly bytes: Buffer | undefined }> {
     return new Promise((resolve, reject) => {
       const stream = this.#open(path);

@@ -1,4 +1,4 @@
-/** Members of Quorate with TLS and users, for clients of other people. */
+/** Starts Quorate members with TLS and users, for testing third-party clients. */
 import type { TestContext } from 'node:test';
 import { Client, type ClientStore, connect } from '@quorate/client';
 import { type EtcdFlags, EtcdServers, type Issued, QUORATE_ETCD, TestCa } from '@quorate/replica/testing';
@@ -11,7 +11,7 @@ export const PASSWORD = 'battery-staple';
 
 export interface Guarded {
   readonly caFile: string;
-  /** URL of a member that knows users by their passwords. */
+  /** URL of a member that authenticates users by password. */
   readonly byPassword: string;
   /** URL of a member that also asks for a client certificate, whose common name is the user. */
   readonly byCertificate: string;
@@ -19,7 +19,7 @@ export interface Guarded {
   readonly worker: Issued;
   /** Certificate of a user who may read below `jobs/`. */
   readonly viewer: Issued;
-  /** The store of `byCertificate`, for everything. */
+  /** A store with full access to the `byCertificate` member. */
   readonly store: ClientStore;
 }
 

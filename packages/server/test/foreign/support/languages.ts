@@ -17,13 +17,13 @@ const QUICK_JAVA = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'];
 const COPY_JARS = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies';
 
 interface Start {
-  /** The program and its arguments, but for the file of the CA. */
+  /** The program and its arguments, except for the CA file. */
   readonly command: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
 }
 
 export interface Language {
-  /** Programs that must be there. */
+  /** Programs that must be installed. */
   readonly tools: readonly string[];
   install(folder: string): Promise<Start>;
 }
@@ -35,7 +35,7 @@ export const PYTHON: Language = {
     await run('python3', ['-m', 'pip', 'install', '-q', '--no-compile', '--target', folder, '-r', requirements]);
     return {
       command: ['python3', path.join(SOURCES, 'python', 'program.py')],
-      // The messages of etcd3 are older than today's protobuf, which reads them in Python only.
+      // etcd3's generated messages are so old that current protobuf loads them only with its pure-Python backend.
       env: { PYTHONPATH: folder, PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION: 'python', PYTHONDONTWRITEBYTECODE: '1' },
     };
   },
@@ -56,12 +56,12 @@ export const JAVA: Language = {
 export const GO: Language = {
   tools: ['go'],
   install: async (folder) => {
-    // A copy, because Go completes the list of modules.
+    // Build in a copy, because Go modifies its module files.
     await cp(path.join(SOURCES, 'go'), folder, { recursive: true });
     const program = path.join(folder, 'program');
     await run('go', ['build', '-mod=mod', '-o', program, '-gcflags=all=-N -l', '-ldflags=-s -w', '.'], {
       cwd: folder,
-      // Without these flags the compiler takes half as long again.
+      // Without these flags, the build takes 50% longer.
       env: { ...process.env, CGO_ENABLED: '0' },
     });
     return { command: [program] };

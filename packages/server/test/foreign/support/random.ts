@@ -20,7 +20,7 @@ export class Random {
     return Math.floor(this.next() * count);
   }
 
-  /** True once in so many draws. */
+  /** Returns true with probability 1 / `count`. */
   oneIn(count: number): boolean {
     return this.below(count) === 0;
   }

@@ -11,13 +11,13 @@ export async function isToolThere(name: string): Promise<boolean> {
       await access(path.join(folder, name), constants.X_OK);
       return true;
     } catch {
-      // Not in this folder.
+      // The program is not in this folder, so try the next one.
     }
   }
   return false;
 }
 
-/** Whether the program is there. Without it the test is skipped and says so; where CI is set, it fails. */
+/** Whether the program is installed. A missing program skips the test, or fails it in CI. */
 export async function optionalTool(t: TestContext, name: string): Promise<boolean> {
   if (await isToolThere(name)) return true;
   const message = `${name} is not installed: run tools/install-test-tools.sh`;
@@ -26,7 +26,7 @@ export async function optionalTool(t: TestContext, name: string): Promise<boolea
   return false;
 }
 
-/** The path of a program of etcd 3.7: from `ETCD` or `ETCDCTL`, or as CI has built it. Without it the test is skipped, also in CI. */
+/** Finds an etcd 3.7 program through `ETCD`, `ETCDCTL` or CI's own build. A missing program skips the test, even in CI. */
 export function newEtcdTool(t: TestContext, name: 'etcd' | 'etcdctl'): string | undefined {
   const variable = name.toUpperCase();
   const built = fileURLToPath(new URL(`../../../../../../node_modules/.tools/etcd-3.7/${name}`, import.meta.url));
