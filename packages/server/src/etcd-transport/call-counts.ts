@@ -1,5 +1,4 @@
 /** Counts calls by method and outcome, over both transports, for metrics. Counting costs a few additions and a reading of the clock. */
-import { performance } from 'node:perf_hooks';
 import { GRPC_CODES, type MethodKind } from '@quorate/proto';
 import { CallTimes } from '../etcd/call-times.js';
 import type { WatchTimes } from '../etcd/owner.js';

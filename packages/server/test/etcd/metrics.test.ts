@@ -157,3 +157,20 @@ test('calls for health are counted as all others', async (t) => {
   assert.match(text, /grpc_service="grpc.health.v1.Health",grpc_method="Check",grpc_code="NotFound"} 1/);
   assert.match(text, /grpc_service="grpc.health.v1.Health",grpc_method="Watch",grpc_code="OK"} 0/);
 });
+
+test('a call begins and ends on the same clock, even if a test tool has replaced `performance`', async (t) => {
+  const server = await runEtcd(t);
+  const metrics = new Metrics(() => server.member, { process: false });
+  metrics.addCalls(server.etcd);
+  const real = performance;
+  const hourMs = 3_600_000;
+  Object.assign(globalThis, { performance: { now: () => real.now() + hourMs } });
+  try {
+    await call(server, SERVICES['etcdserverpb.KV'].Put, { key: bytes('a') });
+    await postJson(server, '/v3/kv/put', { key: base64('a') });
+  } finally {
+    Object.assign(globalThis, { performance: real });
+  }
+  const seconds = Number(/^grpc_server_handling_seconds_sum\{.*"Put"\} (.+)$/m.exec(await metrics.render())?.[1]);
+  assert.ok(seconds > 0 && seconds < 60, `two puts took ${seconds} s`);
+});
