@@ -97,3 +97,19 @@ test('a range of many keys is whole, over gRPC and as JSON, and others are answe
   assert.deepEqual([body.kvs, body.count], [undefined, String(KEYS)]);
   assert.equal((directDoor(server.member.door).store() as Store).viewCount, 0);
 });
+
+test('a list returns keys of any bytes and length unchanged, in one pass and in two', async (t) => {
+  const server = await runEtcd(t);
+  // The lengths surround the point where a native call replaces a loop, and exceed one part of a response.
+  const keys = [2, 48, 49, 64, 65, 300, 70_000].map((length) =>
+    Buffer.from(Array.from({ length }, (_, at) => (0xfe - at) & 0xff)),
+  );
+  for (const value of [Buffer.alloc(1), Buffer.alloc(60_000)]) {
+    for (const key of keys) await call(server, KV.Put, { key, value });
+    const { kvs } = await call(server, KV.Range, { key: Buffer.of(0xfe), rangeEnd: Buffer.of(0xff) });
+    assert.deepEqual(
+      kvs.map(({ key }) => text(key)),
+      keys.map(text),
+    );
+  }
+});
