@@ -9,7 +9,10 @@ export interface TcpLimits {
   readonly frameBytesMax: number;
   /** Size of the queue of each peer and channel; beyond it the oldest frames are dropped. */
   readonly queues: Readonly<Record<Channel, QueueLimits>>;
-  /** Maximum bytes buffered in a socket and not yet accepted by the kernel. Further frames stay queued, where they can be dropped. */
+  /**
+   * Bytes in a socket's buffer from which further frames stay queued, where they can be dropped. A value below the socket's high-water mark
+   * acts as that mark.
+   */
   readonly handoverBytes: number;
   /** Handshake timeout: from dialling until the answer arrives, or from accepting until the hello arrives. */
   readonly handshakeTimeoutMs: number;
