@@ -43,6 +43,28 @@ describe('ticks', () => {
     assert.equal(cluster.theLeader.replica?.raft.term, term);
   });
 
+  it('run before a frame that reaches a resting follower, if they are due', () => {
+    const cluster = new VirtualCluster(3);
+    cluster.run(4 * ELECTION_MS);
+    const follower = cluster.followers[0] ?? assert.fail();
+    const replica = follower.replica ?? assert.fail();
+    assert.ok(replica.ticksTogether > 0, 'the follower rests');
+    const frame = replica.frame.bind(replica);
+    /** Milliseconds by which the follower's ticks lag behind the clock, at each frame. */
+    const lagsMs: number[] = [];
+    replica.frame = (...input) => {
+      lagsMs.push(cluster.nowMs - ticksOf(follower) * TICK_MS);
+      frame(...input);
+    };
+    // Reads come at uneven times, so that frames find none, one or several ticks due.
+    for (let pauseMs = 1; pauseMs < 4 * TICK_MS; pauseMs += 3) {
+      cluster.theLeader.replica?.read(() => {});
+      cluster.run(pauseMs);
+    }
+    assert.ok(lagsMs.length > 20 && replica.ticksTogether > 0, 'the follower got frames, and still rests');
+    assert.ok(Math.max(...lagsMs) - Math.min(...lagsMs) < TICK_MS, `lags: ${lagsMs.join()}`);
+  });
+
   it('are due at fractions of a millisecond, which are not lost', () => {
     const cluster = new VirtualCluster(1);
     const member = cluster.theLeader;

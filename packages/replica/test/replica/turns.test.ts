@@ -1,6 +1,7 @@
 /** When a member takes a turn: not after an input without work. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { MemoryEndpoint } from '../../src/testing/memory-network.js';
 import { HEARTBEAT_MS, VirtualCluster } from './virtual-cluster.js';
 
 const HEARTBEATS = 50;
@@ -44,4 +45,23 @@ test('a read ends at its deadline, even with a leader that never receives its re
   cluster.until(() => code !== undefined);
   assert.equal(code, 'timeout');
   assert.equal(follower.replica.raft.leader, leader.id);
+});
+
+test('a follower flushes its acknowledgement as soon as the log write ends', (t) => {
+  const cluster = new VirtualCluster(3);
+  cluster.catchUp();
+  const replica = cluster.followers[0]?.replica ?? assert.fail();
+  const flush = t.mock.method(MemoryEndpoint.prototype, 'flush');
+  const append = replica.wal.append.bind(replica.wal);
+  /** Number of flushes within the callback of each write. */
+  const flushes: number[] = [];
+  replica.wal.append = (batch, done) =>
+    append(batch, (error) => {
+      const before = flush.mock.callCount();
+      done(error);
+      flushes.push(flush.mock.callCount() - before);
+    });
+  cluster.theLeader.put('a', '1');
+  cluster.until(() => flushes.length > 0);
+  assert.equal(flushes[0], 1);
 });
