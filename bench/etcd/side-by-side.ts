@@ -8,8 +8,8 @@
  *
  * The speed of a shared machine changes within a minute by more than most changes do. So the clusters of all sides exist together, and take
  * turns after each measurement, while the others are paused. A ratio is the geometric mean of the ratios of neighbouring
- * measurements, with twice its standard error. Many rounds with `--repeats 1` compare new clusters, as main.ts measures them. Many short
- * repeats (`--repeats 40 --seconds 0.1`) compare warm clusters, and give the smallest error in a given time.
+ * measurements, with its 95 % interval. Many rounds with `--repeats 1` compare new clusters, as main.ts measures them. Many short
+ * repeats (`--repeats 40 --seconds 0.1`) compare warm clusters.
  */
 import path from 'node:path';
 import { parseArgs } from 'node:util';
@@ -31,6 +31,7 @@ const { values, positionals } = parseArgs({
   },
 });
 const form = formOf(values.form);
+const rounds = Number(values.rounds ?? form.rounds);
 const seconds = Number(values.seconds ?? form.seconds);
 const groups = matchingGroups(new RegExp(values.rows));
 
@@ -43,6 +44,7 @@ const sides = positionals.map((label): Side => ({ label, measured: new Map() }))
 const [first] = sides;
 if (first === undefined || sides.length < 2)
   throw new Error('name two sides or more: etcd, or folders of built clones');
+if (values.pairs && sides.length % 2 === 1) throw new Error('--pairs needs an even number of sides');
 
 /** Queue of callbacks that resume the clusters waiting for their turn to run. */
 const waiting: (() => void)[] = [];
@@ -80,17 +82,30 @@ function cell(own: readonly Figures[], base: readonly Figures[]): string {
   return `${own === base ? '' : `${ratioOf(own, base)}: `}${rate}/s, ${micros} µs`;
 }
 
+/** Student's t for a 95 % interval from 2, 3, 4 ... rounds. The last one also serves more rounds. */
+const T_VALUES = [12.71, 4.3, 3.18, 2.78, 2.57, 2.45, 2.36, 2.31, 2.26];
+
+function meanOf(numbers: readonly number[]): number {
+  return numbers.reduce((sum, number) => sum + number) / numbers.length;
+}
+
 function ratioOf(own: readonly Figures[], base: readonly Figures[]): string {
   const logs = own.map(({ perSecond }, at) => Math.log(perSecond / (base[at] as Figures).perSecond));
-  const mean = logs.reduce((sum, log) => sum + log) / logs.length;
-  const variance = logs.reduce((sum, log) => sum + (log - mean) ** 2, 0) / Math.max(1, logs.length - 1);
-  const ratio = Math.exp(mean);
-  const error = logs.length > 1 ? ` ± ${(2 * ratio * Math.sqrt(variance / logs.length)).toFixed(2)}` : '';
-  return `**${ratio.toFixed(2)}**${error}`;
+  const mean = meanOf(logs);
+  const ratio = `**${Math.exp(mean).toFixed(2)}**`;
+  const t = T_VALUES[Math.min(rounds - 2, T_VALUES.length - 1)];
+  if (t === undefined) return ratio;
+  // The repeats of a round share their clusters, so only rounds are independent.
+  const repeats = logs.length / rounds;
+  const means = Array.from({ length: rounds }, (_, round) =>
+    meanOf(logs.slice(round * repeats, (round + 1) * repeats)),
+  );
+  const error = t * Math.sqrt(meanOf(means.map((one) => (one - mean) ** 2)) / (rounds - 1));
+  return `${ratio} (${Math.exp(mean - error).toFixed(2)}-${Math.exp(mean + error).toFixed(2)})`;
 }
 
 await requireTools();
-for (let round = 0; round < Number(values.rounds ?? form.rounds); round++) {
+for (let round = 0; round < rounds; round++) {
   const runs = (round % 2 === 0 ? sides : sides.toReversed()).map(runSide);
   passOn();
   // Let every cluster stop its processes before an error ends this program.
