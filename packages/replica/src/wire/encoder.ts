@@ -228,7 +228,9 @@ function gather(platform: Platform, table: Uint8Array, entries: readonly Entry[]
 }
 
 function sameEntries(a: readonly Entry[], b: readonly Entry[]): boolean {
-  return a.length === b.length && a.every((entry, position) => entry === b[position]);
+  if (a.length !== b.length) return false;
+  for (let at = 0; at < a.length; at += 1) if (a[at] !== b[at]) return false;
+  return true;
 }
 
 function unknownMessage(message: never): RangeError {
