@@ -67,7 +67,7 @@ export class LeaseKeeper {
     while (this.#kept.size > 0 && !cancellation.isCanceled) {
       let isOpen = false;
       try {
-        // Ask the member to close the stream if it has no leader, because it cannot renew leases then.
+        // A member without a leader cannot renew leases, so ask the member to close the stream in that case.
         const options = { metadata: { hasleader: 'true' } };
         this.#stream = await this.#calls.stream(SERVICES['etcdserverpb.Lease'].LeaseKeepAlive, options);
         isOpen = true;
@@ -86,7 +86,7 @@ export class LeaseKeeper {
       if (this.#kept.size > 0) await pause(backoff.nextMs(!isOpen), cancellation);
     }
     clearInterval(timer);
-    // This cannot race with keep(): nothing has been awaited since the loop condition was checked. The next keep() restarts the loop.
+    // keep() cannot have added a lease since the loop ended, because nothing was awaited. The next keep() restarts the loop.
     this.#isRunning = false;
   }
 
@@ -119,7 +119,7 @@ export class LeaseKeeper {
       return;
     }
     kept.ttlMs = ttlSeconds * 1000;
-    // Measure the TTL from when the request was sent, so that the lease never expires on the server before it does locally.
+    // Measure the TTL from when the request was sent, so that the client sees the lease expire no later than the server does.
     kept.dueMs = kept.askedMs + kept.ttlMs / RENEWALS_PER_TTL;
     this.#deadlines.extend(id, kept.askedMs + kept.ttlMs);
     kept.askedMs = undefined;

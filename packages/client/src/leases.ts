@@ -60,7 +60,7 @@ export class Leases {
   async grant(ttlSeconds: number, options?: GrantOptions): Promise<Lease> {
     const taken = optionsOf('grant', options, GRANT);
     const request = { TTL: count('ttlSeconds', ttlSeconds), ID: taken.id };
-    // Measure the TTL from when the request was sent, so that the lease never expires on the server before it does locally.
+    // Measure the TTL from when the request was sent, so that the client sees the lease expire no later than the server does.
     let askedMs = 0;
     const response = await this.#calls.call(METHODS.LeaseGrant, request, taken, () => {
       askedMs = performance.now();

@@ -83,7 +83,7 @@ export class Maintenance {
     };
   }
 
-  /** Streams a backup of one revision in chunks. The iterator throws if the connection is lost, and the backup must be restarted. */
+  /** Streams a backup of one revision in chunks. If the connection is lost, the iterator throws and you must restart the backup. */
   snapshotPieces(options?: CallOptions): AsyncGenerator<SnapshotPiece, void, undefined> {
     return readSnapshot(this.#calls, optionsOf('snapshotPieces', options, CALL));
   }

@@ -85,7 +85,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
 
   /** Returns events in batches with their revision. The first batch is empty: it means that the server has created the watch. */
   batches(): AsyncGenerator<WatchBatch, void, undefined> {
-    // A second iteration would miss the events that the first one has buffered.
+    // Reject a second loop over the watch, because it would miss the events buffered by the first loop.
     if (this.#isIterated) throw invalidRequest('a watch can be iterated once; make another one, from nextRevision on');
     this.#isIterated = true;
     return this.#leaving(this.#batches());

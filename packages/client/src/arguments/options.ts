@@ -1,4 +1,4 @@
-/** Validates options objects. Each public function has a table with one check per option, and rejects unknown options. */
+/** Validates options objects against a table of validators, one per option. Unknown options are rejected. */
 import * as checks from '@quorate/recipes/arguments';
 import { invalidRequest } from '../common/errors.js';
 import { originOf } from './endpoints.js';

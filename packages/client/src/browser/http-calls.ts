@@ -86,8 +86,8 @@ export class HttpCalls {
   }
 
   /**
-   * Sends the messages in one request and yields the responses. The generator always ends by throwing; the caller must then abort
-   * `signal`.
+   * Sends the messages in one request and yields the responses. Throws when the stream ends, even if it ends normally. The caller must
+   * then abort `signal`.
    */
   async *stream<Request, Response>(
     method: Method<Request, Response>,

@@ -106,7 +106,7 @@ class Inbox implements Subscriber {
     return batch;
   }
 
-  /** Subscribes if necessary, and waits for a batch, a failure or leave(). */
+  /** Subscribes if necessary, then waits until a batch arrives, the watch fails, or leave() is called. */
   wait(): Promise<void> {
     if (!this.#isSubscribed) this.#watches.add(this);
     this.#isSubscribed = true;

@@ -62,7 +62,7 @@ export class HttpWatches {
     else this.#enqueue(subscriber);
   }
 
-  /** Starts the watch after the current revision, so that it misses no write while it waits for a stream. */
+  /** Sets the watch's start revision now, so that writes made while its stream is being opened are not missed. */
   async #pinStart(subscriber: Subscriber): Promise<void> {
     this.#starting.add(subscriber);
     const request = { key: subscriber.request().key, countOnly: true, serializable: true };
@@ -96,7 +96,7 @@ export class HttpWatches {
     this.#isUpdating = true;
     while (this.#hasChanged && this.#cancelRetry === undefined) {
       this.#hasChanged = false;
-      // A watch without a start revision misses writes until the server creates it. Open its stream before the slow compaction checks.
+      // Open the stream before the slow compaction checks if a watch has no start revision. Such a watch misses writes until then.
       if ([...this.#waiting].some((one) => one.request().startRevision === 0)) await this.#open();
       const streams = [...this.#streams];
       const compacted = await Promise.all(
@@ -116,7 +116,7 @@ export class HttpWatches {
     return this.#waiting.size > 0 || streams.length > 1 || streams.some(({ isStale }) => isStale);
   }
 
-  /** Returns true if any of the stream's watches would resume from a compacted revision, or on a transient error. */
+  /** Returns true if any of the stream's watches would resume from a compacted revision. Also true if the check fails temporarily. */
   async #mayBeCompacted({ subscribers, ended: { signal } }: Stream): Promise<boolean> {
     const [oldest] = Array.from(subscribers, (one) => one.request()).toSorted(
       (a, b) => a.startRevision - b.startRevision,
@@ -135,7 +135,7 @@ export class HttpWatches {
             (error instanceof StoreError && ['compacted', 'timeout', 'busy'].includes(error.code)) ||
             (error instanceof ClientError && isPassing(error)),
         );
-    // Probe the preceding revision first. The start revision may not exist yet, and a failed read would clutter the browser console.
+    // Try the preceding revision first, because the start revision may not exist yet and browsers log every failed request.
     return (await isGone(Math.max(1, oldest.startRevision - 1))) && (await isGone(oldest.startRevision));
   }
 

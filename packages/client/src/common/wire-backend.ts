@@ -1,4 +1,4 @@
-/** A Store backend that uses etcd's API. The `Wire` passed in makes the calls and keeps leases alive. */
+/** A Store backend built on etcd's API. It delegates network calls and lease renewal to a `Wire` object. */
 import {
   type MessageInit,
   type Method,

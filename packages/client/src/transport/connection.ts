@@ -1,4 +1,4 @@
-/** The connection to one endpoint. Opens an HTTP/2 session on first use, and a new session if the current one is lost. */
+/** The connection to one endpoint. Opens an HTTP/2 session on first use, and opens a new session if the current one is lost. */
 import type { OutgoingHttpHeaders } from 'node:http2';
 import { type Request, Session, type SessionOwner } from './session.js';
 

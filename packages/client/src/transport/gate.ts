@@ -31,7 +31,7 @@ export class Gate extends Duplex {
     socket.once('close', () => this.destroy());
   }
 
-  /** Whether buffered data is waiting to be sent. Always false inside the `maySend` callback, which can still discard that data. */
+  /** Whether buffered data can no longer be withdrawn. False during the `maySend` callback, which can still veto the write. */
   get isBusy(): boolean {
     return !this.destroyed && !this.#isAsking && this.writableLength > 0;
   }

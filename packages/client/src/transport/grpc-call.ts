@@ -29,7 +29,7 @@ export interface GrpcCallOwner {
   end(failure: CallFailure | undefined): void;
 }
 
-/** Metadata names reserved for gRPC and HTTP. */
+/** Matches metadata keys that are reserved for gRPC and HTTP. */
 const RESERVED = /^(?::|grpc-|te$|content-type$|connection$)/;
 
 export class GrpcCall {

@@ -118,7 +118,7 @@ export class Session {
     });
   }
 
-  /** Whether the session accepts new requests. Once the client has a lease, only sessions that check lease expiry (through a Gate) do. */
+  /** Whether the session accepts new requests. Once the client has a lease, this requires a Gate, which checks for lease expiry. */
   get isOpen(): boolean {
     const isSafe = this.#isGated || !this.#owner.leaseClock.hasLeases;
     return isSafe && this.#http2 !== undefined && !this.#http2.closed && !this.#http2.destroyed;

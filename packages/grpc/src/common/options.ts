@@ -14,7 +14,7 @@ export interface GrpcServerOptions {
   readonly headerListBytesMax?: number;
   /** Maximum encoded size of a request's headers, summed over all frames. Default 1 MiB. */
   readonly headerBlockBytesMax?: number;
-  /** Bytes that a client may send on a call before the handler takes them (SETTINGS_INITIAL_WINDOW_SIZE). Default 256 KiB. */
+  /** Flow-control window of each call, in bytes (SETTINGS_INITIAL_WINDOW_SIZE). Default 256 KiB. */
   readonly callWindowBytes?: number;
   /** Bytes that a client may send on a connection before the server acknowledges them. Default 1 MiB. */
   readonly connectionWindowBytes?: number;
@@ -26,8 +26,8 @@ export interface GrpcServerOptions {
   /** High-water mark of a call's send queue: send() returns false above it, and onDrain fires at half this size. Default 64 KiB. */
   readonly callQueueBytesHigh?: number;
   /**
-   * The server defers large responses while a connection has more than this many unread response bytes. Default 4 MiB. Streams may queue
-   * eight times this limit while the server's total is below half of `serverQueueBytesMax`.
+   * Unread response bytes per connection above which the server defers large responses. Default 4 MiB. The limit is eight times higher
+   * for streams while the server uses less than half of `serverQueueBytesMax`.
    */
   readonly queueBytesMax?: number;
   /**

@@ -36,9 +36,7 @@ export interface UnaryCall extends Call {
   reply(message: Uint8Array, trailers?: MetadataFields): void;
   /** Like reply(), for a message in parts. Concatenate small parts first, and do not modify the parts afterwards. */
   replyParts(parts: readonly Uint8Array[], trailers?: MetadataFields): void;
-  /**
-   * Starts an incrementally produced response of `bytes` bytes. Call replyPart() while `isFull` is false, and end() after the last part.
-   */
+  /** Starts a response of the given size, to be sent in parts. Call replyPart() while `isFull` is false, and end() after the last part. */
   replyBegin(bytes: number): void;
   /** Sends or queues one part of the response. Do not modify the part until `bytesQueued` drops to 0. */
   replyPart(part: Uint8Array): void;

@@ -104,7 +104,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   // Lifecycle.
   isCancelled = false;
-  /** The connection has removed the call. */
+  /** Whether the connection has removed the call. */
   isGone = false;
   lingerTicks = 0;
   deadlinePrevious: DeadlineEntry | undefined = undefined;
@@ -375,7 +375,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   /** Delivers all complete messages in the inbox. */
   private drainInbox(): void {
-    // Re-entered from a handler that parse() is running. parse() will deliver the next message itself.
+    // A handler called by parse() has re-entered this method. Return, because parse() delivers the next message itself.
     if (this.isParsing) return;
     const inbox = this.inbox;
     if (inbox !== undefined && this.isReceiving) {

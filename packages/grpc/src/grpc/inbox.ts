@@ -7,7 +7,7 @@ const CAPACITY_BYTES_MIN = 512;
 
 export class Inbox {
   buffer: Buffer = Buffer.alloc(0);
-  /** The bytes lie in `buffer` between `from` and `to`. */
+  /** The buffered bytes start at offset `from` and end before offset `to`. */
   from = 0;
   to = 0;
 

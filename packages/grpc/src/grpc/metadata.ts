@@ -33,7 +33,7 @@ export class Metadata {
     return [...this.entries()].filter(([key]) => key === name).map(([, value]) => value);
   }
 
-  /** The decoded values of a `-bin` name. One field may contain several, separated by commas (gRPC over HTTP/2, "Binary-Header"). */
+  /** Returns the decoded values of a binary (`-bin`) header. Values may be comma-separated (gRPC over HTTP/2, "Binary-Header"). */
   getBinary(name: string): Uint8Array[] {
     return this.getAll(name).flatMap((value) => value.split(',').map((part) => Buffer.from(part, 'base64')));
   }

@@ -190,8 +190,8 @@ function takeField(request: RequestFields, name: string, value: string): boolean
 const SHORT_LIST = 64;
 
 /**
- * Validates header names and values, checking each distinct string only once in long lists. One byte of a header block can reference 4 KiB
- * in the dynamic table, so a small request could otherwise cost a lot of CPU.
+ * Validates header names and values. In long lists, each distinct string is checked only once. Otherwise a small request could cost a lot
+ * of CPU, because a one-byte HPACK reference can expand to 4 KiB.
  */
 class TextCheck {
   readonly #names: Set<string> | undefined;

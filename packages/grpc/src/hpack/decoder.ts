@@ -36,7 +36,7 @@ class DynamicTable {
     this.#values = Array.from({ length: capacity }, () => '');
   }
 
-  /** `index` 0 is the newest. */
+  /** Returns an entry's name. Index 0 is the newest entry. */
   name(index: number): string {
     return this.#names[(this.#added - 1 - index) & this.#mask] as string;
   }
@@ -78,7 +78,7 @@ class DynamicTable {
 export class HpackDecoder {
   /** Incremented whenever the dynamic table changes. Within a generation, identical blocks decode to identical fields. */
   generation = 0;
-  /** Size of the last block's fields, counted as in RFC 9113 6.5.2. */
+  /** Decoded size of the last header block in bytes, counted as in RFC 9113 6.5.2. */
   listBytes = 0;
   readonly #listBytesMax: number;
   readonly #table = new DynamicTable(TABLE_BYTES_DEFAULT);
@@ -93,7 +93,7 @@ export class HpackDecoder {
     this.#listBytesMax = listBytesMax;
   }
 
-  /** The last block's fields exceeded `listBytesMax`, so some were dropped. */
+  /** Whether the last header block exceeded `listBytesMax`, in which case some of its fields were dropped. */
   get isTooLarge(): boolean {
     return this.listBytes > this.#listBytesMax;
   }

@@ -31,7 +31,7 @@ const SYMBOL_SHIFT = 18;
 
 interface Node {
   readonly children: [Node | number | undefined, Node | number | undefined];
-  /** The string may end here: the path from the root is at most 7 bits of padding, all ones (RFC 7541 5.2). */
+  /** Whether a string may end at this node. True if the bits leading here are valid padding: at most seven 1 bits (RFC 7541 5.2). */
   readonly mayEnd: boolean;
 }
 

@@ -31,7 +31,7 @@ export class Budget {
     return true;
   }
 
-  /** Refills the budget by `amount`, up to the burst. */
+  /** Adds `amount` to the budget, without exceeding the burst size. */
   give(amount: number): void {
     if (this.#left < this.#burst) this.#left = Math.min(this.#burst, this.#left + amount);
   }

@@ -67,7 +67,7 @@ type State = 'open' | 'draining' | 'closing' | 'gone';
 const PING_ALIVE = Buffer.from('quorate?');
 const PING_DRAIN = Buffer.from('goodbye?');
 
-/** Ticks to wait, after the response is complete, for the client to half-close before the stream is reset. */
+/** Ticks that the client has to half-close once the response is complete. After that, the server resets the stream. */
 const LINGER_TICKS = 2;
 
 /** Every call has some metadata, so metadata up to this size does not count towards `heldBytesMax`. */
@@ -82,7 +82,7 @@ const CANCEL_FREE_MS = 10;
 /** A client cancellation within this many milliseconds of the deadline is treated as a timeout. */
 const DEADLINE_SLACK_MS = 20;
 
-/** A SETTINGS frame counts as one extra frame against the rate limit for every CALLS_PER_IDLE_FRAME calls that it updates. */
+/** For rate limiting, updating the flow-control windows of this many calls costs as much as one control frame. */
 const CALLS_PER_IDLE_FRAME = 8;
 
 const TOO_MUCH_HELD: Refusal = {
@@ -131,8 +131,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   /** Calls whose response is complete but whose client has not half-closed yet. */
   readonly #lingering = new CallQueue();
   /**
-   * Number of RST_STREAM frames to exempt from the rate limit. Each call that ends without a client reset adds one, because a reset for
-   * that call may still be in flight.
+   * Number of late RST_STREAM frames that the rate limit still allows for free. Incremented when a call ends without a client reset,
+   * because that reset may still be in flight.
    */
   #resetsDue = 0;
   #isChangingWindows = false;
@@ -251,7 +251,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   resetByClient(call: ServerCall): void {
-    // Charge only for calls cancelled quickly and before the response was sent, since those waste the server's work.
+    // Only early cancellations of unanswered calls count against the rate limit, because they waste the server's work.
     if (!call.isLocalClosed && this.#nowMs - call.startedMs < CANCEL_FREE_MS) this.#takeCancel();
     this.#remove(call, Ending.resetByPeer);
     this.#owner.counters.callsCancelled += 1;
@@ -299,7 +299,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   dataSent(): void {
-    // Sending data refills the client's control-frame budget. Skip the refill during SETTINGS, or a SETTINGS flood would pay for itself.
+    // Sending data refills the client's control-frame budget, unless a SETTINGS frame triggered it: a SETTINGS flood must run out.
     if (!this.#isChangingWindows) this.#idleFrames.give(FRAMES_PER_DATA);
     // Allow another ping: grpc-go pings once per round trip during a long response to estimate bandwidth.
     this.#pings.forgive();
@@ -419,7 +419,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
 
   /** Ends a call whose client does not read the response. */
   endUnread(call: ServerCall): void {
-    // After UNAVAILABLE, etcd's clients resume their watches from the last revision that they have read.
+    // Use UNAVAILABLE, because it makes etcd's clients resume their watches where they left off.
     call.abort(GrpcStatus.unavailable, 'grpc: the client did not read the response', 'protocol');
   }
 

@@ -46,7 +46,7 @@ export class OpenBlock {
 }
 
 export class HeaderBlocks {
-  /** Bytes of header fields newly decoded for the last request, or 0 on a cache hit. */
+  /** Decoded size of the last request's headers in bytes, or 0 if they came from the cache. */
   freshBytes = 0;
   readonly #decoder: HpackDecoder;
   readonly #methods: MethodTable;

@@ -34,7 +34,7 @@ export interface OutputOwner {
 }
 
 export class Output {
-  /** Write position in the block that reserve() returned. */
+  /** Write position in the buffer returned by reserve(). */
   offset = 0;
   bytesWritten = 0;
   isScheduled = false;

@@ -164,7 +164,7 @@ export class Receiver implements FrameSink {
     this.#block(open.flags, streamId, block, 0, block.length);
   }
 
-  /** Handles a complete header block. Blocks for closed streams are decoded too, to keep the dynamic table in sync. */
+  /** Handles a complete header block. Decodes it even if its stream is closed, to keep the HPACK dynamic table in sync. */
   #block(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
     const isLast = (flags & Flag.endStream) !== 0;
     if (streamId > this.lastStreamId) {
@@ -179,7 +179,7 @@ export class Receiver implements FrameSink {
     const ending = this.#owner.closed.ending(streamId);
     if (ending === Ending.resetByUs) return;
     if (ending === Ending.resetByPeer) return this.#owner.resetClosedStream(streamId, ErrorCode.streamClosed);
-    // Stream ids must increase (RFC 9113 5.1.1), so an unknown lower id is an error even if that id was never used.
+    // Stream ids must increase (RFC 9113 5.1.1), so a client may not go back and open a stream with an id that it skipped.
     throw ending === Ending.complete ? streamClosed() : protocolError(`HEADERS on stream ${streamId}, which is past`);
   }
 

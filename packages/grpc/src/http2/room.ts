@@ -23,7 +23,7 @@ const STALLED_TICKS = 2;
 const SERVED_CALLS_MAX = 64;
 const SERVED_BYTES_MAX = 1024 * 1024;
 
-/** A connection's streams may queue this multiple of `queueBytesMax` while the server is below half of `serverQueueBytesMax`. */
+/** Multiplier of `queueBytesMax` for streams. Applies only while the server uses less than half of `serverQueueBytesMax`. */
 const STREAMS_FACTOR = 8;
 
 export class Room {
@@ -39,7 +39,7 @@ export class Room {
   #bytesStalled = 0;
   /** Unary calls waiting for queue space before they build their response. */
   readonly #unary = new Set<ServerCall>();
-  /** Streams that wait until the connection has less to send. */
+  /** Streams waiting for the connection's backlog to shrink. */
   readonly #streams = new Set<ServerCall>();
   /** Streams whose backed-up send queue has drained, and whose handlers are due to be resumed. */
   readonly #shortened = new Set<ServerCall>();

@@ -58,7 +58,7 @@ export class Sender implements CallSender {
   readonly #ready = new CallQueue();
   #windowBytes = INITIAL_WINDOW_BYTES;
   #peerInitialWindowBytes = INITIAL_WINDOW_BYTES;
-  /** Upper bound of every call's `sendCredit`, to check whether a larger initial window could overflow a stream's window. */
+  /** Upper bound on the `sendCredit` of all calls. Used to detect window overflow when the client raises the initial window size. */
   #creditHighest = 0;
   #isPumping = false;
 
@@ -352,7 +352,7 @@ export class Sender implements CallSender {
   }
 
   #writeTrailers(call: ServerCall): void {
-    // The encoder's blocks must be sent in the order in which they were encoded.
+    // Encode the headers before the trailers, because HPACK blocks must be encoded in the order in which they are sent.
     const head = call.hasSentHead ? undefined : this.#encoder.head();
     const trailers = call.trailers === undefined ? this.#encoder.okTrailers() : this.#encoder.begin(call.trailers);
     call.hasSentHead = true;

@@ -55,7 +55,7 @@ function copied(bytes: Uint8Array): Uint8Array {
   return copy;
 }
 
-/** The shared writer is replaced after a message grows its buffer beyond this many bytes. */
+/** The shared writer is replaced once its buffer exceeds this size, so that one large message does not hold on to the memory. */
 const KEPT_WRITER_BYTES_MAX = 1024 * 1024;
 
 /** Encoding and decoding are synchronous, so one reader and one writer serve all codecs. */

@@ -12,7 +12,7 @@ for (const [value, symbol] of SYMBOLS.entries()) VALUES[symbol] = value;
 VALUES['-'.charCodeAt(0)] = 62;
 VALUES['_'.charCodeAt(0)] = 63;
 
-/** Returns the length of the base64 encoding of `bytes` bytes. */
+/** Returns the base64 length for the given number of bytes. */
 export function base64Length(bytes: number): number {
   return Math.ceil(bytes / 3) * 4;
 }

@@ -58,7 +58,7 @@ function exactKind(kind: JsonKind): JsonKind {
   };
 }
 
-/** Formats an integer without exponent notation. Clamps to `most`, since rounding to a double can exceed the type's maximum. */
+/** Formats an integer without exponent notation. Caps it at `most`, because the maximum 64-bit value rounds up as a double. */
 function text(value: bigint | number, most: bigint): string {
   if (Number.isSafeInteger(value)) return String(value);
   const whole = BigInt(value);

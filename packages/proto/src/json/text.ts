@@ -5,7 +5,7 @@
 import { UTF8_ENCODER } from '../common/platform.js';
 import { base64Length, toBase64 } from './base64.js';
 
-/** A part of a JSON text: UTF-8, or bytes that must be converted to base64. */
+/** One part of the JSON output: either UTF-8 text, or raw bytes that still need base64 encoding. */
 export interface JsonPart {
   readonly bytes: Uint8Array;
   readonly isBase64: boolean;

@@ -148,7 +148,7 @@ export class Reader {
     this.end = outer;
   }
 
-  /** Skips an unknown field. If the field number is in `known`, the wire type must be wrong, so this throws, as etcd does. */
+  /** Skips an unknown field. Throws, as etcd does, if the field number is in `known`: that means the field has the wrong wire type. */
   skip(tag: number, known: readonly number[]): void {
     const number = tag >>> 3;
     const wireType = tag & 7;

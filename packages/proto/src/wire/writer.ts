@@ -117,7 +117,7 @@ export class Writer {
     if (length > this.#position) throw new RangeError('a writer cannot be truncated to more than its length');
     this.#position = length;
     this.#depth = 0;
-    // Drop the uncopied byte strings positioned after `length`. A string at exactly `length` stays, because its field tag is kept.
+    // Drop the references to byte strings that start after `length`. A reference at exactly `length` belongs to the last kept field.
     for (let last = this.#references.at(-1); last !== undefined && last.at > length; last = this.#references.at(-1)) {
       this.#references.pop();
       this.#referencedBytes -= last.bytes.length;

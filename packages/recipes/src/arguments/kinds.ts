@@ -98,7 +98,7 @@ export function oneOf<Name extends string>(...names: readonly Name[]): Check<Nam
 
 export const signal: Check<AbortSignal> = kind("an AbortSignal, such as an AbortController's signal", (value) => {
   const { aborted, addEventListener, removeEventListener } = (value ?? {}) as Partial<AbortSignal>;
-  // A common mistake is to pass the AbortController instead of its signal.
+  // Check the object's shape, because callers often pass the AbortController instead of its signal.
   return [typeof aborted, typeof addEventListener, typeof removeEventListener].join() === 'boolean,function,function';
 });
 

@@ -28,7 +28,7 @@ export interface SelectionOptions {
 
 type Field = keyof SelectionOptions;
 
-/** For each field, the fields that cannot be combined with it. */
+/** Maps each selection field to the fields that it excludes. */
 interface Excluded {
   readonly key: 'prefix' | 'from' | 'to';
   readonly prefix: 'key' | 'from' | 'to';

@@ -23,7 +23,7 @@ export function cancelled(signal: AbortSignal): StoreError {
   return new StoreError('cancelled', 'rejected', 'the caller has ended this call', { cause: signal.reason });
 }
 
-/** Makes the signal call `check` whenever somebody reads its `aborted`. `check` may abort the signal. */
+/** Patches the signal so that reading its `aborted` property first calls `check`, which may abort the signal. */
 export function punctual(signal: AbortSignal, check: () => void): void {
   const isAborted = (): boolean => {
     check();

@@ -121,7 +121,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
       ...call,
     });
     const lastPut = keyValues[0]?.modRevision ?? 0;
-    // Once the cache has the latest put, only deletes can be missing. Equal key counts in cache and store then prove that none are.
+    // A cache that has seen the latest put can only be missing deletes. If its key count also matches the store's, it is up to date.
     const isCurrent = (): boolean =>
       this.#revision >= revision || (this.#revision >= lastPut && this.#keys === count && this.#revision > 0);
     while (!isCurrent()) {

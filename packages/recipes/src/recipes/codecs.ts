@@ -12,7 +12,7 @@ export interface Codec<Input, Output> {
   absent?(): Promise<Output | undefined>;
   /** Validates an already decoded value, where possible. Rejects if decode() could never return `value`. */
   checkOutput?(value: unknown): Promise<void>;
-  /** Rejects if the encoded new value `next` copies a field from `old` and the schema would transform that field a second time. */
+  /** Rejects if `next` reuses an already transformed field from `old`, because the schema would transform that field again. */
   checkUpdate?(old: unknown, next: Bytes): Promise<void>;
 }
 

@@ -83,7 +83,7 @@ async function leadOnce(store: BasicStore, leadership: Turn, work: LeaderWork, s
     await work({ ...leadership, signal: ends.signal });
     return signal.aborted || !leadership.signal.aborted;
   } catch (error) {
-    // A fenced write can fail with `lock-lost` before the signal fires. Check the leader key, since the error may concern another lock.
+    // `lock-lost` may mean that leadership has just ended, or may come from an unrelated lock. Check the leader key to tell which.
     if (isLockLost(error) && !(await isHeld(store, leadership, ends.signal))) ends.abort(error);
     // Ignore errors after an abort: callbacks often throw when their signal fires.
     if (!ends.signal.aborted) throw error;

@@ -34,7 +34,7 @@ export interface Claim {
   readonly job: StoredJob;
   /** The key that marks the job as taken by this worker. */
   readonly key: string;
-  /** Revision at which the claim was created. */
+  /** Revision at which the worker claimed the job. */
   readonly revision: number;
 }
 
@@ -72,7 +72,7 @@ export class Claims {
       ends.end();
     }
     const [held, found] = [firstOf(results[1]), firstOf(results[2])];
-    // Compare leases instead of using `succeeded`: a retry after a lost response finds this worker's own claim.
+    // Check the claim key's lease, not `succeeded`: a retried transaction fails if its first attempt already claimed the job.
     if (found === undefined || held?.lease !== lease.id) return undefined;
     return { id, job: JSON.parse(textOf(found.value)) as StoredJob, key: claim, revision: held.createRevision };
   }
@@ -132,7 +132,7 @@ export class Claims {
     await this.#endClaim(claim, op.put(at, JSON.stringify(failed)), ...delay);
   }
 
-  /** Tries to release a claim when the job's result could not be recorded. */
+  /** Tries to release this worker's claim on a job whose result could not be recorded. */
   async drop({ id, revision }: Claim): Promise<void> {
     await this.#mine(id, revision)
       .do(op.delete(this.#key('claims', id)))

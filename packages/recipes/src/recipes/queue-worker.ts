@@ -59,7 +59,7 @@ export async function work<Type>(
   }
 }
 
-/** Maximum number of jobs that a worker skips after losing races for claims. */
+/** Maximum number of ready jobs that a worker skips to avoid competing with other workers. */
 const SKIPPED_MAX = 64;
 
 class Worker<Type> {
@@ -139,7 +139,7 @@ class Worker<Type> {
       this.#state.get(idOf(octets(`${this.#queue.name}/${kind}/${id}`)));
     const [job, claim] = [find('jobs'), find('claims')];
     if (job === undefined) this.#claimed.delete(id);
-    // This worker may own a claim without knowing, if its request timed out. Treat that job as ready, since no other worker can run it.
+    // A timed-out request may have claimed the job for this worker. Treat such a job as ready, since no other worker can run it.
     const isFree =
       claim === undefined || (claim.lease === this.#leaseId && claim.createRevision > (this.#claimed.get(id) ?? 0));
     if (job !== undefined && isFree && find('delays') === undefined) this.#waiting.add(id);

@@ -64,14 +64,14 @@ export async function rateLimit(store: BasicStore, name: string, options: RateLi
   }
 }
 
-/** Estimates the milliseconds until the oldest of the occupied slots expires. */
+/** Estimates the milliseconds until the rate limit has a free slot again, which is when the oldest slot expires. */
 async function untilFree(store: BasicStore, taken: readonly KeyValue[], call: CallOptions): Promise<number> {
   const oldest = taken.reduce((one, other) => (one.createRevision <= other.createRevision ? one : other));
   const { remainingSeconds, grantedSeconds } = await store.leases.timeToLive(oldest.lease, call);
   // Add a second, because the store rounds the remaining TTL down.
   const roundedMs = (Math.max(0, remainingSeconds) + 1) * 1000;
   const ttlMs = Number(textOf(oldest.value));
-  // Do not trust the slot's stored TTL if it is missing (written by an older release) or if etcd raised it to its minimum TTL.
+  // Ignore the TTL stored in the key if it is missing (older releases omit it) or if etcd granted a longer lease than requested.
   const isTtlKnown = ttlMs > 0 && grantedSeconds <= Math.ceil(ttlMs / 1000);
   return isTtlKnown ? Math.min(roundedMs, ttlMs) : roundedMs;
 }

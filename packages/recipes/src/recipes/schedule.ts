@@ -88,7 +88,7 @@ export async function schedule(
   }
 }
 
-/** Rejects unless the store answers within `deadlineMs`. Without this, a schedule sends no request until its first run is due. */
+/** Rejects unless the store answers within `deadlineMs`. Otherwise an unreachable store would go unnoticed until the first run. */
 async function reach(store: BasicStore, name: string, deadlineMs: number, signal?: AbortSignal): Promise<void> {
   const ends = linked(signal, store.closing);
   const deadline = deadlineOf(store, name, ends, deadlineMs);
@@ -114,7 +114,7 @@ async function runOnce(
     const last = await store.kv.get(record, { signal: options.signal });
     const doneMs = last === undefined ? 0 : Date.parse(textOf(last.value));
     if (doneMs <= store.clock.dateMs() + CLOCKS_DIFFER_MS) return doneMs >= plannedAt.getTime();
-    // Ignore a record from the future, so that one process with a wrong clock cannot suppress all runs.
+    // Ignore a last-run time in the future, so that one process with a wrong clock cannot suppress all runs.
     const date = new Date(doneMs).toISOString();
     globalThis.process?.emitWarning(`the schedule ${name} was run by a process whose clock says ${date}`);
     return false;

@@ -103,7 +103,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
         const advice = 'put a first value, or pass { initial } where you make the value';
         throw new StoreError('invalid', 'invalid', `${textOf(this.#key)} does not exist: ${advice}`);
       }
-      // A schema may return the same default object every time, and `change` may mutate it.
+      // Pass a copy, because `change` may mutate its argument, which could be the schema's shared default object.
       const next = await this.#codec.encode(await make(copyOf(old)));
       await this.#codec.checkUpdate?.(old, next);
       const { succeeded } = await this.#store.kv.compareAndSet(this.#key, found?.modRevision ?? 0, next, {

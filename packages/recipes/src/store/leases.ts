@@ -68,8 +68,8 @@ export class Leases {
   }
 
   /**
-   * Like grant(), but reports an `unknown` outcome as `rejected`. Use it before any other write: even if the lease was granted, it has no
-   * keys and simply expires.
+   * Like grant(), but reports an `unknown` outcome as `rejected`. This is safe if nothing else has been written yet, because a lease
+   * without keys just expires.
    */
   async unused(options: GrantOptions & { readonly ttlMs: number }): Promise<Lease> {
     try {

@@ -33,7 +33,7 @@ export class Memory {
     try {
       return await write(lease);
     } catch (error) {
-      // The store has lost the lease, for example because the cluster was restored from a backup.
+      // Retry only if the store has lost the lease, for example because the cluster was restored from a backup.
       if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;
       if (this.#period === period) this.#period = undefined;
       const next = this.#present();

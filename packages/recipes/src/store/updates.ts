@@ -32,8 +32,8 @@ const ASK_AGAIN_MS = 60_000;
 const PAUSE_MS_MAX = 50;
 
 /**
- * Asks the transaction to save a computed value under a second key. `of` is the operation that computes the value, and `in` is the put
- * whose value it is appended to.
+ * Tells a transaction to also save a computed value under another key. The result of operation `of` is appended to the value written by
+ * operation `in`.
  */
 export interface Note {
   readonly in: Operation;
@@ -64,7 +64,7 @@ interface Plain {
   readonly value?: Uint8Array;
 }
 
-/** Computes a put's new value. Invalid input throws in either transaction branch, as the client cannot know which branch will run. */
+/** Computes a put's new value. Throws on invalid input even if the put's transaction branch would not have run. */
 function computed(put: Put, present: KeyValue | undefined): Uint8Array | undefined {
   const computation = COMPUTATIONS[put.change ?? 'SET'];
   if (computation === undefined) return undefined;

@@ -123,7 +123,7 @@ export class Writes {
       );
       const { revision: now, results } = await guarded.catch(async (error: unknown) => {
         if (!(error instanceof StoreError) || error.kind !== 'invalid') throw error;
-        // A retry may fail to compute the new value even though the original write succeeded, so check for the `once` marker.
+        // This may be a retry of a write that already succeeded, so check for the `once` marker before reporting the error.
         const look = await this.#backend.txn({ success: [op.get(mark)] }, left());
         if (look.results.some((result) => result.kind === 'range' && result.count > 0)) return look;
         throw error;
