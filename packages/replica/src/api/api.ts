@@ -44,9 +44,9 @@ export interface KeyValue {
 }
 
 /**
- * Selects keys by `prefix`, or by `from` and `to`; without any of the three, every key.
+ * Selects keys by `prefix`, or by `from` and `to`. If none of the three is set, selects every key.
  *
- * A bound that is present but undefined is refused: a missing variable must not select every key.
+ * Passing undefined for one of them is an error, so that an unset variable cannot select every key by accident.
  */
 export interface RangeOptions extends GetOptions {
   /** First key of the range; default: the first key in the store. */
@@ -221,7 +221,7 @@ export interface MemberStatus {
 export interface Cluster {
   /** Returns this member's local view of the cluster, without contacting other members. */
   status(): MemberStatus;
-  /** Members as of the last applied change; linearizable by default. */
+  /** Returns the member list as of the last applied membership change. The read is linearizable by default. */
   members(options?: ReadOptions): Promise<readonly MemberInfo[]>;
   /** Adds a learner that becomes a voter once it has caught up. Idempotent, and can be called on any member. */
   join(request: JoinRequest): Promise<JoinResult>;
@@ -322,7 +322,9 @@ export interface MemberDoor {
   read(consistency: Consistency, done: (result: Result<undefined>) => void): void;
   /** The current state of this member. */
   store(): StoreReader;
-  /** Users, roles and permissions. The other methods here check no permissions, except for commands that specify an `author`. */
+  /**
+   * Returns the users, roles and permissions. The other methods of MemberDoor check permissions only for commands that have an `author`.
+   */
   rights(): StoreRights;
   /**
    * Watches a range of keys. The sink is never called synchronously, or after the member has stopped (see onStop()).
@@ -358,7 +360,7 @@ export interface Member {
   readonly kv: Kv;
   readonly cluster: Cluster;
   readonly door: MemberDoor;
-  /** Counters and gauges; cheap to read. */
+  /** Returns the member's counters and gauges. The call is cheap. */
   metrics(): MemberMetrics;
   /** Resolves when this member can serve: it knows a leader and has applied everything that was committed when it started. */
   ready(): Promise<void>;
@@ -394,7 +396,7 @@ export interface MemberMetrics {
   readonly leasesExpired: number;
   /** Open watchers. */
   readonly watchers: number;
-  /** Watchers that have yet to receive events of applied commands. */
+  /** Number of watchers that lag behind the store. */
   readonly slowWatchers: number;
   readonly watchersPending: number;
   readonly watchEventsDelivered: number;
@@ -437,11 +439,11 @@ export interface WorkMetrics {
   readonly putBytes: number;
   readonly leaseSeconds: HistogramSnapshot;
   readonly learnersPromoted: number;
-  /** Old versions of keys whose memory was freed. */
+  /** Number of old key versions that have been freed. */
   readonly versionsFreed: number;
   /** Time of the last compaction in milliseconds since 1970, or undefined if none has run since the member started. */
   readonly lastCompactionMs: number | undefined;
-  /** Seconds spent freeing memory after a compaction: per slice, and per complete sweep. */
+  /** Seconds spent freeing memory after a compaction: for each incremental step, and for the whole sweep. */
   readonly sweepSliceSeconds: HistogramSnapshot;
   readonly sweepSeconds: HistogramSnapshot;
   /** Number of point-in-time views of the store that are open for snapshots, backups or hashing. */

@@ -1,4 +1,4 @@
-/** Checks for the options of a member's calls. */
+/** Validators for the options that a member's methods accept. */
 import type { CallOptions, GetOptions, Limits, RangeOptions, ReadOptions, WriteOptions } from '../api/api.js';
 import {
   bytes,
@@ -19,7 +19,9 @@ const READ: Shape<ReadOptions> = { ...CALL, consistency: optional(oneOf('lineari
 
 const GET: Shape<GetOptions> = { ...READ, revision: optional(integer(0)) };
 
-/** Extra fields are allowed, so that callers can pass their own settings object. Typos are still caught: all three fields are required. */
+/**
+ * Allows extra fields, so callers can pass their own settings object. A typo is still caught, because a required field is then missing.
+ */
 export const LIMITS: Shape<Limits> = { keyBytesMax: integer(0), valueBytesMax: integer(0), keysMax: integer(0) };
 
 const WRITE: Shape<WriteOptions> = { ...CALL, limits: optional(foreignRecord(LIMITS)) };

@@ -1,5 +1,5 @@
 /**
- * Checks for the arguments of public functions.
+ * Runtime checks that validate the arguments of public functions.
  *
  * Each check receives an argument's name and value, and returns the validated value. Lists and objects are copied, so that the caller
  * cannot change them later. A wrong value throws a QuorateError `invalid-argument` with the name, the value and what is allowed.
@@ -75,7 +75,7 @@ export function oneOf<T extends string>(...names: readonly T[]): Check<T> {
   return kind(names.join(' or '), (value) => names.includes(value as T));
 }
 
-/** Accepts signals from other realms and polyfills, too. */
+/** Validates an AbortSignal, which may come from a polyfill or from another JavaScript realm. */
 export const signal: Check<AbortSignal> = kind('an AbortSignal', (value) => {
   const { aborted, addEventListener } = (value ?? {}) as Partial<AbortSignal>;
   return typeof aborted === 'boolean' && typeof addEventListener === 'function';

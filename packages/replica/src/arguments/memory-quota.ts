@@ -20,13 +20,13 @@ const HEAP_RESERVE_BYTES: number = 64 * MiB;
 const HEAP_BYTES_MIN: number = 8 * MiB;
 const HEAP_SHARE = 0.45;
 /**
- * Fraction of memory that the default quota may grow to if the store is already over quota. Using more than SHARE is safe enough, because
+ * If the store already exceeds the default quota, the quota may grow to this fraction of memory. Exceeding SHARE is a small risk, because
  * a snapshot transfer rarely coincides with heavy fragmentation.
  */
 const GROWN_SHARE = 0.75;
 
 export interface Memory {
-  /** Memory of the machine, or of the container if that has less. */
+  /** The machine's memory or the container's memory limit, whichever is smaller. */
   readonly totalBytes: number;
   /** Limit of the JavaScript heap. */
   readonly heapBytes: number;

@@ -1,7 +1,7 @@
 /** Finds the known name that is nearest to a mistyped one, for "did you mean". */
 import { editDistance } from '@quorate/recipes/nearest';
 
-/** Ignores case. Returns undefined if more than a third of the name would have to change. */
+/** Returns the known name closest to `name`, ignoring case. Returns undefined if more than a third of the name would have to change. */
 export function nearest(name: string, known: readonly string[]): string | undefined {
   let best: string | undefined;
   let bestDistance = Math.floor(name.length / 3) + 1;

@@ -89,7 +89,7 @@ export interface Tuning {
   readonly snapshotLogBytesMin: number;
   /** Rate limit for sending snapshots to other members, in bytes per second. Default 128 MiB. */
   readonly snapshotBytesPerSecondMax: number;
-  /** Bytes of one log file. Default 64 MiB. */
+  /** Size of each log segment file, in bytes. Default 64 MiB. */
   readonly segmentBytes: number;
   /**
    * `brief` (default) does small log writes synchronously on the main thread while the disk is fast and at most one request is in flight.
@@ -215,7 +215,7 @@ export const folder: Check<string> = kind(
   (value) => typeof value === 'string' && value !== '' && !value.includes('\0'),
 );
 
-/** Checks for host:port. Port 0 is allowed only for listening. */
+/** Builds a validator for a host:port address. Port 0 is allowed only for listening. */
 function address(portMin: 0 | 1): Check<string> {
   const allowed = `host:port or [IPv6 address]:port with a port from ${portMin} to 65535`;
   return kind(allowed, (value) => typeof value === 'string' && isAddress(value, portMin));

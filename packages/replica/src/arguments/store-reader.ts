@@ -22,7 +22,7 @@ import { anyInteger, integer, invalidArgument, optional } from './kinds.js';
 export class CheckedStoreReader implements StoreReader {
   readonly #store: () => StoreReader;
 
-  /** `store` returns the current store, which a snapshot may replace. */
+  /** `store` is a function because installing a snapshot replaces the store object. */
   constructor(store: () => StoreReader) {
     this.#store = store;
   }

@@ -1,7 +1,7 @@
 /**
- * The Network seam: frames between members, each whole and intact or not at all.
+ * The Network seam: carries frames between members. A frame arrives intact or not at all.
  *
- * Sending never blocks and never fails. A frame may be lost, delayed, repeated (by a reconnect) or overtaken by one of another
+ * Sending never blocks and never fails. A frame may be lost, delayed, repeated (by a reconnect) or overtaken by a frame on another
  * channel. Frames of one channel to one member arrive in order within a connection. Each channel is a connection of its own,
  * so that heartbeats never wait for a large transfer:
  *

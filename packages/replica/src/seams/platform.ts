@@ -2,7 +2,7 @@
 export interface Platform {
   /** CRC-32 (IEEE, as in zlib) of `bytes`, continuing from `seed` (0 to begin). An unsigned 32-bit integer. */
   crc32(bytes: Uint8Array, seed: number): number;
-  /** Bytes [start, end) as a string with one char per byte (code = byte). */
+  /** Decodes the bytes from `start` up to `end` as latin1, one character per byte. */
   latin1(bytes: Uint8Array, start: number, end: number): string;
   /** Writes a latin1 string's chars as bytes at `offset`; returns how many were written. Throws a RangeError for a char above 0xff. */
   writeLatin1(text: string, into: Uint8Array, offset: number): number;

@@ -91,7 +91,7 @@ export class ByteWriter {
   readonly #bytes: Uint8Array;
   #position = 0;
 
-  /** `bytesMax`: an upper bound of the bytes that will be written. */
+  /** `bytesMax` is an upper bound on the number of bytes that will be written. */
   constructor(platform: Platform, bytesMax: number) {
     this.#platform = platform;
     this.#bytes = platform.allocate(bytesMax);
@@ -129,7 +129,7 @@ export class ByteWriter {
     this.#position += INT64_BYTES;
   }
 
-  /** A safe non-negative integer in eight bytes. */
+  /** Writes a non-negative safe integer as eight bytes. */
   uint53(value: number): void {
     writeU64(this.#bytes, this.#position, value);
     this.#position += INT64_BYTES;

@@ -43,7 +43,7 @@ const KIND_AUTH = 12;
 const SECOND_VERSION = 2;
 /** Format version of commands with an author, of the operations in THIRD_KINDS, and of puts with an update. */
 export const THIRD_VERSION = 3;
-/** Kinds of operations that earlier versions lack. */
+/** Operation kinds that were introduced in format version 3. */
 const THIRD_KINDS: ReadonlySet<Command['operation']['kind']> = new Set(['auth']);
 
 function isThird(operation: Command['operation']): boolean {

@@ -21,7 +21,7 @@ import { isTombstone, NO_VERSION, type Version } from './versions.js';
 /** Moving this many bytes uses as much of a slice's work budget as visiting one key. */
 const MOVED_BYTES_PER_KEY = 4096;
 
-/** A batch of tombstones that frozen views may still read. It can be freed once the views numbered up to `freezes` are released. */
+/** Tombstones that frozen views may still read. They can be freed once every view with a freeze number up to `freezes` is released. */
 interface Waiting {
   readonly freezes: number;
   readonly tombstones: Version[];
@@ -38,7 +38,7 @@ interface Pass {
 export class Sweeper {
   readonly #keyspace: Keyspace;
   #pass: Pass | undefined;
-  /** The compacted revision of the last complete pass. */
+  /** The revision up to which the last complete sweep removed history. */
   #trimmedRevision: number;
   /** Version chains that have been detached from their keys but not yet freed. */
   readonly #detached: Version[] = [];

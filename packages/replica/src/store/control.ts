@@ -107,7 +107,7 @@ export class Control {
     return info;
   }
 
-  /** Whether the deadline of an existing lease has passed. */
+  /** Whether the lease exists and its deadline has passed. */
   hasExpired(lease: LeaseId): boolean {
     const info = this.leases.get(lease);
     return info !== undefined && info.deadlineMs <= this.timeMs;

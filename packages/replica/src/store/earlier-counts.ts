@@ -32,7 +32,10 @@ export class EarlierCounts {
     this.#keyspace = keyspace;
   }
 
-  /** Counts the range's keys at the requested revision, which must not be compacted. Returns undefined if too many changes are pending. */
+  /**
+   * Counts the range's keys at the requested revision, which must not be compacted. Returns undefined if the cache cannot catch up with
+   * the changes since that revision in one call.
+   */
   count(operation: RangeOperation): number | undefined {
     const { revision } = operation;
     const differences = this.#differences.get(revision) ?? new Differences(this.#keyspace, revision);

@@ -11,7 +11,8 @@ export class GrantBlock {
   infos: (LeaseInfo | undefined)[] = [];
   live = 0;
   /**
-   * Number of freezes when `infos` was created or copied. After a later freeze, a frozen view shares the array, so copy it before writing.
+   * The freeze count at the time `infos` was created or copied. If the count has risen since, a frozen view shares the array, which must
+   * then be copied before a write.
    */
   edition: number;
 
@@ -73,7 +74,7 @@ export class GrantOrder {
     if (block.live === 0) this.#blocks.splice(this.#blocks.indexOf(block), 1);
   }
 
-  /** The present order, which later changes do not affect. O(blocks). */
+  /** Returns an immutable view of the leases in grant order. Takes time linear in the number of blocks. */
   freeze(): FrozenGrants {
     this.#edition++;
     return new FrozenGrants(

@@ -87,8 +87,8 @@ export class Keyspace {
   }
 
   /**
-   * Ends the per-key TTL leases in `leases.left` that are now empty, so that they do not accumulate. Call this after each command. Range
-   * deletions do not end leases, because members detach the keys of a large range at different times.
+   * Ends the per-key TTL leases that the command left empty (`leases.left`), so that they do not accumulate. Call this after each command.
+   * Range deletions end no leases: each member detaches a large range's keys at its own pace, so the members would diverge.
    */
   endLeft(): void {
     const { leases, tree } = this;

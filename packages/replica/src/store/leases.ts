@@ -32,7 +32,7 @@ class Lease {
   info: LeaseInfo;
   readonly keys: SortedKeys = new SortedKeys();
   readonly grant: GrantPosition;
-  /** Index in the heap. */
+  /** The lease's index in the deadline heap. */
   position: number;
 
   constructor(info: LeaseInfo, grant: GrantPosition, position: number) {
@@ -97,7 +97,7 @@ export class Leases {
     return this.#byId.keys();
   }
 
-  /** All leases in the order of their grants, unaffected by later changes. */
+  /** Returns all leases in grant order. Later changes do not affect the result. */
   freeze(): FrozenGrants {
     return this.#order.freeze();
   }
@@ -223,7 +223,7 @@ export class Leases {
     lease.position = position;
   }
 
-  /** Throws if the heap or the order of grants is wrong; for tests. */
+  /** Throws if the deadline heap or the grant order is inconsistent. Used by tests. */
   check(): void {
     this.#heap.forEach((lease, position) => {
       const parent = this.#heap[(position - 1) >>> 1];

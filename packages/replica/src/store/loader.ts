@@ -90,7 +90,7 @@ class Content implements StateSink {
   state: StateHeader = EMPTY;
   rights: LoadedRights | undefined;
   #key: Key = '';
-  /** The version read last. */
+  /** The most recently loaded key version. */
   #newer: Version = NO_VERSION;
 
   constructor(keyspace: Keyspace) {

@@ -56,7 +56,7 @@ const COMPARE_TARGET_FACTOR = 32;
 const SORT_ORDERS: readonly SortOrder[] = ['none', 'ascending', 'descending'];
 const SORT_TARGETS: readonly SortTarget[] = ['key', 'version', 'create', 'mod', 'value'];
 const COMPARE_RESULTS: readonly CompareResult[] = ['equal', 'greater', 'less', 'not-equal'];
-/** Ordered by their codes in the binary format, starting at 1. */
+/** The computations that a put can apply, in the order of their binary codes, which start at 1. */
 const COMPUTATIONS: readonly Computation[] = ['increment', 'append', 'merge'];
 const COMPARE_TARGETS: readonly Compare['target'][] = ['version', 'create', 'mod', 'value', 'lease'];
 

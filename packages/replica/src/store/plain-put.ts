@@ -12,7 +12,7 @@ import { type Key, NO_LEASE, type PutOperation } from './types.js';
 export const PLAIN_PUT_HEAD: readonly number[] = [COMMAND_FORMAT_VERSION, 0, KIND_PUT, 0];
 const HEAD_BYTES: number = PLAIN_PUT_HEAD.length;
 
-/** Each read() overwrites the fields. */
+/** Parses puts without options into its own fields, which each read() overwrites. */
 export class PlainPutReader {
   readonly #platform: Platform;
   key: Key = '';

@@ -27,7 +27,7 @@ export class RangeWalk {
   key: Key = '';
   /** The remaining fields of the current result. Valid until the next read from the store. */
   readonly record: RecordReader;
-  /** As in a RangeResponse. Valid once `isDone`. */
+  /** Same as RangeResponse.more. Valid once `isDone` is true. */
   more = false;
   count = 0;
   /** Whether the store has aborted the walk: see giveUp(). */
@@ -56,7 +56,7 @@ export class RangeWalk {
   #isCutShort = false;
   /** The version at which an unfinished #versionAt() search resumes. */
   #older: Version = NO_VERSION;
-  /** Results that were read ahead of the reader. */
+  /** Results that readAhead() has buffered and the caller has not consumed yet. */
   #ahead: ResultsAhead | undefined;
   #mayReadAhead = false;
   #isSelecting: boolean;

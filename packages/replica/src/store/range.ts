@@ -40,7 +40,7 @@ function neverKept(): never {
   throw new Error('a range is read in one turn');
 }
 
-/** Limits that keep a slice to about a millisecond: SLICE_STEPS walk steps and SLICE_BYTES of returned keys and values. */
+/** SLICE_STEPS and SLICE_BYTES limit each batch of a range read to about a millisecond of work. */
 export const SLICE_STEPS = 1000;
 /** A range read of at most this many steps is as cheap as an ordinary request. */
 export const FEW_STEPS = 128;
@@ -64,10 +64,10 @@ export interface RangeInSlices {
   /** Returns the next batch of key-values, which may be empty. Call repeatedly until `isDone`. */
   next(): readonly KeyValue[];
   readonly isDone: boolean;
-  /** As in a RangeResponse. Valid once `isDone`. */
+  /** Same as RangeResponse.more. Valid once `isDone` is true. */
   readonly more: boolean;
   readonly count: number;
-  /** Releases the view; no next() may follow. A second call does nothing. */
+  /** Releases the frozen view. Do not call next() afterwards. Idempotent. */
   release(): void;
 }
 

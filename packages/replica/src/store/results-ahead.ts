@@ -9,7 +9,7 @@ import type { Key } from './types.js';
 const CHUNK_RESULTS = 4096;
 const RESULT_BYTES = 30;
 
-/** Memory of all results that were read ahead. */
+/** Tracks the memory used by all read-ahead buffers of a store. */
 export interface AheadMemory {
   bytes: number;
 }

@@ -11,7 +11,7 @@ import { NO_VERSION, type Version } from './versions.js';
 
 /** Number of changes processed per slice: about a millisecond of work. */
 const SLICE_CHANGES = 8 * 1024;
-/** Creating or sorting a span's chunk costs as much as processing this many changes. */
+/** Work budget charged for creating or sorting one index chunk, measured in processed changes. */
 const CHUNK_WORK = 64;
 
 /** Collects the changes of CHUNK_CHANGES consecutive revisions. Changes arrive in key order. */
@@ -89,7 +89,7 @@ export class RevisionIndexBuilder {
   readonly #compactRevision: number;
   /** The next key. */
   readonly #cursor: Cursor;
-  /** Spans by number. Span 0 starts at the compacted revision. */
+  /** The RevisionSpans, keyed by span number. Span 0 starts at the compacted revision. */
   readonly #spans: Map<number, RevisionSpan> = new Map();
   /** Spans that still need sorting, newest first. Undefined until all keys have been visited. */
   #unordered: RevisionSpan[] | undefined;
@@ -102,7 +102,7 @@ export class RevisionIndexBuilder {
     this.#cursor = new Cursor(keyspace.tree.root, '');
   }
 
-  /** Does a slice of the work. True while there is more. */
+  /** Builds the next part of the index. Returns true if work remains. */
   step(): boolean {
     if (this.#unordered === undefined) {
       this.#place();

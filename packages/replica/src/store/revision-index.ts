@@ -159,7 +159,7 @@ export class RevisionIndex {
     }
   }
 
-  /** Removes all changes below `revision`. Linear in the chunks. */
+  /** Removes all changes below `revision`. Takes time linear in the number of chunks. */
   trim(revision: number): void {
     for (const [number, deletion] of this.#deletions) {
       if (deletion.revision < revision) this.#deletions.delete(number);
@@ -219,7 +219,7 @@ export class RevisionIndex {
   }
 }
 
-/** Whether a change is still visible after compaction. At the compacted revision, only each key's last change is. */
+/** Whether a change is still visible after compaction. At the compacted revision, only the last change of each key stays visible. */
 export function isCurrentAt(
   tree: Tree,
   versions: Versions,
@@ -235,7 +235,7 @@ export class ChangeCursor {
   readonly #walkOf: (deletion: number) => ChangesWalk;
   #chunk: number;
   #index: number;
-  /** The position within the deletion of a large range; undefined at other entries. */
+  /** Iterator over the deleted keys while the cursor is at a large range deletion; otherwise undefined. */
   #walk: ChangesWalk | undefined;
 
   constructor(chunks: readonly Chunk[], chunk: number, index: number, walkOf: (deletion: number) => ChangesWalk) {

@@ -1,13 +1,14 @@
 /**
- * Deletes many keys that lie between other keys, as the keys of a lease do. Like range-deletion.ts, it marks nodes instead of touching each
- * key, and the same invariants hold. But a marked node keeps live keys, so its mark names the part of the sorted keys that the node loses.
+ * Lazily deletes many keys that are scattered across the tree, such as the keys of a lease. Like range-deletion.ts, it marks nodes instead
+ * of touching each key, and the same invariants hold. Here, however, some keys of a marked node survive, so each mark (a Part) records
+ * which slice of the sorted deleted keys lies under the node.
  *
  *     [ m ]* {a f n q}       opened()        [ m ]
  *     /   \                  ------->        /   \
  *  [d h]  [q]                        {a f} *[d h] [q]* {n q}
  *
- * The deletion marks only the root. The length of a part corrects the node's count of live keys. Opening an inner node divides its part among
- * the children by binary search, and opening a leaf writes the tombstones.
+ * At first only the root is marked. Marking a node subtracts the slice's length from its live key count. Opening an inner node divides its
+ * slice among the children by binary search, and opening a leaf writes the tombstones.
  *
  * A node that is marked already can be marked again without being opened, so leases that end together do not expand each other. A reader
  * then has to open all marks of the node, oldest first; SCATTERED_DELETIONS_MAX limits their number.
@@ -21,8 +22,8 @@ import type { Key, KeyRange } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
 /**
- * Maximum number of pending lazy deletions of leases' keys. Without a limit, ending a thousand leases at once could stall a read for
- * seconds.
+ * Maximum number of ended leases whose keys are still being deleted lazily. Without a limit, ending a thousand leases at once could stall
+ * a read for seconds.
  */
 export const SCATTERED_DELETIONS_MAX = 8;
 
@@ -52,7 +53,7 @@ export class ScatteredDeletion implements LazyDeletion {
     changes.pushDeletion(this);
   }
 
-  /** Returns a replacement for `source` in which keys[from, to) count as deleted. */
+  /** Returns a replacement for the node `source`, marked as having lost the keys at indexes `from` up to `to` of #keys. */
   #marked(source: Node, edition: number, from: number, to: number): Node {
     if (from === to) return source;
     const { live, keys, children, versions } = source;
@@ -130,7 +131,7 @@ export class ScatteredDeletion implements LazyDeletion {
   }
 }
 
-/** Marks a node whose subtree contains the deleted keys[from, to), which have no tombstones yet. */
+/** A deletion that is pending in a node's subtree. `from` and `to` delimit the affected keys in the deletion's sorted key list. */
 class Part implements Mark {
   readonly source: Node;
   readonly from: number;

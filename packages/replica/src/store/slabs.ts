@@ -13,8 +13,8 @@ import type { Platform } from '../seams/platform.js';
 
 export const SLAB_BYTES_DEFAULT: number = 1024 * 1024;
 /**
- * Size of the first slab. Slabs start small so that a small store uses little memory; each new one doubles the total, up to the full slab
- * size.
+ * Size of the first slab, kept low so that a small store uses little memory. Each new slab is as large as all existing slabs together, up
+ * to the full slab size.
  */
 const FIRST_SLAB_BYTES = 64 * 1024;
 /** A record larger than 1/DEDICATED_PART of a slab gets a dedicated slab, which limits the space wasted at the end of shared slabs. */
@@ -65,8 +65,8 @@ export class Slabs {
   }
 
   /**
-   * Preallocates slabs for loading about `bytes` of records. Every 64 MB of new arrays makes V8 mark the whole heap, which is cheap only
-   * before the keys are loaded. Overestimating is free, because the OS commits memory on first write.
+   * Preallocates slabs for loading about `bytes` of records. V8 runs a full garbage collection for every 64 MB of new arrays, which is
+   * cheap only while the keys are not yet on the heap. Overestimating is free, because the OS commits memory on first write.
    */
   expect(bytes: number): void {
     for (let left = bytes; left >= this.slabBytes; left -= this.slabBytes) {
@@ -106,7 +106,7 @@ export class Slabs {
     if (slab.liveBytes === 0 && slab !== this.#current) this.#forget(slab);
   }
 
-  /** Whether sparse slabs have enough dead memory to be worth a pass over all keys. Linear in the slabs. */
+  /** Whether sparse slabs waste enough memory to justify a sweep over all keys. Takes time linear in the number of slabs. */
   worthEvacuating(): boolean {
     let deadBytes = 0;
     for (const slab of this.byNumber) {

@@ -33,7 +33,7 @@ import type { Alarm, ErrorResponse, Key, LeaseInfo, RangeOperation, RangeRespons
 import { isTombstone, NO_VERSION, type Version, type Versions } from './versions.js';
 
 export const SNAPSHOT_MAGIC: readonly number[] = [0x51, 0x53, 0x54, 0x52];
-/** Format while the cluster version is FIRST_CLUSTER_VERSION, the only format that release 0.1.0 reads. */
+/** Snapshot format for the initial cluster version. Release 0.1.0 reads no other format. */
 export const FIRST_SNAPSHOT_FORMAT = 2;
 /** Format of cluster version 2. */
 export const SECOND_SNAPSHOT_FORMAT = 3;
@@ -171,7 +171,7 @@ class EntryStream {
   }
 }
 
-/** The beginning of a stream. */
+/** The header of a snapshot stream. */
 export interface StateHeader {
   readonly clusterVersion: number;
   readonly timeMs: number;
@@ -226,7 +226,7 @@ function refuseReleased(state: FrozenState): void {
   if (state.isReleased()) throw new Error('a released view of the store was read');
 }
 
-/** The stream of a frozen view, a slice at a time. */
+/** Serializes a frozen view of the store, one chunk at a time. */
 export class SnapshotChunks {
   readonly #platform: Platform;
   readonly #state: SnapshotState;
@@ -319,7 +319,7 @@ export class SnapshotChunks {
     return this.#summed(encodeStateHeader(this.#platform, header, control.auth, control.authors));
   }
 
-  /** As many leases as fit into `maxBytes`, at least one; undefined after the last. */
+  /** Encodes as many leases as fit into `maxBytes`, but at least one. Returns undefined if no leases remain. */
   #nextLeases(maxBytes: number): Uint8Array | undefined {
     let next = this.#leases.next();
     if (next.done === true) return undefined;
@@ -356,7 +356,7 @@ export interface StoreHash {
 
 /** A hash that is computed in slices from a frozen view. Call finish() or giveUp(): until then the view keeps its memory. */
 export interface HashInSlices {
-  /** Hashes one slice. True while there is more. */
+  /** Hashes the next part of the data. Returns true if work remains. */
   step(): boolean;
   /** Returns the hash. Call this only after step() has returned false. */
   finish(): StoreHash;
@@ -387,7 +387,7 @@ export class StateHasher {
     return this.#checksum;
   }
 
-  /** Hashes another HASH_SLICE_BYTES, or one item. True while there is more. */
+  /** Hashes about HASH_SLICE_BYTES more, or a single larger item. Returns true if work remains. */
   step(): boolean {
     refuseReleased(this.#state);
     const entries = this.#entries;
@@ -447,7 +447,7 @@ export class FrozenStore {
     this.#onRelease = onRelease;
   }
 
-  /** A stream of the whole state. Several can be read at once. */
+  /** Returns a snapshot stream of the whole state. Several streams can be read concurrently. */
   chunks(): SnapshotChunks {
     return new SnapshotChunks(this.#platform, this.#state());
   }

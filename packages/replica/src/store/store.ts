@@ -73,7 +73,7 @@ import { isTombstone, NO_VERSION, type Versions } from './versions.js';
 import { NO_EVENTS, refusal, Writer } from './writer.js';
 
 export interface StoreOptions {
-  /** Size of a slab of values, in bytes; default 1 MiB. It changes no behaviour. */
+  /** Size of each slab (a memory block for values), in bytes; default 1 MiB. It affects only memory layout. */
   readonly slabBytes?: number;
   /**
    * Maximum number of operations in a transaction [E10]. Only tests change the default, TXN_OPERATIONS_MAX: all members must use the same
@@ -99,7 +99,10 @@ export interface Applied {
   readonly isPartial?: boolean | undefined;
 }
 
-/** Per-key memory overhead that `bytes` includes but a snapshot does not. A snapshot needs about 5 bytes for key length and revision. */
+/**
+ * Bytes per key that the memory estimate counts but a snapshot does not need. The 5 is for the key length and revision, which a snapshot
+ * does store.
+ */
 const OBJECT_BYTES = KEY_OVERHEAD_BYTES + VERSION_OVERHEAD_BYTES - 5;
 
 const SLOW_READERS_BYTES_MAX = 256 * 1024 * 1024;
@@ -126,7 +129,7 @@ export class Store {
   readonly #deletions: PendingDeletions;
   #revision: number;
   #compactRevision: number;
-  /** See StoreOptions. It may change between two commands. */
+  /** Whether apply() returns events (see StoreOptions). May be changed between commands. */
   collectEvents: boolean;
   /** Returns the watched parts of `range` as sorted, disjoint ranges; by default the whole range. Used only by lazy deletions. */
   watchedWithin: (range: KeyRange) => readonly KeyRange[] = (range) => [range];
@@ -215,7 +218,7 @@ export class Store {
     return this.#control.timeMs;
   }
 
-  /** The raised alarms, by member. */
+  /** The active alarms, sorted by member. */
   alarms(): readonly Alarm[] {
     return this.#control.alarms;
   }
@@ -238,7 +241,7 @@ export class Store {
     return this.#control.leases.size;
   }
 
-  /** All leases by deadline, then by id [E30]. O(n log n). */
+  /** Returns all leases, sorted by deadline and then by id [E30]. O(n log n). */
   leases(): LeaseInfo[] {
     return [...this.#control.leases.freeze()].toSorted(compareByDeadline);
   }
@@ -388,7 +391,8 @@ export class Store {
   }
 
   /**
-   * Applies a lease or alarm operation. During a corrupt alarm only alarms and renewals succeed, as in etcd, which does not log renewals.
+   * Applies a lease or alarm operation. While the corrupt alarm is active, only alarm operations and lease renewals succeed. Renewals
+   * succeed in etcd too, because they bypass its log.
    */
   #applyControl(operation: ControlOperation): Applied {
     const control = this.#control;

@@ -20,7 +20,7 @@ import { isTombstone, NO_VERSION, type Version } from './versions.js';
 /** Maximum number of keys in a leaf or children of an inner node. The first write after a freeze copies one such node per level. */
 export const NODE_ITEMS_MAX = 64;
 export const NODE_ITEMS_MIN = 16;
-/** Loading leaves room in the nodes, so that the first inserts do not split every leaf. */
+/** Items per node when a tree is loaded. The spare room keeps the first inserts from splitting every leaf. */
 const NODE_ITEMS_LOADED = 56;
 
 /** A deletion that is recorded for a whole subtree (range-deletion.ts, scattered-deletion.ts). */
@@ -138,7 +138,7 @@ function liveOf(children: readonly Node[]): number {
   return live;
 }
 
-/** Number of live keys below `root` that are less than `key`. O(log n). */
+/** Counts the tree's live keys that are less than `key`. O(log n). */
 export function rank(root: Node, key: Key): number {
   let node = root;
   let before = 0;
@@ -157,7 +157,7 @@ export function rank(root: Node, key: Key): number {
   return before;
 }
 
-/** The newest version of `key` below `root`, or NO_VERSION. */
+/** Returns the newest version of `key` in the tree, or NO_VERSION. */
 export function newestVersion(root: Node, key: Key): Version {
   let node = opened(root);
   let children = node.children;
@@ -200,7 +200,7 @@ export class Tree {
     return this.#top.live;
   }
 
-  /** The present root, unaffected by later changes. O(1). */
+  /** Returns the current root as an immutable view that later writes do not affect. O(1). */
   freeze(): Node {
     this.#edition++;
     return this.#top;

@@ -151,7 +151,7 @@ function isSatisfiedByNothing(compare: Compare): boolean {
   return compare.target !== 'value' && satisfies(compare.result, compareZero(compare));
 }
 
-/** Negative, zero or positive: the version's field compared with the operand. */
+/** Compares the version's target field with the operand. Returns a negative number, zero or a positive number. */
 function compareVersion(compare: Compare, version: Version, record: RecordReader): number {
   record.read(version);
   switch (compare.target) {

@@ -57,7 +57,7 @@ export interface PutOperation {
   readonly key: Key;
   readonly value: Uint8Array;
   readonly lease: LeaseId;
-  /** Whether the response has the key's value before this put. */
+  /** Whether the response includes the key's previous value. */
   readonly returnPrevious: boolean;
   /** Keep the present value: `value` must be empty and the key must exist. */
   readonly ignoreValue: boolean;
@@ -177,7 +177,7 @@ export interface LeaseRenewOperation {
   readonly timeMs: number;
 }
 
-/** Ends a lease on request and deletes its keys, in sorted order and one revision [E28]. */
+/** Revokes a lease and deletes its keys in sorted order, all in one revision [E28]. */
 export interface LeaseRevokeOperation {
   readonly kind: 'lease-revoke';
   readonly lease: LeaseId;
@@ -197,7 +197,9 @@ export type LeaseOperation = LeaseGrantOperation | LeaseRenewOperation | LeaseRe
 
 export type AlarmKind = 'no-space' | 'corrupt';
 
-/** Raises or clears an alarm. While `no-space` is raised, puts, transactions that may put, and new leases are refused [E38]. */
+/**
+ * Raises or clears an alarm. While `no-space` is raised, the store rejects puts, transactions that contain a put, and new leases [E38].
+ */
 export interface AlarmOperation {
   readonly kind: 'alarm';
   readonly action: 'activate' | 'deactivate';
@@ -359,7 +361,7 @@ export type Response =
 /** One change of one key. */
 export interface StoreEvent {
   readonly type: 'put' | 'delete';
-  /** In a delete only `key` and `modRevision` are set. */
+  /** For a delete event, only `key` and `modRevision` are set. */
   readonly keyValue: KeyValue;
   readonly previous: KeyValue | undefined;
 }

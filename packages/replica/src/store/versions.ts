@@ -32,7 +32,7 @@ export const NO_VERSION: Version = 0 as Version;
 
 const ROW_BITS = 12;
 const PAGE_ROWS: number = 1 << ROW_BITS;
-/** Number of bits below the page's number in a handle. */
+/** Bit position of the page number within a version handle. */
 const PAGE_SHIFT: number = ROW_BITS + 1;
 /** Handles are limited to 31 bits, so that they fit into an Int32Array and V8 does not box them. */
 const PAGES_MAX: number = 1 << (31 - PAGE_SHIFT);
@@ -92,7 +92,7 @@ export class Versions {
   readonly #freeNumbers: number[] = [];
   /** The page that new versions are allocated from. It is kept even when empty, so that rolling back a put does not free the page. */
   #current: Page = NO_PAGE;
-  /** Other pages with both used and free rows. */
+  /** Partly filled pages, excluding the current page. */
   readonly #roomy: Page[] = [];
   /** Number of rows in use. */
   count = 0;
@@ -163,7 +163,7 @@ export class Versions {
     }
   }
 
-  /** The newest version of the chain, tombstones included, that is not newer than `revision`. */
+  /** Returns the newest version in the chain at or below `revision`. The result may be a tombstone. */
   at(head: Version, revision: number): Version {
     let version = head;
     while (version !== NO_VERSION && this.modRevision(version) > revision) version = this.previous(version);
@@ -193,7 +193,7 @@ export class Versions {
     return (this.#pages.length - 1 - this.#freeNumbers.length) * PAGE_ROWS * ROW_BYTES;
   }
 
-  /** Throws unless the rows in use are exactly those of `versions`, without repetition. Linear; for tests. */
+  /** Throws unless `versions` lists every row in use exactly once, and no other row. Takes linear time; used by tests. */
   check(versions: Iterable<Version>): void {
     const rows = new Set<number>();
     for (const version of versions) {

@@ -111,7 +111,7 @@ export class Writer {
     this.#timeMs = timeMs;
   }
 
-  /** The store's revision if the command ended here: one higher as soon as anything has changed. */
+  /** The store's revision including this command's changes so far: the old revision, plus one if anything has changed. */
   get revisionNow(): number {
     return this.#changes === 0 ? this.#revision : this.#revision + 1;
   }
@@ -205,7 +205,10 @@ export class Writer {
     return leases.size + this.#grantsMax > LEASES_MAX ? refusal('no-space') : undefined;
   }
 
-  /** Computes and caches the new value. Only a delete in the same transaction can change the key before the put runs. */
+  /**
+   * Computes and caches a put's new value during validation. The cached value goes stale only if the same transaction deletes the key
+   * first.
+   */
   #checkUpdate(operation: PutOperation): ErrorResponse | undefined {
     const computation = operation.update?.computation;
     if (computation === undefined) return undefined;

@@ -39,7 +39,7 @@ export class FrameWriter {
     this.#platform = platform;
   }
 
-  /** `recordBytes`: an upper bound for the length of all records of this write. */
+  /** Starts a write. `recordBytes` is an upper bound on the total length of its records. */
   begin(at: WritePosition, recordBytes: number): void {
     if (this.#sectors.bytes.length > BUFFER_KEPT_BYTES) this.#sectors = new SectorWriter();
     const framesMax = Math.ceil(recordBytes / FRAME_PAYLOAD_BYTES) + 1;

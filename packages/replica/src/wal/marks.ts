@@ -3,7 +3,7 @@
 export const MARK_SPACING_BYTES: number = 64 * 1024;
 
 interface Mark {
-  /** The log's last index at the time when the total written reached `bytes`. */
+  /** The log's last index at the moment when `bytes` bytes had been written in total. */
   readonly index: number;
   readonly bytes: number;
 }
@@ -34,7 +34,7 @@ export class LogMarks {
     if (keep > 0) this.#marks = this.#marks.slice(keep);
   }
 
-  /** Position of the last mark whose index is at most `index`; -1 if there is none. */
+  /** Array position of the last sample whose log index is at most `index`; -1 if there is none. */
   #lastAt(index: number): number {
     let low = 0;
     let high = this.#marks.length;

@@ -9,7 +9,7 @@ const BLOCK_BYTES_MAX = 1024 * 1024;
 
 interface Block {
   readonly bytes: Uint8Array;
-  /** Highest entry index in the block. */
+  /** Highest log index among the entries stored in this memory block. */
   lastIndex: number;
 }
 

@@ -13,7 +13,7 @@ export class SegmentPreparer {
   #sizeBytes = 0;
   #idle: (() => void) | undefined;
 
-  /** `failed` is called with every error except `full`. */
+  /** `failed` is called for every disk error except a full disk. */
   constructor(disk: Disk, failed: (error: DiskError) => void) {
     this.#disk = disk;
     this.#failed = failed;

@@ -312,7 +312,7 @@ class Recovery {
     if (dirtyEnd > this.#offset) {
       this.#tornTail = { file: reader.path, offset: this.#offset, bytes: dirtyEnd - this.#offset };
     }
-    // Rewrite the tail: a frame proves only that earlier bytes were synced, so the last write may not be durable.
+    // Rewrite the tail, because the last write may not be durable: only a later frame could prove that it was synced.
     const bytes = new Uint8Array(dirtyEnd - this.#syncedBytes);
     bytes.set(reader.bytes(this.#syncedBytes, this.#offset - this.#syncedBytes));
     this.#rewrite = { offset: this.#syncedBytes, bytes };

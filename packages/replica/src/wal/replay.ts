@@ -56,7 +56,7 @@ export class Replay {
 
   /**
    * Starts replay at the oldest remaining segment. The snapshot must cover everything before that segment [B41] [B65]. `isFirst` is true
-   * for segment 1. Later segments begin with the hard state, except that release 0.1.0 may have written a reset and its entries first.
+   * for segment 1. Every other segment begins with the hard state, although release 0.1.0 may have put a reset and entries before it.
    */
   begin(position: LogPosition, isFirst: boolean): ReplayRefusal | undefined {
     this.#isHardStateKnown = isFirst;

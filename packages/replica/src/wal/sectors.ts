@@ -75,7 +75,7 @@ const LOOP_COPY_BYTES = 32;
  *     | sectors, with markers | free: one byte for each marker that may follow | pieces that are not in sectors yet |
  */
 export class SectorWriter {
-  /** After lay(), [0, position - base) is filled. Valid until the next begin(). */
+  /** The output buffer. After lay(), its first `position - base` bytes are filled. Valid until the next begin(). */
   bytes: Uint8Array = new Uint8Array(0);
   base = 0;
   /** File offset just past the bytes that lay() has moved into sectors. */
@@ -122,7 +122,7 @@ export class SectorWriter {
     this.#from = this.#to;
   }
 
-  /** Overwrites bytes in sectors, from `position` on. */
+  /** Overwrites `count` bytes at file offset `position`, skipping the sector markers. */
   patch(position: number, source: Uint8Array, count: number): void {
     let to = position - this.base;
     for (let i = 0; i < count; i += 1) {

@@ -12,7 +12,7 @@ export const FORMAT_VERSION = 1;
 const MAGIC: readonly number[] = [0x51, 0x55, 0x4f, 0x52, 0x57, 0x41, 0x4c, 0x0a];
 /** The header fits into the first sector, so it is written wholly or not at all. */
 export const SEGMENT_HEADER_BYTES = 64;
-/** The header has 32 bits for the size. */
+/** Maximum segment size, limited by the header's 32-bit size field. */
 export const SEGMENT_BYTES_MAX: number = 2 ** 32 - 1;
 /** Offset of the header's checksum, in this and all later versions. */
 const CHECKSUM_OFFSET = 60;

@@ -78,7 +78,7 @@ export class SnapshotWriter {
   #offset = 0;
   #unsyncedBytes = 0;
   #failure: DiskError | undefined;
-  /** Steps that wait until the file exists. */
+  /** Disk operations that are queued until the file has been created. */
   #waiting: Step[] | undefined = [];
   #state: 'writing' | 'finishing' | 'over' = 'writing';
 

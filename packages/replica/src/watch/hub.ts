@@ -27,7 +27,10 @@ import {
 } from './types.js';
 import { HubWatcher, type Match, type WatcherOwner, WatcherSet } from './watcher-set.js';
 
-/** Maximum encoded size of a batch of events. A message that spans several HTTP/2 frames is slower than two separate messages. */
+/**
+ * Maximum encoded size of a merged batch of events. Larger batches would span several HTTP/2 frames, which is slower than sending two
+ * messages.
+ */
 const JOINED_BYTES_MAX = 14 * 1024;
 /** Encoded size of an event, excluding its key and value. */
 const EVENT_BYTES = 48;
@@ -55,13 +58,13 @@ export class WatchHub {
   #isPublishing = false;
   #isGathering = false;
   /**
-   * Watchers that joined the synced set after a command was applied but before it was published, each with the store's revision at that
-   * time. Partial publications up to that revision may lack these watchers' events.
+   * Maps each watcher that became synced between a command's apply and its publication to the store's revision at that moment. Up to that
+   * revision, a partial publication may omit the watcher's events.
    */
   readonly #early = new Map<HubWatcher, number>();
   #isPolling = false;
 
-  /** `source` returns the present store. */
+  /** `source` is a function because installing a snapshot replaces the store object. */
   constructor(source: () => Store, owner: WatchHubOwner, limits: Partial<WatchLimits> = {}) {
     this.limits = { ...WATCH_LIMITS, ...limits };
     for (const [name, limit] of Object.entries(this.limits)) {

@@ -1,7 +1,7 @@
 /** Options and results of a watch, and the limits of the hub. Watches behave as in etcd: docs/etcd-contract.md. */
 import type { KeyRange, StoreEvent } from '../store/index.js';
 
-/** The range must not be empty. */
+/** Options of a watch. The key range must not be empty. */
 export interface WatchOptions extends KeyRange {
   /** First revision to report, past or future. 0 starts at the store's next revision. */
   readonly startRevision: number;

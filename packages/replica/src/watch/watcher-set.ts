@@ -65,7 +65,7 @@ export class HubWatcher implements Watcher, KeyRange {
     this.next = next;
   }
 
-  /** A watcher with a start in the future reports nothing, not even progress, before that revision [E19] [B80]. */
+  /** False until the store reaches the watcher's start revision, so that the watcher gets no progress notification earlier [E19] [B80]. */
   get isSynced(): boolean {
     return this.set?.isSynced === true && this.#owner.revision() >= this.#startRevision;
   }

@@ -2,8 +2,8 @@
  * Decodes frames into peer messages. Frames have checksums, so a decoding failure means that the peer is faulty or newer. The resulting
  * WireError closes the connection.
  *
- * The data of an append's entries is copied, once per frame into one block that the entries share, because entries are kept for long. All
- * other byte ranges (a forward's body, a snapshot's chunk) are views into the frame: copy with copyBytes() what you keep.
+ * Log entries are long-lived, so their data is copied into one shared buffer per frame. All other byte ranges (forwarded commands and
+ * replies, snapshot chunks) are views into the frame. Use copyBytes() to keep them.
  */
 import type { ConfigState, Entry, MemberId, SnapshotMetadata } from '@quorate/raft';
 import type { Platform } from '../seams/platform.js';

@@ -1,7 +1,7 @@
 /**
  * Messages between members, as values. encoder.ts and decoder.ts turn them into bytes; docs/wire-format.md describes the format.
  *
- * Messages do not contain their sender and receiver, which the connection knows.
+ * Messages omit their sender and receiver, because the connection identifies both.
  */
 import type { InstallSnapshotMessage, Message, SnapshotMetadata } from '@quorate/raft';
 

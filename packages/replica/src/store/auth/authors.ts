@@ -14,7 +14,7 @@ import type { Platform } from '../../seams/platform.js';
 import { ByteReader, ByteWriter, StoreCodecError } from '../bytes.js';
 import { type Author, SYSTEM } from './types.js';
 
-/** A block is full once it reaches this size. */
+/** A block of author entries is full once it reaches this size. */
 const BLOCK_BYTES = 4096;
 const BLOCKS_MAX = 512;
 const NOBODY = '';
@@ -28,7 +28,7 @@ interface Block {
 
 export class Authors {
   readonly #platform: Platform;
-  /** Never changed in place: frozen views share it. */
+  /** Completed blocks of author entries. The array is replaced rather than modified, because frozen views share it. */
   #full: readonly Block[] = [];
   /** The newest block. Its bytes are at the start of the `#room` buffer. */
   #newest: Block | undefined;
@@ -102,7 +102,7 @@ export class Authors {
     });
   }
 
-  /** The blocks, unaffected by later changes. */
+  /** Returns the blocks of author entries. Later changes do not affect the result. */
   blocks(): readonly Block[] {
     return this.#newest === undefined ? this.#full : [...this.#full, this.#newest];
   }
@@ -116,7 +116,7 @@ export class Authors {
         throw new StoreCodecError('a block of authors is too short');
       }
       if (index > 0) authors.#begin();
-      // The history normally starts with a named user. Skip that check if there are BLOCKS_MAX blocks: the start may have been dropped.
+      // The oldest entry must name a user, unless older blocks were dropped, which is possible only with BLOCKS_MAX blocks.
       authors.#take(block, revision + 1, blocks.length === BLOCKS_MAX);
     }
     return authors;

@@ -1,7 +1,7 @@
 /**
  * Users and roles, as etcd has them. Names are strings with one char per byte, like keys.
  *
- * The store keeps them from cluster version 3 on. Passwords never get here: only their hashes do.
+ * Users and roles require cluster version 3. The store sees only password hashes, never the passwords.
  */
 
 export type PermissionType = 'read' | 'write' | 'readwrite';
@@ -19,7 +19,7 @@ export interface User {
   readonly passwordHash: string;
   /** Auth revision at which the password was last set. Tokens include this revision, so changing the password invalidates them. */
   readonly passwordRevision: number;
-  /** Sorted. */
+  /** Names of the user's roles, sorted. */
   readonly roles: readonly string[];
 }
 
