@@ -85,7 +85,7 @@ export class FileDisk implements Disk {
     this.#pace = pace;
   }
 
-  /** Checks `lock` before each write, so that nothing is written to a folder that another process may have taken. */
+  /** Makes each write check `lock` first, in case another process has taken over the data folder. */
   guardBy(lock: Pick<FolderLock, 'isDoubtful' | 'confirm'>): void {
     this.#lock = lock;
   }
@@ -96,8 +96,8 @@ export class FileDisk implements Disk {
   }
 
   /**
-   * Closes the files after all operations, including those started by completion callbacks: finishing a snapshot takes several steps. After
-   * `done`, no more operations are allowed.
+   * Closes the files once all operations have finished, including follow-up operations started by their callbacks. The disk must not be
+   * used after `done` is called.
    */
   close(done: () => void = () => {}): void {
     this.#closing = done;

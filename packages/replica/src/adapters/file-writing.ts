@@ -8,8 +8,8 @@ export type FileCallback = (error?: Error | null) => void;
 /** Maximum number of buffers per writev() call: IOV_MAX on Linux and macOS. */
 const CHUNKS_MAX = 1024;
 /**
- * Chunk size for preallocation. Each chunk of zeros is synced separately, so a log sync waits for at most one chunk. After each chunk,
- * preallocation pauses for as long as the chunk took.
+ * Chunk size for filling a file with zeros. Each chunk is synced separately and followed by an equally long pause, so that a log sync
+ * waits for at most one chunk.
  */
 const ZEROS_BYTES: number = 1024 * 1024;
 

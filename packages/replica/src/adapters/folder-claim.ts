@@ -18,11 +18,11 @@ export interface Claim {
   readonly startTime: string;
   /** The machine's current boot id, from /proc; '' on systems without /proc. */
   readonly boot: string;
-  /** Name of the machine or container. Claims of version 0.1.0 lack this field and the next two. */
+  /** Name of the machine or container. Lock files written by version 0.1.0 lack `host`, `isLocal` and `isHeld`. */
   readonly host?: string;
   /** True if only one machine can mount the folder's file system. */
   readonly isLocal?: boolean | undefined;
-  /** True if the claim's owner also took a kernel lock. */
+  /** True if the process that wrote the lock file also took a kernel lock. */
   readonly isHeld?: boolean;
 }
 
@@ -38,7 +38,7 @@ const LOCAL_FILE_SYSTEMS: ReadonlySet<number> = new Set([
   0xef53, 0x58465342, 0x9123683e, 0x01021994, 0x794c7630, 0x2fc12fc1, 0xf2f52010, 0xca451a4e,
 ]);
 
-/** Whether this is the name of a claim file, including the `.held` and `.taken` variants. */
+/** Whether `name` is a lock file, including the `.held` and `.taken` variants. */
 export function isClaim(name: string): boolean {
   return CLAIM_NAME.test(name.replace(/\.(?:held|taken)$/, ''));
 }
@@ -48,19 +48,19 @@ export function ownClaim(folder: string, isHeld: boolean): Claim {
   return { pid, startTime: startTimeOf(pid), boot: currentBoot(), host: hostname(), isLocal: isLocal(folder), isHeld };
 }
 
-/** Names of the claims in the folder. */
+/** Names of the lock files (claims) in the folder. */
 export function claimsIn(folder: string): readonly string[] {
   return readdirSync(folder).filter((name) => CLAIM_NAME.test(name));
 }
 
-/** File names of the revoked claims. */
+/** Names of the lock files that another process has revoked. */
 export function takenIn(folder: string): readonly string[] {
   return readdirSync(folder).filter((name) => name.endsWith(TAKEN_SUFFIX) && isClaim(name));
 }
 
 /**
- * Reads a claim file. If the file is incomplete (after a power loss, or while being written), falls back to the file name, which contains
- * the process id and, in version 0.1.0, the start time.
+ * Reads a lock file. If its content is incomplete, for example after a power loss, takes the process id from the file name instead. File
+ * names from version 0.1.0 also contain the process's start time.
  */
 export function readClaim(folder: string, name: string, own: Claim): Claim {
   try {
@@ -94,14 +94,14 @@ export async function stateOf(folder: string, name: string, own: Claim): Promise
   };
 }
 
-/** Decides whether a claim's owner is dead or may be running elsewhere, given that nothing on this machine holds its kernel lock. */
+/** Decides whether a lock file's owner is dead or may be running elsewhere. Assumes that no local process holds the kernel lock. */
 function stateByLock(claim: Claim, own: Claim): ClaimState {
   const isSameKernel = claim.boot === own.boot && (own.boot !== '' || claim.host === own.host);
   const isLocalToBoth = claim.isLocal === true && own.isLocal === true;
   return claim.isHeld === true && (isSameKernel || isLocalToBoth) ? 'dead' : 'unknown';
 }
 
-/** State of a claim written by version 0.1.0, which did not use kernel locks. */
+/** Checks whether a lock file's owner is alive by its process id. Needed for version 0.1.0, which took no kernel locks. */
 function stateByProcess(claim: Claim, own: Claim): ClaimState {
   if (claim.boot !== '' && claim.boot !== own.boot) return own.isLocal === true ? 'dead' : 'unknown';
   if (isRunning(claim)) return 'alive';
@@ -109,7 +109,7 @@ function stateByProcess(claim: Claim, own: Claim): ClaimState {
   return own.boot === '' ? 'dead' : 'unknown';
 }
 
-/** Deletes a claim file, revoked or not, and its lock file. */
+/** Deletes a lock file, revoked or not, and the `.held` file that carries its kernel lock. */
 export function removeClaim(folder: string, name: string): void {
   for (const file of [name, `${name}${HELD_SUFFIX}`]) {
     try {

@@ -31,17 +31,17 @@ export interface FolderLock extends Tenure {
 export interface LockOptions {
   /** Called once if another process takes over the folder. The caller must then stop using the folder. */
   readonly lost?: (error: DiskError) => void;
-  /** Milliseconds to wait for a possibly live owner to renew its claim before taking over the folder. Default: 10 s. */
+  /** Milliseconds to wait for another process to renew its lock file before taking over the folder. Default: 10 s. */
   readonly stillMs?: number;
 }
 
 const STILL_MS = 10_000;
 const LOOK_MS = 250;
-/** Processes that start at the same time may both give up. Each tries again after a random pause. */
+/** Number of attempts to lock the folder. Two processes that start together may both give up, so each retries after a random pause. */
 const ATTEMPTS = 3;
 const PAUSE_MS_MAX = 150;
 
-/** Locks an existing folder. Rejects with a DiskError `denied` that names the holder. */
+/** Locks an existing folder. If the folder is in use, rejects with a `denied` DiskError that names the process using it. */
 export async function lockFolder(root: string, options: LockOptions = {}): Promise<FolderLock> {
   const folder = realpathSync(root);
   for (let attempt = 1; ; attempt += 1) {
@@ -65,7 +65,7 @@ class ClaimedFolder implements FolderLock {
   readonly #lock: KernelLock | undefined;
   readonly #held: HeldFolder;
   readonly #watcher: FSWatcher | undefined;
-  /** The claim's modification time, in seconds. Each renewal adds one, so it changes even if the clock is set back. */
+  /** The lock file's mtime in seconds. Each renewal adds one second, so the mtime changes even if the clock is set back. */
   #mark: number = Math.floor(Date.now() / 1000);
   #isReleased = false;
 
@@ -92,7 +92,7 @@ class ClaimedFolder implements FolderLock {
 
   static async claim(folder: string, options: LockOptions): Promise<ClaimedFolder> {
     const name = `lock-${process.pid}-${randomInt(2 ** 48 - 1)}`;
-    // Acquire the kernel lock before writing the claim file. Other processes treat an unlocked claim as stale and delete it.
+    // Take the kernel lock before writing the lock file. Otherwise another process could consider the file stale and delete it.
     const lock = await holdByKernel(folder, `${name}${HELD_SUFFIX}`);
     const claim = ownClaim(folder, lock !== undefined);
     try {
@@ -120,7 +120,7 @@ class ClaimedFolder implements FolderLock {
     try {
       removeClaim(this.#folder, this.#name);
     } catch {
-      // Removal can fail, for example on a read-only file system. The leftover claim counts as dead once its kernel lock is released.
+      // Ignore the error (from a read-only file system, for example). Without its kernel lock, the leftover lock file counts as stale.
     }
     this.#lock?.release();
   }
@@ -132,7 +132,10 @@ class ClaimedFolder implements FolderLock {
     });
   }
 
-  /** Throws if a live process claims the folder, and removes stale claims. If unsure about an owner, waits to see whether it renews. */
+  /**
+   * Removes stale lock files, and throws if another live process is using the folder. If a lock file's owner may be alive, waits up to
+   * `stillMs` to see whether the file is renewed.
+   */
   async refuseOthers(stillMs: number): Promise<void> {
     const others = claimsIn(this.#folder).filter((name) => name !== this.#name);
     const unknown: string[] = [];
@@ -154,7 +157,7 @@ class ClaimedFolder implements FolderLock {
     });
   }
 
-  /** Revokes the claims if they are not renewed within `stillMs`. Throws as soon as one is renewed. */
+  /** Revokes other processes' lock files if they are not renewed within `stillMs`. Throws as soon as any of them is renewed. */
   async #takeFrom(former: FormerHolders, names: readonly string[], stillMs: number): Promise<void> {
     const vigil = new Vigil(former, names, stillMs, performance.now());
     for (;;) {
@@ -177,8 +180,8 @@ class ClaimedFolder implements FolderLock {
 }
 
 /**
- * Calls `changed` as soon as the claim file is removed or renamed, without waiting for the next renewal. Only needed on Linux, where
- * version 0.1.0 deletes the claims of other containers.
+ * Calls `changed` as soon as the lock file is removed or renamed, without waiting for the next renewal. Only needed on Linux, where
+ * version 0.1.0 deletes the lock files of other containers.
  */
 function watchFor(folder: string, name: string, changed: () => void): FSWatcher | undefined {
   if (process.platform !== 'linux') return undefined;
@@ -186,7 +189,7 @@ function watchFor(folder: string, name: string, changed: () => void): FSWatcher 
     const watcher = watch(folder, { persistent: false }, (event, file) => {
       if (event === 'rename' && file === name) changed();
     });
-    // Watching is best effort, since watchers may be exhausted or unsupported. The next renewal still detects a lost claim.
+    // Ignore watch errors: the system may lack file watchers or have run out. The next renewal still detects a missing lock file.
     return watcher.on('error', () => watcher.close());
   } catch {
     return undefined;

@@ -10,7 +10,7 @@ import { removeClaim, TAKEN_SUFFIX, takenIn } from './folder-claim.js';
 
 const LOG_FOLDER = 'wal';
 const LOG_FILE = /^\d+\.log$/;
-/** Log files that a member may have open: the newest one and one prepared in advance. */
+/** Number of log files that a member may have open: the current file and the next, which is prepared in advance. */
 const FILES_IN_USE = 2;
 
 export class FormerHolders implements ForeignClaims {
@@ -23,8 +23,8 @@ export class FormerHolders implements ForeignClaims {
   }
 
   /**
-   * Fingerprints a claim by its mtime. Includes the log files' mtimes, because version 0.1.0 writes its log but never renews
-   * its claim.
+   * Returns a string that changes while the lock file's owner is active: the mtimes of the lock file and the log files. The log files are
+   * included because version 0.1.0 never renews its lock file.
    */
   signOf(claim: string): string | undefined {
     const renewed = modifiedMs(join(this.#folder, claim));
@@ -57,8 +57,8 @@ export class FormerHolders implements ForeignClaims {
   async shutOut(confirm: () => Promise<void>): Promise<void> {
     const taken = takenIn(this.#folder);
     if (taken.length === 0) return;
-    // Delete the revoked claims now: an NFS client with a cached handle could still renew a renamed file. A marker file records that the
-    // log files still need replacing.
+    // Delete the revoked lock files now, because an NFS client with a cached handle could still renew them after the rename. Leave a
+    // marker file instead, to record that the log files have yet to be replaced.
     const mark = `${this.#ownClaim}${TAKEN_SUFFIX}`;
     writeFileSync(join(this.#folder, mark), '');
     for (const name of taken) removeClaim(this.#folder, name);

@@ -14,7 +14,7 @@ export interface QueuedFrame {
   readonly bytes: number;
 }
 
-/** The array is compacted once this many frames, and at least half of its slots, have been dequeued. */
+/** The queue's array is compacted once this many frames have been dequeued and at least half of its slots are unused. */
 const COMPACT_FRAMES = 1024;
 
 export class FrameQueue {

@@ -36,7 +36,7 @@ export class GradualRemoval {
     });
   }
 
-  /** Switches to immediate removal. A truncation in flight finishes first, because it is using the descriptor. */
+  /** Frees the remaining files at once rather than gradually. Waits for any truncation in flight, which still needs its descriptor. */
   hasten(): void {
     this.#isHasty = true;
     for (const fd of this.#nameless.splice(1)) close(fd, () => {});

@@ -7,7 +7,7 @@ export interface StaticIds {
   readonly members: readonly FoundingMember[];
 }
 
-/** The token distinguishes clusters with the same members. */
+/** Derives the cluster and member ids. Clusters with the same members get different ids if their tokens differ. */
 export function idsOf(token: string, members: readonly Omit<FoundingMember, 'id'>[]): StaticIds {
   const sorted = members
     .map((member) => ({ ...member, id: hash53(['member', token, ...member.peerUrls]) }))
@@ -36,7 +36,7 @@ export function restoredToken(token: string, restored: Restored): string {
   return `${token} restored from ${clusterId}/${memberId} at ${term}.${index}${raised}`;
 }
 
-/** A positive safe integer, evenly distributed. */
+/** Hashes `content` to a uniformly distributed positive safe integer. */
 function hash53(content: unknown): number {
   const digest = createHash('sha256').update(JSON.stringify(content)).digest();
   return Number(digest.readBigUInt64BE(0) >> 11n) || 1;

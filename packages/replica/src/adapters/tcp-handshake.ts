@@ -86,7 +86,10 @@ export function encodeHello(platform: Platform, hello: Hello): Uint8Array {
   return envelope(platform, HELLO_MAGIC, writer.take());
 }
 
-/** Decodes a hello. If the peer shares no protocol version with `own`, returns just its versions. Throws a WireError if malformed. */
+/**
+ * Decodes a hello message; throws a WireError if it is malformed. If the peer supports none of the protocol versions in `own`, returns
+ * only the peer's versions.
+ */
 export function decodeHello(
   platform: Platform,
   body: Uint8Array,
@@ -168,7 +171,7 @@ export function encodeView(platform: Platform, json: Uint8Array): Uint8Array {
   return envelope(platform, VIEW_MAGIC, writer.take(), VIEW_BYTES_MAX);
 }
 
-/** Returns a view's JSON, or undefined if the view's version is unsupported. Throws a WireError if malformed. */
+/** Returns the JSON in a membership query response, or undefined if its version is unsupported. Throws a WireError if malformed. */
 export function decodeView(body: Uint8Array): Uint8Array | undefined {
   const reader = new ByteReader(body);
   return reader.varint() === QUERY_VERSION ? reader.rest() : undefined;

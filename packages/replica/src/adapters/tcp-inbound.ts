@@ -119,7 +119,7 @@ export class TcpInbound {
     forget(this.#timer);
     if (complete.side === 'query') {
       const about = decodeQuery(complete.body);
-      // If the query's version is unsupported, reply with an empty view that carries this member's version.
+      // If the query's version is unsupported, send an empty response, which still tells the sender which version this member uses.
       const view = about === undefined ? new Uint8Array(0) : this.#options.view(about);
       this.#socket.write(encodeView(platform, view));
       this.#finish('answered a query');

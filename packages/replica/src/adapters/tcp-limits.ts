@@ -7,11 +7,11 @@ const MEBIBYTE = 1024 * 1024;
 export interface TcpLimits {
   /** Longest frame that is sent or accepted. */
   readonly frameBytesMax: number;
-  /** Size of the queue of each peer and channel; beyond it the oldest frames are dropped. */
+  /** Limits of each peer's send queue, by channel. A full queue drops its oldest frames. */
   readonly queues: Readonly<Record<Channel, QueueLimits>>;
   /**
-   * Bytes in a socket's buffer from which further frames stay queued, where they can be dropped. A value below the socket's high-water mark
-   * acts as that mark.
+   * Once a socket has buffered this many bytes, further frames stay in the queue, where they can still be dropped. The socket's high-water
+   * mark applies instead if it is higher.
    */
   readonly handoverBytes: number;
   /** Handshake timeout: from dialling until the answer arrives, or from accepting until the hello arrives. */
@@ -25,7 +25,7 @@ export interface TcpLimits {
   readonly backoffMaxMs: number;
   /** Idle time after which the connection for snapshots is closed. */
   readonly snapshotIdleMs: number;
-  /** Time allowed for flushing written frames when a connection is closed. */
+  /** Time that a closing socket gets to send the frames already written to it. */
   readonly closeGraceMs: number;
   /** Maximum number of inbound connections, including those still in the handshake. */
   readonly connectionsMax: number;

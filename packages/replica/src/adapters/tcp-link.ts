@@ -37,7 +37,7 @@ export interface TcpLinkOptions {
   readonly counters: PeerCounters;
   /** Protocol versions of this member. */
   readonly versions: Versions;
-  /** Returns the hello that offers these versions. */
+  /** Encodes a handshake message that offers the given protocol versions. */
   readonly hello: (speaks: Versions) => Uint8Array;
   /** Called when a connection was lost or could not be made. */
   readonly onUnreachable: () => void;
@@ -137,7 +137,8 @@ export class TcpLink {
     if (this.#state !== 'open' || socket === undefined) return;
     while (this.#queue.length > 0 && socket.writable) {
       const roomBytes = this.#options.limits.handoverBytes - socket.writableLength;
-      // A socket promises `drain` only above its own high-water mark, which may be higher than handoverBytes.
+      // Stop only if a `drain` event will follow. A socket emits one only after reaching its high-water mark, which may exceed
+      // handoverBytes.
       if (roomBytes <= 0 && socket.writableNeedDrain) return;
       this.#handOver(socket, roomBytes);
     }
@@ -165,7 +166,10 @@ export class TcpLink {
     socket.write(KEEPALIVE_FRAME);
   }
 
-  /** Stops sending. If `graceful` is set, allows up to closeGraceMs to flush buffered data. */
+  /**
+   * Stops sending and drops the frames still in the queue. If `graceful` is set, first writes as many frames as the socket will take, and
+   * gives the socket up to closeGraceMs to send them.
+   */
   close(graceful: boolean): void {
     if (this.#state === 'closed') return;
     if (graceful) this.flush();
@@ -278,7 +282,7 @@ export class TcpLink {
     socket.destroySoon();
   }
 
-  /** Writes frames of about `bytesMax`, and at least one frame, with one system call. */
+  /** Writes about `bytesMax` bytes of queued frames in one system call. Always writes at least one frame. */
   #handOver(socket: Socket, bytesMax: number): void {
     const { platform, counters } = this.#options;
     const frames = [];

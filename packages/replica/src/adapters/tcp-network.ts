@@ -69,7 +69,7 @@ export interface TcpNetworkStats {
   readonly undeliverableFrames: number;
 }
 
-/** Schedules microtasks, which cost a fraction of process.nextTick(). */
+/** A resolved promise for scheduling microtasks, which are much cheaper than process.nextTick(). */
 const RESOLVED = Promise.resolve();
 
 interface Peer {
@@ -186,7 +186,7 @@ export class TcpNetwork implements Network {
     if (!this.#dirty.includes(link)) this.#dirty.push(link);
   }
 
-  /** Sends the frames queued in this turn at once. */
+  /** Immediately sends the frames queued in this turn. */
   flush(): void {
     const dirty = this.#dirty;
     this.#dirty = [];
@@ -210,7 +210,10 @@ export class TcpNetwork implements Network {
     };
   }
 
-  /** Stops listening and receiving, and allows up to closeGraceMs to flush outgoing frames. Idempotent. */
+  /**
+   * Stops listening and receiving; safe to call twice. Frames already written to a socket get up to closeGraceMs to be sent, but frames
+   * still in a link's queue are dropped.
+   */
   close(): Promise<void> {
     if (this.#state !== 'closed') {
       this.#state = 'closed';

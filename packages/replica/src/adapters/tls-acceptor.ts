@@ -183,7 +183,7 @@ function judge(
 ): Certified | string {
   const ofMembers = members !== undefined && socket.authorized && isIssuedFor(socket, members);
   const isMember = ofMembers && mayServe(certificate) && refusalOf(socket, certificate, members) === undefined;
-  // If a client CA also vouches for this member certificate, treat it as a client certificate: one CA may issue both kinds.
+  // One CA may issue both member and client certificates, so any certificate from a client CA is treated as a client certificate.
   const isForeign = ofMembers && !isIssuedFor(socket, credentials);
   if (isForeign) return isMember || !credentials.requiresCertificate ? { name: undefined, isMember } : ONLY_CLIENTS;
   return (

@@ -14,7 +14,7 @@ function isList(cluster: ClusterOptions['cluster']): cluster is readonly string[
   return Array.isArray(cluster);
 }
 
-/** Converts an address list to a StaticCluster. Addresses double as member names, because every member must know all names. */
+/** Converts an address list to a StaticCluster. The addresses also serve as member names, which all members must know in advance. */
 export function memberOptions(options: ClusterOptions): OpenOptions {
   const { cluster, ...others } = options ?? {};
   if (!isList(cluster)) return options as OpenOptions;

@@ -1,6 +1,6 @@
 /**
- * Applies the option `auth` of open(). Each step may be repeated, so several members may apply it at once, and the next open() completes an
- * interrupted one. An unchanged declaration leaves the auth revision alone, so tokens stay valid.
+ * Creates the users and roles declared in open()'s `auth` option. Every step is idempotent, so members can run this concurrently and the
+ * next open() completes an interrupted run. If nothing has changed, existing tokens stay valid.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { isPassword } from '../adapters/passwords.js';
@@ -43,7 +43,8 @@ export async function declareAuth(member: Member, options: AuthOptions, versionW
       if (!(error instanceof QuorateError)) throw error;
       if (error.code === 'configuration-refused') refusal = error;
       else if (!TRANSIENT.has(error.code)) throw error;
-      // Time out on transient errors too while the cluster version is too old: another member may have given up, leaving no quorum.
+      // While the cluster version is too old, the deadline also applies to transient errors. Otherwise this loop could wait forever for a
+      // quorum after another member has given up.
       const lacksVersion = error === refusal || (member.cluster.status().clusterVersion ?? 0) < AUTH_VERSION;
       if (lacksVersion && performance.now() >= deadlineMs) throw refusal ?? error;
     }

@@ -1,6 +1,6 @@
 /**
- * The `kv` API of an in-process member. Calls with basic options take a fast path directly to the member, and report its errors. Calls with
- * other options use the generic Kv implementation.
+ * The `kv` API of an in-process member. Calls with basic options go directly to the member and throw the member's errors. All other calls
+ * use the generic Kv implementation.
  */
 import {
   type Backend,

@@ -6,7 +6,7 @@ interface Timer {
   readonly callback: () => void;
 }
 
-/** Timers of up to this many milliseconds advance the clock automatically. */
+/** The clock advances automatically to fire timers of up to this many milliseconds. */
 const SHORT_MS = 100;
 /** Number of consecutive idle event loop iterations after which all pending work is assumed to be done. */
 const QUIET_TURNS = 4;

@@ -40,7 +40,7 @@ export class MemberWatch implements Watch {
   }
 
   batches(): AsyncGenerator<WatchBatch, void, undefined> {
-    // A second iteration would miss the events that the first one has buffered.
+    // Allow only one iterator: a second iterator would miss the events already buffered for the first.
     if (this.#isIterated) {
       throw new StoreError(
         'invalid',

@@ -61,7 +61,7 @@ async function openIn(
   const alsoListen = peer?.alsoListen ?? [];
   const peerAddress = peer?.advertise ?? listen ?? '';
   const isSecure = settings.tls !== undefined && settings.tls.plain !== 'allowed';
-  // Publish https if TLS is required. Otherwise publish http, except that a static cluster's URLs keep their configured scheme.
+  // This member's peer URL uses https if TLS is required. Otherwise it uses http or, in a static cluster, the configured scheme.
   const isPeerSecure = isSecure || (cluster === undefined ? false : undefined);
   const times = new MemberTimes();
   const booting = boot(

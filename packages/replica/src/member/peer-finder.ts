@@ -28,7 +28,7 @@ export class PeerFinder {
   readonly #options: PeerFinderOptions;
   #timer: NodeJS.Timeout | undefined;
   #isOver = false;
-  /** True if there was no leader at the previous check. Requiring two checks in a row avoids searching during a normal election. */
+  /** True if there was no leader at the previous check. Address lookups start only after two such checks, to skip normal elections. */
   #isLasting = false;
 
   constructor(driver: Driver, options: PeerFinderOptions) {

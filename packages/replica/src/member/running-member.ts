@@ -27,8 +27,8 @@ import { RoundTrips } from './round-trips.js';
 /** Minimum milliseconds that shutdown waits for a hung disk. */
 export const DISK_GRACE_MS = 2_000;
 /**
- * Synchronous log writes are avoided if more than this many serializable reads have occurred since the previous write.
- * Such reads keep the main thread busy but bypass the replica's processing loop, so they are counted separately.
+ * The log is written asynchronously if more than this many serializable reads were served since the previous write. These reads need their
+ * own limit because they bypass the replica's loop, where load is normally measured.
  */
 const READS_BESIDE_WRITE_MAX = 4;
 
@@ -142,7 +142,7 @@ export class RunningMember implements Member, StoreOwner {
       const execute = (isRepeated: boolean): void => {
         const authored = bySystem(this.store().auth, command);
         this.#driver.replica.execute(encoded(authored), (result) => {
-          // Retry once if authentication was enabled while the command was in flight. The command was not applied.
+          // If authentication was enabled while the command was in flight, the store rejected the command as anonymous. Retry once.
           const isUnsigned = result.ok && result.value.kind === 'error' && result.value.code === 'user-empty';
           if (isUnsigned && authored.author === undefined && !isRepeated) execute(true);
           else settler(resolve, reject)(result);

@@ -5,7 +5,7 @@
 import { systemClock } from '../adapters/system.js';
 import { soon } from '../adapters/timers.js';
 
-/** Time budget for slices per event loop iteration, in milliseconds. A write needs about three iterations. */
+/** Milliseconds of sliced work per event loop iteration. A client's write takes about three iterations, and this work can delay each. */
 const PASS_MS = 0.5;
 /** Maximum number of requests per event loop iteration that may run their first slice without queueing. */
 const FIRST_SLICES_MAX = 4;
@@ -28,8 +28,8 @@ export class SlicedWork {
   }
 
   /**
-   * Whether a request may run a full first slice immediately, which completes most requests. Returns false during a burst; the request
-   * should then do only a little work before queueing.
+   * Whether a request may run its first time slice without queueing; most requests need only one slice. Returns false during a burst of
+   * requests, in which case the caller should do only a little work and queue the rest.
    */
   mayBegin(): boolean {
     this.#firstSlices++;

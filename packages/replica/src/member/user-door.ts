@@ -66,8 +66,8 @@ export class UserDoor implements ServedDoor {
   }
 
   /**
-   * Whether the caller logged in before the user's last password change.
-   * Checked separately because, as in etcd, the permission check accepts outdated tokens for admin calls.
+   * Whether the caller logged in before the user's last password change. The regular permission check would miss this for admin calls,
+   * where it accepts outdated tokens as etcd does.
    */
   get #predatesPassword(): boolean {
     const caller = this.#caller;
@@ -136,7 +136,8 @@ export class UserDoor implements ServedDoor {
       put: (revision) => waiter.put(revision),
       done: (result) => {
         const isOld = result.ok && result.value.kind === 'error' && result.value.code === 'auth-old';
-        // Nothing was applied, so a retry is safe. Do not retry with a JSON Web Token, whose auth revision would still be stale.
+        // A command rejected for a stale auth revision was not applied, so a retry is safe. Retrying cannot help with a JSON Web Token,
+        // because the token fixes the revision.
         const mayRepeat = this.#caller?.revision === undefined && proposals < PROPOSALS_MAX;
         if (isOld && mayRepeat) this.#propose(command, waiter, proposals + 1);
         else waiter.done(result);

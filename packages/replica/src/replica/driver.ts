@@ -41,7 +41,7 @@ const TURNS_AT_ONCE_MAX = 8;
 
 export interface DriverSeams extends ReplicaSeams {
   readonly loop: EventLoop;
-  /** The member's claim to its data folder; undefined if no other process can take the folder. */
+  /** The member's renewable lock on its data folder; undefined if no other process can take over the folder. */
   readonly tenure?: Tenure | undefined;
 }
 
@@ -113,7 +113,8 @@ export class Driver implements NetworkInput {
   // ---- inputs ----------------------------------------------------------------------------------------------------
 
   frame(from: MemberId, channel: Channel, frame: Uint8Array): void {
-    // Wake only for a due tick: restarting the timer for each frame would slow down the reads that a resting follower confirms.
+    // Wake an idle member only if a tick is due. Waking restarts the timer, and doing that for every frame would slow down linearizable
+    // reads.
     if (this.#together > 0 && this.#clock.nowMs() >= this.#dueMs) this.#wake();
     if (this.#isOver) return;
     try {
@@ -178,7 +179,7 @@ export class Driver implements NetworkInput {
     }
   };
 
-  /** Renews the claim to the data folder, then runs the pending turn. */
+  /** Renews the lock on the data folder, then runs the pending turn. */
   #confirm(tenure: Tenure): void {
     tenure.confirm((error) => {
       if (error === undefined) this.#loop.soon(this.#turn);

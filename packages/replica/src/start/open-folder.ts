@@ -19,7 +19,7 @@ export class OpenFolder {
     this.disk = disk;
   }
 
-  /** This member's renewable claim to the folder. */
+  /** This member's renewable lock on the data folder. */
   get tenure(): Tenure {
     return this.#lock;
   }

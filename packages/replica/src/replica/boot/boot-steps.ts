@@ -13,7 +13,7 @@ export type BootStep =
   | { readonly kind: 'write'; readonly begin: (done: DiskDone) => void }
   /** Sends a join request to a member of the cluster. The result is a JoinAnswer. */
   | { readonly kind: 'join'; readonly request: JoiningMember }
-  /** Waits up to `forMs` for a connection from a cluster that already has this member. The result is a Caller, or undefined. */
+  /** Waits up to `forMs` for a connection from a cluster that has already added this member. The result is a Caller, or undefined. */
   | { readonly kind: 'await-caller'; readonly forMs: number }
   /** Waits `pauseMs`, then queries the peers about their cluster, answering their queries with `own`. The result is a Consulted. */
   | ({ readonly kind: 'consult'; readonly pauseMs: number } & Question);

@@ -97,7 +97,7 @@ function* claimFolder(name: string, { disk, platform, random }: BootSeams): Boot
     if (disk.list(WAL_DIRECTORY).length > 0) {
       throw new StartRefused('the data folder has a log but no identity: its member is unknown');
     }
-    // Refuse to start: a new, empty cluster here would look like a restored cluster that has lost its data.
+    // A snapshot without an identity file suggests an interrupted restore. Starting an empty cluster here would look like data loss.
     if (disk.list(SNAPSHOT_DIRECTORY).length > 0) {
       throw new StartRefused(
         'the data folder has a snapshot but no identity: if a restore was interrupted, delete the folder and restore again',
@@ -140,7 +140,7 @@ function* findOnce(options: BootOptions, seams: BootSeams, identity: Identity): 
   if (answer.kind === 'found' && answer.list !== undefined) {
     return yield* meetListed(seams, identity, answer.list, times, true);
   }
-  // Skip the check if this member has no peer address, since no cluster could have added it.
+  // Check whether an existing cluster has already added this member. That is only possible if the member has a peer address.
   if (answer.kind === 'nothing' && peerAddress !== '') yield* refuseIfKnown();
   return found(options, seams, identity);
 }

@@ -27,7 +27,7 @@ export interface FoundingTimes {
   readonly joinLastCallMs: number;
   /** How long to wait for any answer from the cluster being joined. */
   readonly joinTimeoutMs: number;
-  /** How long until a member list from `join` counts as stale: some of its members may have restarted elsewhere with new folders. */
+  /** How long to trust a member list from `join`. The list can go stale, because members may restart elsewhere with new data folders. */
   readonly listTimeoutMs: number;
   /** Initial backoff between rounds of queries. Grows up to `pauseMaxMs`. */
   readonly pauseMs: number;

@@ -18,7 +18,7 @@ export const FORWARD_ANSWER_BYTES_MAX: number = 56 * MiB;
 export const WAITING_READS_MAX: number = 100_000;
 /** Log kept in memory for followers that lag a little. Followers that lag more get a snapshot. */
 export const LOG_MEMORY_BYTES: number = 16 * MiB;
-/** Upper limit of the in-memory log while it is extended for a follower that is catching up. */
+/** Maximum size to which the in-memory log may grow while a follower is catching up. */
 export const LOG_MEMORY_BYTES_MAX: number = 128 * MiB;
 /** Granularity at which the size of the in-memory log is tracked. */
 export const LOG_MEMORY_STEP_BYTES: number = 1 * MiB;
@@ -26,7 +26,7 @@ export const LOG_MEMORY_STEP_BYTES: number = 1 * MiB;
 export const SNAPSHOT_WINDOW_CHUNKS: number = 8;
 /** Bytes of a snapshot serialised per turn. */
 export const SNAPSHOT_SLICE_BYTES: number = 256 * KiB;
-/** Maximum snapshot bytes serialised per tick. This takes about a fifth of a member's time, so requests are hardly delayed. */
+/** Maximum snapshot bytes serialised per tick. Limits serialising to about a fifth of a member's time, so that requests barely wait. */
 export const SNAPSHOT_BYTES_PER_TICK_MAX: number = 256 * KiB;
 /** Log size below which no snapshot is taken (snapshot-taker.ts). */
 export const SNAPSHOT_LOG_BYTES_MIN: number = 32 * MiB;

@@ -15,10 +15,10 @@ const SPAN_MAX: number = 2 ** 26;
 
 export class NumberWindow<Value> {
   #slots: (Value | undefined)[] = emptySlots(SLOTS_MIN);
-  /** The smallest range [from, to) that contains all keys. Both bounds are 0 while the map is empty. */
+  /** The lowest key (#from) and one more than the highest key (#to). Both are 0 while the map is empty. */
   #from = 0;
   #to = 0;
-  /** The slot of `from`. */
+  /** Index of the slot that holds the lowest key. */
   #head = 0;
   #size = 0;
 

@@ -36,8 +36,8 @@ export interface ReplicaOptions extends HistoryOptions, QuotaOptions {
   /** URLs for clients; default: the URL of `clientAddress`. */
   readonly clientUrls?: readonly string[] | undefined;
   /**
-   * The data folder's instance id, set only if the member id was preassigned (static cluster or `member add`). The member then keeps the
-   * peer URLs in the directory instead of publishing its own. The member id is bound to the first folder that publishes an instance id.
+   * The data folder's instance id, set only if the member id was preassigned (static cluster or `member add`). Publishing it binds the
+   * member id to this folder, unless another folder was first. Such a member never replaces its recorded peer URLs with its own address.
    */
   readonly folderOfGivenId?: string | undefined;
   /** Default LEARNERS_MAX. */

@@ -81,7 +81,7 @@ interface DirectoryRecord {
   readonly severed?: true;
 }
 
-/** Context that marks a configuration change as a removal by `--force-new-cluster` (sole-member.ts). Ordinary removals have no context. */
+/** The `context` of configuration changes made by `--force-new-cluster` (sole-member.ts). Ordinary removals have no `context`. */
 export const SEVERED_CONTEXT: Uint8Array = encodeMembers([]);
 
 /** First byte of a log entry that contains a Publication. Store commands start with a version byte instead. */

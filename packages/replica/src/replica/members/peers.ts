@@ -17,7 +17,7 @@ export class Peers {
   /** Each member's address in the directory as of the last update, kept to detect address changes. */
   readonly #listed = new Map<MemberId, string>();
   readonly #unreachable = new Set<MemberId>();
-  /** When each connected member connected, and when it last sent something. */
+  /** For each connected peer, the ticks at which it connected and at which it last sent a message. */
   readonly #contacts = new Map<MemberId, { readonly sinceTick: number; heardTick: number }>();
   #nowTick = 0;
   /** The highest version that each member supports, from its latest handshake. */
@@ -56,8 +56,8 @@ export class Peers {
   }
 
   /**
-   * Records a peer's address as reported by a third member, and returns true if it is new. The address is used only for an unreachable or
-   * unknown peer, until that peer's own handshake.
+   * Records a peer's address as reported by another member, unless that peer is connected. Returns true if the address has changed. The
+   * peer's own handshake later overrides this address.
    */
   located({ id, address }: PeerAddress): boolean {
     const present = this.#connected.find((peer) => peer.id === id);

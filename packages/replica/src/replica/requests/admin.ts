@@ -25,7 +25,7 @@ export type AdminOperation =
   | { readonly kind: 'publish'; readonly publication: Publication }
   /** Asks the leader to keep the revisions that watches at `member` need. */
   | ({ readonly kind: 'hold'; readonly member: MemberId } & NeededRevisions)
-  /** Asks for the log positions of commands that the sender forwarded in `term`, by their request ids. */
+  /** Asks the leader for the log positions of commands forwarded in `term`. The commands are identified by request id. */
   | { readonly kind: 'places'; readonly term: number; readonly requestIds: readonly number[] };
 
 /** The response to a membership request. `memberId` identifies the affected member. */

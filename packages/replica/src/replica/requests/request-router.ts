@@ -58,7 +58,7 @@ import { NEVER, PENDING, TakenRequests } from './taken-requests.js';
 
 const notLeader: Failure = failure(REPLY_REASONS.notLeader, 'rejected', 'this member is no longer the leader');
 const NO_BYTES = new Uint8Array(0);
-/** Election timeouts after which to ask the leader about an unanswered forwarded command, even if the connection is intact. */
+/** Number of election timeouts to wait for a forwarded command's reply before querying the leader, even on a healthy connection. */
 const LOST_ELECTIONS = 4;
 /** Sanity limit on how far a reported index may be ahead of the applied index. No in-memory log is this long; see NumberWindow. */
 const ENTRIES_AHEAD_MAX: number = 2 ** 25;
@@ -199,7 +199,7 @@ export class RequestRouter {
     return core.progress.get(member)?.state === 'replicate' && core.pendingConfigIndex <= core.log.applied;
   }
 
-  /** Returns the listener shared by a member's commands in this term. Sharing avoids thousands of allocations. */
+  /** Returns one listener for all the commands that a member forwards in this term, to avoid allocating a listener per command. */
   #follower(member: MemberId, term: number): Proposed {
     const known = this.#followers.get(member);
     if (known?.term === term) return known;
@@ -407,7 +407,8 @@ export class RequestRouter {
     const body = isCommand
       ? forwardBody('followed', request.data)
       : forwardBody('admin', encodeJson(request.operation));
-    // Set a reply timeout for small commands only. Large ones use another connection, so a status query could overtake them.
+    // Only small commands get a reply timeout, which triggers a status query. A large command travels on another connection, so the query
+    // could reach the leader first.
     const isAskedAfter = isCommand && body.length < FORWARD_BULK_BYTES;
     const lostTick = isAskedAfter ? this.#owner.nowTick() + LOST_ELECTIONS * electionTicks : Number.POSITIVE_INFINITY;
     const requestId = requests.forward(request, leader, raft.term, lostTick);

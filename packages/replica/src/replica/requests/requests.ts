@@ -238,7 +238,7 @@ export class Requests {
     for (const proposed of this.#takeDisplaced((at) => at <= index)) this.#failProposed(proposed, outcomeUnknown);
   }
 
-  /** Calls `answer` once `index` is applied locally, or at the deadline at the latest, since the outcome is already known. */
+  /** Calls `answer` once `index` is applied locally. At the deadline, calls `answer` anyway, because the outcome is already known. */
   delay(index: number, deadlineTick: number, answer: () => void): void {
     this.#delayed.push({ index, deadlineTick, answer });
   }

@@ -20,7 +20,9 @@ import { SnapshotTaker } from './snapshot-taker.js';
 const GIVE_UP_ELECTIONS = 20;
 /** Upper bound of the random initial transfer id. Leaves room to count upwards without reaching 2^53. */
 const TRANSFER_ID_BOUND = 2 ** 52;
-/** Keeps voters from taking snapshots at the same time: each successive voter adds 1/SNAPSHOT_STAGGER to the log size threshold. */
+/**
+ * Each voter's snapshot threshold is 1/SNAPSHOT_STAGGER higher than the previous voter's, so that they take snapshots at different times.
+ */
 const SNAPSHOT_STAGGER = 8;
 
 export interface SnapshotsOwner {
@@ -234,8 +236,8 @@ export class Snapshots {
   #maybeTake(): void {
     const { store } = this.#owner.state();
     if (this.#taker.active || this.#receiver.active || this.#owner.state().appliedIndex <= this.index) return;
-    // Use the state's serialised size as the threshold. Its size in memory can be three times larger, and that much log replays too slowly.
-    // Cap the threshold at the last snapshot's size, so that a growing state cannot postpone snapshots forever.
+    // Take a snapshot once the log outgrows the serialised state. (The in-memory size can be three times larger, which would slow
+    // restarts.) Cap the threshold at the last snapshot's size, so that a growing state cannot postpone snapshots forever.
     const bytes = Math.min(store.streamBytes, this.#newest?.bytes ?? 0);
     const dueBytes = Math.max(this.#options.snapshotLogBytesMin, bytes) * this.#patience();
     if (this.#owner.wal.bytesAfter(this.index) < dueBytes) return;

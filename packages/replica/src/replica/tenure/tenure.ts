@@ -11,9 +11,9 @@
 import { type Clock, DiskError, type EventLoop, type Timer } from '../../seams/index.js';
 
 export interface Tenure {
-  /** True if another process may have taken over the folder, because the claim has not been renewed for half of `stillMs`. */
+  /** True if the lock file has not been renewed for half of `stillMs`, so another process may have taken over the folder. */
   readonly isDoubtful: boolean;
-  /** Renews the claim. Reports an error if the folder is lost or its state cannot be read. */
+  /** Renews the lock file. Reports an error if another process has taken over the folder, or if ownership cannot be checked. */
   confirm(done: (error: DiskError | undefined) => void): void;
 }
 
@@ -22,9 +22,9 @@ export interface TenureOptions {
   readonly loop: Pick<EventLoop, 'timer'>;
   /** Milliseconds without a renewal after which another process may take over the folder. */
   readonly stillMs: number;
-  /** Updates the claim to show that this process is alive. Fails with `not-found` if another process has revoked the claim. */
+  /** Touches the lock file to show that this process is alive. Fails with `not-found` if another process has revoked the lock. */
   readonly renew: (done: (error: DiskError | undefined) => void) => void;
-  /** Called once when the folder is lost. */
+  /** Called once if another process takes over the data folder. */
   readonly lost: (error: DiskError) => void;
 }
 
@@ -38,7 +38,7 @@ export class HeldFolder implements Tenure {
   #loss: DiskError | undefined;
   #isReleased = false;
 
-  /** `renewedMs` is the clock time at which the claim was created. */
+  /** `renewedMs` is the clock time at which the lock file was created. */
   constructor(options: TenureOptions, renewedMs: number = options.clock.nowMs()) {
     this.#options = options;
     this.#renewedMs = renewedMs;

@@ -6,11 +6,11 @@
  * read shows a last-moment renewal, the claim is restored.
  */
 
-/** Other processes' claims to a folder. Each claim has a `sign`: a fingerprint that changes with every renewal. */
+/** The lock files (claims) that other processes have created in a data folder. */
 export interface ForeignClaims {
-  /** The claim's current fingerprint; undefined if the claim is gone. */
+  /** Returns a value that changes whenever the lock file is renewed, or undefined if the file is gone. */
   signOf(claim: string): string | undefined;
-  /** Revokes the claim, so that its owner can no longer renew it. Returns its last fingerprint. */
+  /** Revokes a lock file, so that its owner can no longer renew it. Returns the file's final signOf() value. */
   take(claim: string): string | undefined;
   giveBack(claim: string): void;
 }
@@ -27,7 +27,9 @@ export class Vigil {
     this.#untilMs = nowMs + stillMs;
   }
 
-  /** Polls the claims. Returns `alive` if one was renewed, `over` once all are revoked, or undefined if the caller should poll again. */
+  /**
+   * Polls the lock files. Returns `alive` if any was renewed, `over` once all are revoked, or undefined if the caller should poll again.
+   */
   look(nowMs: number): { readonly alive: string } | 'over' | undefined {
     for (const [name, sign] of this.#signs) {
       const present = this.#claims.signOf(name);

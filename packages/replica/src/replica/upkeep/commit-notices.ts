@@ -14,7 +14,7 @@
  */
 import type { AppendMessage, MemberId } from '@quorate/raft';
 
-/** A member's pending commit notice. The object is reused, because changing the Map on every write burdens the GC (see NumberWindow). */
+/** A member's pending commit notice. The object is reused, because updating the Map on every write adds GC load (see NumberWindow). */
 interface Notice {
   message: AppendMessage | undefined;
   isOld: boolean;

@@ -10,7 +10,7 @@
 import type { ConfigState, MemberId } from '@quorate/raft';
 import type { RandomStream } from '../../seams/index.js';
 
-/** Combined length of all voters' campaign slots, as a fraction of the election timeout. */
+/** Fraction of the election timeout over which the voters' election start times are spread. */
 const SPREAD = 1 / 3;
 
 /** Minimum number of distinct random delays. With fewer, split votes would keep recurring. */

@@ -104,7 +104,7 @@ export class HistoryKeeper {
       this.#forcedAtBytes = 0;
       return undefined;
     }
-    // Wait for the sweep to free memory: another compaction now would remove too much.
+    // After a forced compaction, memory is freed only gradually. Compacting again before the history has grown would remove too much.
     this.#forcedAtBytes = Math.min(this.#forcedAtBytes, view.historyBytes);
     if (view.historyBytes < this.#forcedAtBytes + historyBytesMax / WEIGHT_SAMPLES) return undefined;
     const share = 1 - historyBytesMax / 2 / view.historyBytes;

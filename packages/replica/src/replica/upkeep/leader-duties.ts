@@ -104,7 +104,8 @@ export class LeaderDuties {
         this.#succeed(request, operation.member);
         break;
       case 'places':
-        // Return an empty result. The router answers peers' status queries, and the leader has no forwarded requests of its own.
+        // This query asks about forwarded requests, and the leader forwards none, so the result is empty. The router answers peers'
+        // queries.
         this.#succeed(request, this.#options.memberId);
         break;
     }

@@ -6,7 +6,7 @@ import type { Entry } from '@quorate/raft';
 import { LOG_MEMORY_BYTES, LOG_MEMORY_BYTES_MAX, LOG_MEMORY_STEP_BYTES } from '../common/limits.js';
 
 export class LogWindow {
-  /** The last index of each full block of the log, oldest first. A block covers `#stepBytesMax` bytes. */
+  /** The log is tracked in blocks of `#stepBytesMax` bytes. This array holds the last log index of each full block, oldest first. */
   readonly #steps: number[] = [];
   #stepBytes = 0;
   readonly #stepBytesMax: number;

@@ -29,7 +29,10 @@ export class Quota {
   readonly #options: QuotaOptions;
   #bytesMax = 0;
   #heapBytesMax = 0;
-  /** Members whose alarms may be cleared automatically: the alarm predates this term, or was active while the store was nearly full. */
+  /**
+   * Members whose no-space alarms may be cleared automatically. An alarm qualifies if it predates this term, or if the store has been
+   * nearly full since the alarm was raised.
+   */
   #mine = new Set<number>();
   /** Size in bytes of the write that triggered the no-space alarm; 0 if this leader has not raised the alarm. */
   #lackedBytes = 0;

@@ -55,7 +55,10 @@ export class SpareHeartbeats {
     });
   }
 
-  /** Returns true if the heartbeat was postponed until sendOld(), or false if the caller must send it now. `isQuiet`: the load is light. */
+  /**
+   * Returns true if the heartbeat was postponed until sendOld(), or false if the caller must send it now. `isQuiet` is true under light
+   * load.
+   */
   postpone(message: HeartbeatMessage, tick: number, isQuiet: boolean): boolean {
     const { to, commit, readContext } = message;
     const follower = this.#followers.get(to);

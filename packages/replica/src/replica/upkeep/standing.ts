@@ -68,7 +68,10 @@ export function impostorOf({ memberId, folderOfGivenId }: Self, directory: Direc
   return failure('data-folder', 'rejected', reason);
 }
 
-/** True if `id` is unknown and this member is the only voter. With other voters, a newer leader could have added `id`. */
+/**
+ * True if `id` is unknown and this member is the only voter. If there were other voters, one of them could have become leader and added
+ * `id`.
+ */
 export function isStranger(
   id: MemberId,
   self: MemberId,
