@@ -54,14 +54,14 @@ export class Core {
   promisedUntil: number = Number.NEGATIVE_INFINITY;
   /** Votes received in the current campaign. */
   readonly votes: Map<MemberId, boolean> = new Map();
-  /** True if the leader has requested a campaign, and the campaign is deferred until committed configuration entries are applied. */
+  /** True if the leader has told this member to campaign, but the member must first apply its committed configuration entries. */
   campaignOrdered = false;
 
   /** Replication progress of each member, including the leader itself unless it was removed. Empty unless this member leads. */
   readonly progress: Map<MemberId, Progress> = new Map();
   /** Leader only: the ids in `progress` except the leader's own, sorted so that messages are always sent in the same order. */
   peers: MemberId[] = [];
-  /** Leader only: members that must be sent an append, even an empty one, after a heartbeat response or a rejection. */
+  /** Leader only: members that must be sent an append, even an empty one, for example to probe their log after a heartbeat response. */
   readonly appendOwed: Set<MemberId> = new Set();
   /** Leader: true if there may be new appends to send. The next Ready batches them per member. */
   appendsDue = false;
@@ -73,7 +73,7 @@ export class Core {
 
   transferee: MemberId = NO_MEMBER;
   transferElapsed = 0;
-  /** True if a TimeoutNow was sent in this term. The leader's lease is then void, because voters may elect the recipient at any time. */
+  /** True if this leader has sent a TimeoutNow in this term. That voids its lease, because voters may elect the recipient at any time. */
   leaseBroken = false;
   /** For each member, the first heartbeat round in which this leader announced that its own removal is committed. */
   readonly farewellRounds: Map<MemberId, number> = new Map();
@@ -85,7 +85,7 @@ export class Core {
   /** Messages that may be sent only after the state that they acknowledge is durable. */
   messagesAfterPersist: Message[] = [];
   readStates: ReadState[] = [];
-  /** A snapshot that has replaced the log but has not yet been reported in a Ready. */
+  /** A snapshot that has replaced the log. It is kept here until the next Ready reports it. */
   unreportedSnapshot: SnapshotMetadata | undefined;
 
   lastReadyId = 0;

@@ -45,7 +45,8 @@ export function handleAppend(core: Core, message: AppendMessage): void {
     accept(core, from, lastNewIndex);
     return;
   }
-  // The hint skips local entries with a term above previousTerm: they cannot match the leader's log up to previousIndex.
+  // Hint at where the logs may match. Skip local entries with a term above previousTerm, because they cannot be in the leader's log up to
+  // previousIndex.
   const hint = log.lastPositionAtOrBelowTerm(Math.min(previousIndex, log.lastIndex), previousTerm);
   core.sendAfterPersist({
     type: 'append-response',
@@ -83,7 +84,8 @@ export function handleHeartbeat(core: Core, message: HeartbeatMessage): void {
     readContext: message.readContext,
   } as const;
   const { hardStatePersisted, options } = core;
-  // A removed leader treats this response as proof that the follower knows of the removal. Persist the commit index first (transfer.ts).
+  // A removed leader treats this response as proof that the follower durably knows of the removal, so the commit index must be persisted
+  // first (transfer.ts).
   const confirmsConfig = core.configCommit > hardStatePersisted.commit;
   // This response renews the leader's lease. Persist the term first, because a member that restarts without a stored term ignores leases
   // (see inLease).
@@ -132,14 +134,14 @@ export function handleResignation(core: Core): void {
   if (core.options.priority > 0) handleTimeoutNow(core);
 }
 
-/** Starts a campaign that the leader requested and that was deferred until configuration entries were applied. */
+/** Resumes a leader-requested campaign that had to wait for configuration entries to be applied. */
 export function resumeOrderedCampaign(core: Core): void {
   if (!core.campaignOrdered || core.role !== 'follower' || core.hasUnappliedConfig) return;
   core.campaignOrdered = false;
   campaign(core, 'transfer');
 }
 
-/** Acknowledges all entries up to `index` once they are durable. Consecutive acknowledgements in one turn are coalesced into the last. */
+/** Acknowledges all entries up to `index` once they are durable. Consecutive acknowledgements in one turn are merged into one message. */
 function accept(core: Core, to: MemberId, index: number): void {
   const response: AppendResponseMessage = {
     type: 'append-response',

@@ -1,4 +1,4 @@
-/** Leader-side handling of follower responses, the owner's reports about followers, and ticks. */
+/** How a leader handles ticks, responses from followers, and reports of unreachable followers or finished snapshot transfers. */
 import type { Core } from './core.js';
 import { becomeFollower } from './election.js';
 import { leaveJointIfDue } from './membership.js';
@@ -9,7 +9,7 @@ import { advanceCommit } from './replication.js';
 import { abortTransfer, acknowledgeFarewell, continueTransfer, longestVoter, retire } from './transfer.js';
 import { type AppendResponseMessage, type HeartbeatResponseMessage, type MemberId, NO_MEMBER } from './types.js';
 
-/** Ignores answers from members that are not in the configuration. */
+/** Handles a follower's response to an append. Ignores responses from members outside the configuration. */
 export function handleAppendResponse(core: Core, message: AppendResponseMessage): void {
   const progress = core.progress.get(message.from);
   if (progress === undefined || message.from === core.id) return;
@@ -140,8 +140,8 @@ function quorumIsActive(core: Core): boolean {
 }
 
 /**
- * Steps down and asks the voter with the longest log to campaign. Followers that still receive this leader's messages would otherwise wait
- * another election timeout. TimeoutNow is not used, because it would force even a member with priority 0 to campaign.
+ * Steps down and asks the voter with the longest log to campaign, which saves the followers from waiting for an election timeout. The
+ * request is not a TimeoutNow, because that would force even a member with priority 0 to campaign.
  */
 function resign(core: Core): void {
   const successor = longestVoter(core, () => true);

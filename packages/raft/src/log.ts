@@ -51,7 +51,7 @@ export class RaftLog {
   handedToApply: number;
   /** Highest index given to the owner to write. */
   handedToWrite: number;
-  /** Highest durable index. It may be below compactedIndex while the record of a snapshot is being written. */
+  /** Highest durable index. It may be below compactedIndex while the log record for an installed snapshot is still being written. */
   persistedIndex: number;
   /** Entries in (compactedIndex, applied]. */
   #packed: PackedEntries;
@@ -83,8 +83,8 @@ export class RaftLog {
     this.#entries = entries.slice(applied - compacted.index);
     this.applied = applied;
     this.handedToApply = applied;
-    // Correct the stored commit index. It can be too high, because it is persisted without waiting for the entries. It can also be lower
-    // than the index that the entries imply (see #provenCommit).
+    // Correct the stored commit index. It can be too high, because it may reach the disk before the entries do. It can also be too low:
+    // the log itself may prove that more is committed (see #provenCommit).
     this.commit = Math.max(applied, Math.min(commit, this.lastIndex));
     this.commit = Math.max(this.commit, this.#provenCommit());
     this.handedToWrite = this.lastIndex;
@@ -226,7 +226,7 @@ export class RaftLog {
     return true;
   }
 
-  /** True if there are committed entries to apply and the owner has applied the previous ones [B58]. */
+  /** True if there are new committed entries and the owner has finished applying the previous batch [B58]. */
   get hasEntriesToApply(): boolean {
     return this.handedToApply < this.commit && this.applied === this.handedToApply;
   }

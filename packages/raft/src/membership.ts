@@ -105,7 +105,7 @@ function reconfigureLeader(core: Core): void {
       known.learner = isLearner(config, id);
       continue;
     }
-    // Probe a new member at the end of the log. Its rejection tells the leader where the member's log ends.
+    // Start by probing a new member at the leader's last index. If the member rejects the probe, the leader learns where its log ends.
     progress.set(
       id,
       new Progress({

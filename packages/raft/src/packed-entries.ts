@@ -48,7 +48,7 @@ export class PackedEntries {
   #droppedIndex: number;
   #lastIndex: number;
 
-  /** Starts empty; the first entry must follow `index`. */
+  /** Creates an empty queue whose first entry will be `index` + 1. */
   constructor(index: number) {
     this.#chunksFrom = index + 1;
     this.#droppedIndex = index;

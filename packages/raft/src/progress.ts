@@ -35,7 +35,7 @@ export interface ProgressOptions {
   /** Highest index that the member is known to have; 0 if unknown. */
   readonly match: number;
   readonly learner: boolean;
-  /** The present tick; default 0. */
+  /** The current tick; default 0. */
   readonly nowTick?: number;
   readonly inflightMessagesMax: number;
   readonly inflightBytesMax: number;
@@ -57,12 +57,13 @@ export class Progress {
   /** In `snapshot`, the last index of the snapshot in flight; else 0. Invariant: pendingSnapshot < next. */
   pendingSnapshot = 0;
   /**
-   * True if a message came from the member since the last election timeout began. Also true for new members, which have had no time to answer.
+   * True if the member has sent a message recently; the leader clears this flag every electionTicks. Starts as true, because a new member
+   * has had no time to answer.
    */
   recentlyActive = true;
   /** Tick of the member's last message. Initially the tick at which this Progress was created. */
   heardTick: number;
-  /** The value that `recentlyActive` had just before the leader last checked its quorum. */
+  /** The value that `recentlyActive` had just before the leader last cleared it. */
   activeBefore = false;
   /**
    * True while sending is paused: in `probe` after a probe, in `replicate` when the window is full. Any response, even to a heartbeat, ends
@@ -79,8 +80,8 @@ export class Progress {
   #commitSent = 0;
 
   /**
-   * True if a message came from the member within the last two election timeouts. Unlike `recentlyActive`, this stays true right after
-   * an election timeout has begun.
+   * True if the member has sent a message within the last two election timeouts. Unlike `recentlyActive`, this does not briefly turn false
+   * every electionTicks.
    */
   get isActive(): boolean {
     return this.recentlyActive || this.activeBefore;
@@ -186,7 +187,7 @@ export class Progress {
     return this.state === 'snapshot' || this.probeSent;
   }
 
-  /** Notes the commit index of a message that was sent. */
+  /** Records the commit index that was just sent to the member. */
   sentCommit(commit: number): void {
     this.#commitSent = commit;
   }

@@ -41,8 +41,8 @@ export function committedIndex(config: QuorumConfig, matchOf: (id: MemberId) => 
 }
 
 /**
- * Counts votes for elections, reads and check-quorum; `voteOf` returns undefined for a missing vote. Both halves must win, and an empty half
- * always does.
+ * Counts votes for elections, reads and check-quorum; `voteOf` returns undefined for a missing vote. Winning takes a majority in both
+ * halves of a joint configuration, and an empty half counts as won.
  */
 export function voteResult(config: QuorumConfig, voteOf: (id: MemberId) => boolean | undefined): VoteResult {
   const incoming = majorityVote(config.voters, voteOf);
@@ -57,7 +57,7 @@ const SCRATCH_VOTERS_MAX = 7;
 
 const scratch = new Float64Array(SCRATCH_VOTERS_MAX);
 
-/** The highest index that a majority of `voters` has stored; Infinity for an empty half. */
+/** The highest index that a majority of `voters` has stored; Infinity if there are no voters. */
 function majorityIndex(voters: readonly MemberId[], matchOf: (id: MemberId) => number): number {
   const count = voters.length;
   if (count === 0) return Number.POSITIVE_INFINITY;

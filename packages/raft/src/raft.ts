@@ -110,7 +110,7 @@ export class Raft {
     return { accepted: true, index, term };
   }
 
-  /** Appends a configuration change at the leader. It takes effect when it is given to applyConfigChange(). */
+  /** Appends a configuration change at the leader. The change takes effect when its committed entry is passed to applyConfigChange(). */
   proposeConfigChange(change: ConfigChange): ProposeResult {
     const refusal = this.#proposeRefusal(0) ?? configChangeRefusal(this.core, change);
     if (refusal !== undefined) return { accepted: false, reason: refusal };
@@ -145,7 +145,9 @@ export class Raft {
     return true;
   }
 
-  /** Hands leadership to the best other voter. False if this member does not lead, or no other voter is active. */
+  /**
+   * Hands leadership to the active voter with the longest log. Returns false if this member is not the leader or no other voter is active.
+   */
   yieldLeadership(): boolean {
     return this.core.role === 'leader' && startTransfer(this.core, NO_MEMBER);
   }
@@ -163,8 +165,8 @@ export class Raft {
   }
 
   /**
-   * Number of upcoming ticks that only advance counters; 0 if there is no leader. The owner may defer these tick() calls, but must make
-   * them before any other input.
+   * Number of upcoming ticks in which no timeout fires; 0 if there is no leader. The owner may defer these tick() calls, but must catch up
+   * before passing any other input.
    */
   get idleTicks(): number {
     const { core } = this;
@@ -221,8 +223,8 @@ export class Raft {
   }
 
   /**
-   * Drops in-memory entries up to `index`. Entries are kept if they are not yet applied, not yet durable, or needed by a member to catch up
-   * after a snapshot in flight.
+   * Drops in-memory entries up to `index`, except those not yet applied or not yet durable. Also keeps the entries that a follower will
+   * need after the snapshot that it is receiving.
    */
   compact(index: number): void {
     const { core } = this;
@@ -318,7 +320,7 @@ export class Raft {
     const { core } = this;
     if (core.role !== 'leader') return 'not-leader';
     if (core.transferee !== NO_MEMBER || core.removalInLog || core.isRetiring) return 'transferring';
-    // With nothing uncommitted, accept any size. Otherwise a proposal larger than the limit could never succeed.
+    // Accept a proposal of any size if all entries are committed. Otherwise a proposal larger than the limit could never succeed.
     const full = core.uncommittedBytes > 0 && core.uncommittedBytes + bytes > core.options.uncommittedBytesMax;
     return full && bytes > 0 ? 'full' : undefined;
   }

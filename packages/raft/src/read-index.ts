@@ -74,7 +74,7 @@ export function heartbeat(core: Core): void {
   broadcastHeartbeat(core, asks || reads.confirmed < round ? round : 0);
 }
 
-/** Records a member's acknowledgement of a round. It proves that the member had not yet voted for another leader. */
+/** Records that a member has answered a heartbeat round. The answer proves that the member had not yet voted for another leader. */
 export function acknowledgeRound(core: Core, from: MemberId, round: number): void {
   const { reads } = core;
   if (round === 0 || round <= (reads.acknowledged.get(from) ?? 0)) return;

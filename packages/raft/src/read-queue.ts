@@ -10,7 +10,7 @@ export interface WaitingRead {
   readonly context: number;
 }
 
-/** Reads that one round of heartbeats confirms. */
+/** A heartbeat round and the reads that are waiting for it. */
 export interface ReadRound {
   readonly round: number;
   readonly index: number;

@@ -21,7 +21,7 @@ function hardStateNews(core: Core): HardState | undefined {
     : { term, vote, commit };
 }
 
-/** Committed entries wait for the next Ready if this one contains a snapshot, which replaces the state machine first. */
+/** True if this Ready can carry committed entries. A Ready with a snapshot cannot, because the snapshot must be installed first. */
 function hasEntriesToApply(core: Core): boolean {
   return core.unreportedSnapshot === undefined && core.log.hasEntriesToApply;
 }

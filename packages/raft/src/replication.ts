@@ -43,7 +43,7 @@ export function raiseCommit(core: Core, index: number): void {
   }
 }
 
-/** True if makeAppends() would send something to this member. hasReady() depends on an exact answer. */
+/** True if makeAppends() would send something to this member. The result must be exact, because hasReady() relies on it. */
 function appendWanted(core: Core, id: MemberId, progress: Progress): boolean {
   if (progress.isPaused()) return false;
   const { log } = core;

@@ -22,7 +22,7 @@ import type { Progress } from './progress.js';
 import { voteResult } from './quorum.js';
 import { type MemberId, NO_MEMBER } from './types.js';
 
-/** Returns the voter with the longest log that satisfies `mayLead`, excluding this member, or NO_MEMBER. Ties go to the lowest id. */
+/** Among the other voters that satisfy `mayLead`, returns the one with the longest log, or NO_MEMBER. Ties go to the lowest id. */
 export function longestVoter(core: Core, mayLead: (progress: Progress) => boolean): MemberId {
   let best = NO_MEMBER;
   let bestMatch = -1;
@@ -75,7 +75,7 @@ export function acknowledgeFarewell(core: Core, from: MemberId, round: number): 
   retire(core);
 }
 
-/** Hands over and steps down once a quorum knows of the removal and a voter has the whole log. */
+/** Makes a removed leader hand over leadership and step down, once a quorum knows of the removal and some voter has the whole log. */
 export function retire(core: Core): void {
   if (!core.isRetiring) return;
   const result = voteResult(core.config, (id) => (core.farewellKnown.has(id) ? true : undefined));

@@ -27,7 +27,7 @@ export interface HardState {
   readonly term: number;
   /** The candidate that this member voted for in `term`, or NO_MEMBER if it has not voted. */
   readonly vote: MemberId;
-  /** Highest index known to be committed. Losing it is safe, but slows a restart. */
+  /** Highest index known to be committed. Losing this value in a crash is safe, but slows the restart. */
   readonly commit: number;
 }
 
@@ -76,7 +76,7 @@ export interface ConfigChange {
   readonly context: Uint8Array;
 }
 
-/** Position of a state machine: everything up to `index` is applied, and `config` is in force. */
+/** Describes a snapshot: the last log entry that it includes, and the configuration at that entry. */
 export interface SnapshotMetadata {
   readonly index: number;
   readonly term: number;
@@ -112,8 +112,8 @@ export interface AppendResponseMessage extends MessageBase {
 }
 
 /**
- * Leader to follower, at each heartbeat interval. `commit` is at most the follower's match index. `readContext` is the round of reads that the
- * answer confirms; 0 for none.
+ * A leader's periodic heartbeat. `commit` is at most the follower's match index. `readContext` is the number of the read round that the
+ * response will confirm, or 0 if there is none.
  */
 export interface HeartbeatMessage extends MessageBase {
   readonly type: 'heartbeat';
@@ -271,7 +271,7 @@ export interface RaftStatus {
 /** A member's state at startup, recovered from its log and snapshot. All fields are zero or empty for a new member. */
 export interface InitialState {
   readonly hardState: HardState;
-  /** Position of the state machine. */
+  /** The last entry applied to the state machine, and the configuration at that entry. */
   readonly applied: SnapshotMetadata;
   /** Log position just before the first element of `entries`. Its index is at most applied.index. */
   readonly compacted: { readonly index: number; readonly term: number };

@@ -31,7 +31,7 @@ const TEST_SECONDS_MAX = 120;
 /** Seconds after which a run is considered hung. */
 const RUN_SECONDS_MAX = 60;
 
-/** Matches the errors thrown by an outdated mutant, which refers to an identifier that no longer exists. */
+/** Matches the error that an outdated mutant throws when it refers to an identifier that no longer exists. */
 const BROKEN = /^(?:(?:ReferenceError|TypeError): )?\S+ is not (?:defined|a function)$/;
 const LOOK_MS = 250;
 
@@ -49,7 +49,7 @@ class WorkingClock {
   }
 }
 
-/** Runs the simulator in `folder` until a rule is broken or a limit reached. */
+/** Runs the simulator in `folder` until it finds a violation or reaches the run or time limit. */
 export async function simulate(folder: string, { firstSeed, runsMax, secondsMax }: Limits): Promise<Hunt> {
   const bin = path.join(folder, 'packages/simulator/dist/src/bin.js');
   const args = [bin, '--seed', `${firstSeed}`, '--runs', `${runsMax}`, '--json', '--no-shrink', '--lines', '0'];

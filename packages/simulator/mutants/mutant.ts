@@ -16,7 +16,7 @@ type BugId = `B${number}`;
 export interface Mutant {
   /** Id in docs/known-bugs.md; `own` for a bug that Quorate had or could have. */
   readonly bug: BugId | 'own';
-  /** Short and unique. */
+  /** A short, unique name for the mutant. */
   readonly name: string;
   readonly planted: string;
   /** `safety`: answers are wrong or data is lost. `liveness`: the cluster makes no progress. `crash`: a member stops with an error. */
@@ -24,7 +24,7 @@ export interface Mutant {
   readonly edits: readonly Edit[];
   /** Path of a compiled test file that detects the mutant. */
   readonly test?: string;
-  /** Why the simulator cannot detect the mutant. Then only the test runs. */
+  /** The reason why the simulator cannot detect the mutant. If set, only the mutant's `test` is run. */
   readonly outOfReach?: string;
 }
 

@@ -33,7 +33,7 @@ test('a repeated request that gets another ticket is found by the check of the e
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const text = (data: Uint8Array): string => new TextDecoder().decode(data);
 
-/** Counts the commands that it has carried out. */
+/** A state machine that counts the commands it has executed. */
 class Counter implements Machine {
   count = 0;
 

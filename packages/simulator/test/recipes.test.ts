@@ -1,4 +1,4 @@
-/** The recipes on simulated clusters. `quorate simulate --recipe all` runs more seeds. */
+/** Tests the recipes on simulated clusters. `quorate simulate --recipe all` runs more seeds. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { RECIPE_NAMES, runCrew, runRecipe } from '../src/recipes/run.js';

@@ -14,7 +14,7 @@ const BIN = fileURLToPath(new URL('../src/bin.js', import.meta.url));
 const SEEDS = 8;
 /** Seeds with short runs. The test repeats them with the timeline enabled. */
 const REPEATED = [2, 5];
-/** Number of runs in the other process. */
+/** Number of seeds that are rerun in a child process, to compare the results. */
 const ELSEWHERE = 2;
 const OUTPUT_BYTES_MAX = 16 * 1024 * 1024;
 

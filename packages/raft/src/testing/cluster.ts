@@ -133,7 +133,7 @@ export class Cluster {
     }
   }
 
-  /** Messages to members that are down or do not exist are lost. */
+  /** Delivers a message. The message is lost if its recipient is down or does not exist. */
   deliver({ message, state }: Envelope): void {
     const receiver = this.members.get(message.to);
     if (receiver === undefined || !receiver.up) {

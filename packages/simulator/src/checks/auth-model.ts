@@ -82,7 +82,7 @@ export class AuthModel {
     this.#marks[index] = { revision: this.#store.revision, authRevision: this.#authRevision, why };
   }
 
-  /** Compares the revisions of a member with those of the model. */
+  /** Checks that a member's store revision and auth revision match the model's at the same log index. */
   position(id: MemberId, { position, store }: StateMachine): void {
     const mark = this.#marks[position.index];
     const isSame =
@@ -94,7 +94,7 @@ export class AuthModel {
     });
   }
 
-  /** Compares the keys of a member that has applied everything. */
+  /** Checks that a member has applied the whole log and holds the same keys as the model. */
   state(name: string, { position, store }: StateMachine): void {
     require(position.index === this.#index, RIGHTS, () => `${name} is not at the end of the log`);
     const everything = rangeOf('\0', '\0');

@@ -237,7 +237,7 @@ export class Claims {
     );
   }
 
-  /** Checks a follower whose log has become shorter: its leader must not rely on the removed entries. */
+  /** Called when a follower's log has shrunk. Checks that the leader does not count the removed entries as replicated. */
   #checkMatched(id: MemberId, raft: Raft): void {
     const leader = this.#seen.get(raft.leader)?.replica.raft;
     if (leader === undefined || leader.role !== 'leader' || leader.term !== raft.term) return;

@@ -65,9 +65,9 @@ interface Watched {
   config: ConfigState;
 }
 
-/** Average number of log entries checked per step. checkState() reads every entry in memory, so long logs are checked less often. */
+/** Budget for checkState(), in log entries per step. That check reads every entry in memory, so it runs less often on long logs. */
 const FULL_CHECK_ENTRIES = 8;
-/** Number of leading bytes of a command included in its fingerprint, along with its length and checksum. */
+/** To detect duplicates, a command is identified by its length, its checksum and this many leading bytes. */
 const FINGERPRINT_BYTES = 40;
 
 export class ClusterRules {
@@ -257,7 +257,10 @@ export class ClusterRules {
     this.onDecided(entry);
   }
 
-  /** Checks that no put or transaction commits twice; their values are unique. Deletes and compactions may legitimately repeat. */
+  /**
+   * Checks that no put or transaction commits twice. These commands carry unique values, whereas identical deletes and compactions may
+   * legitimately repeat.
+   */
   #noteWrite({ index, type, data }: Entry, checksum: number): void {
     if (type === 'config' || !holdsCommand(data)) return;
     const { kind } = decodeCommand(this.#platform, data).operation;

@@ -11,19 +11,19 @@ export interface Operation {
   readonly key: string;
   /** The value that a put or swap writes. Values are unique. */
   readonly value: string | null;
-  /** The value that a swap expects; null: no key. */
+  /** The value that a compare-and-swap expects, or null if the key must not exist. */
   readonly expected: string | null;
   readonly invokedMs: number;
   endedMs: number;
   outcome: OperationOutcome | 'pending';
   /**
-   * The value in a get's answer, or the value before a put, delete or swap. Undefined if the answer does not contain it, which is allowed
-   * for puts, deletes and successful swaps.
+   * The value that a get returned, or the previous value for a put, delete or swap. Undefined if the response omits the value, which puts,
+   * deletes and successful swaps may do.
    */
   found: string | null | undefined;
   /** Whether the key existed. Set for puts and deletes whose response omits the previous value. */
   readonly existed?: boolean | undefined;
-  /** Whether a swap happened. */
+  /** Whether the compare-and-swap succeeded. */
   swapped: boolean;
   /** The store's revision in the answer. */
   revision: number;

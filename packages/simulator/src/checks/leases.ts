@@ -46,7 +46,10 @@ export class LeaseRules {
   readonly #extended = new Map<LeaseId, Extended>();
   /** Leases that have expired. */
   readonly #expired = new Map<LeaseId, Extended>();
-  /** The furthest that any timestamp has fallen behind the fastest clock: the minimum of (timestamp - request time * #rateMax), in ms. */
+  /**
+   * The lowest value of (command timestamp - request time * #rateMax) so far, in ms. If a later command exceeds it, cluster time has run
+   * too fast.
+   */
   #leastLead = Number.POSITIVE_INFINITY;
 
   constructor(options: LeaseRulesOptions) {

@@ -47,7 +47,10 @@ interface Step {
   readonly alike: string | undefined;
 }
 
-/** A search state: the key's value, and the sorted positions of pending steps that have taken effect, split by known or unknown outcome. */
+/**
+ * A search state: the key's value and the pending steps that have taken effect. Steps of known and unknown outcome are in separate sorted
+ * lists.
+ */
 interface Configuration {
   readonly value: number;
   readonly known: readonly number[];
@@ -63,8 +66,8 @@ export function checkKey(history: readonly Operation[]): KeyVerdict {
 interface Moment {
   readonly atMs: number;
   /**
-   * Sort order for events at the same time: 0 begins a step, 1 ends a step, 2 discards a step of unknown outcome. An operation that begins
-   * just as another ends thus counts as concurrent, and no step is discarded while it may still be needed.
+   * Orders simultaneous events: steps begin first (0), then end (1), and steps of unknown outcome are discarded last (2). Operations that
+   * merely touch in time thus count as concurrent, and no step is discarded too early.
    */
   readonly order: 0 | 1 | 2;
   readonly position: number;
@@ -160,7 +163,10 @@ class Search {
     return advanced === known ? configuration : { ...configuration, known: advanced };
   }
 
-  /** Returns the next search states. Each applies one step of known outcome, after any steps of unknown outcome that it depends on. */
+  /**
+   * Returns the next search states. Each applies one pending operation of known outcome, preceded by any unknown-outcome writes needed to
+   * explain its response.
+   */
   #continuations(current: Configuration): readonly Configuration[] {
     const next: Configuration[] = [];
     for (const position of this.#known) {
@@ -300,7 +306,10 @@ function knownStep(operation: Operation, numberOf: (value: string | null) => num
   return { operation, isKnown: true, finds, findsNot, leaves, alike: undefined };
 }
 
-/** Returns a function that computes how long a step of unknown outcome stays relevant: until its last possible reader ends. */
+/**
+ * Returns a function that gives the time when a step of unknown outcome can be discarded. That is when the last operation that may have
+ * observed the step ends.
+ */
 function neededUntil(steps: readonly Step[]): (step: Step) => number {
   let anyMs = Number.NEGATIVE_INFINITY;
   const byValue = new Map<number, number>();
@@ -310,7 +319,7 @@ function neededUntil(steps: readonly Step[]): (step: Step) => number {
     if (finds !== undefined) byValue.set(finds, Math.max(operation.endedMs, untilMs(finds)));
     else if (findsNot !== undefined) anyMs = Math.max(anyMs, operation.endedMs);
   }
-  // Propagate through swaps of unknown outcome: while a swap's new value is needed, its expected value is needed too.
+  // A swap of unknown outcome depends on its expected value, so that value is needed for as long as the swap's new value is.
   const swaps = steps.filter(({ isKnown, finds }) => !isKnown && finds !== undefined);
   for (let isNew = true; isNew; ) {
     isNew = false;

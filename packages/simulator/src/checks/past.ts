@@ -12,7 +12,7 @@ import { require, violated } from './violation.js';
 
 const RULE = 'past read';
 
-/** A key at a revision; `value` is undefined if it did not exist. */
+/** A key's state at one revision. `value` is undefined if the key did not exist. */
 interface View {
   readonly value: string | undefined;
   readonly modRevision: number;
@@ -62,7 +62,7 @@ export class PastReads {
     this.#note(who, key, at, answer.keyValues[0]);
   }
 
-  /** Every value that was read must have been written. */
+  /** Checks that every value read was written by some client. */
   judge(history: readonly Operation[]): void {
     const written = new Set<string>();
     for (const { outcome, value } of history) if (outcome !== 'rejected' && value !== null) written.add(value);

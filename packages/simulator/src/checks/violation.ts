@@ -1,4 +1,4 @@
-/** A broken rule. `rule` is short and stable, because regressions are identified by it. */
+/** Thrown when a check fails. `rule` names the check and must stay stable, because regressions are identified by that name. */
 export class Violation extends Error {
   readonly rule: string;
   constructor(rule: string, detail: string) {

@@ -31,7 +31,7 @@ export class Group implements HostOwner {
   crashes = 0;
   /** Maps each snapshot on the core's test disk to the serialized state of the user's machine. */
   readonly #snapshots = new WeakMap<MachineState, Uint8Array>();
-  /** Response to each entry by index, from the member that applied it first. */
+  /** The first response computed for each log index. All other members must compute the same response. */
   readonly #responses = new Map<number, Uint8Array>();
   readonly #network: Stream;
 

@@ -16,7 +16,7 @@ import type { MachineScenario } from './machine-scenario.js';
 
 export type Answer =
   | { readonly kind: 'response'; readonly response: Uint8Array }
-  /** The command was not executed. The `leader` field names the member that this one believes to be the leader. */
+  /** The command was not executed. `leader` is the current leader, as far as the refusing member knows. */
   | { readonly kind: 'refused'; readonly leader: MemberId };
 
 interface Pending {
@@ -148,7 +148,7 @@ export class Host {
         done({ kind: 'refused', leader: this.member.raft.leader });
         return;
       }
-      // A leader has every committed entry, so an earlier proposal at this index was not committed and never will be.
+      // Refuse any earlier proposal at this index. It cannot have been committed, or this leader would have had it in its log.
       this.#refuse(result.index);
       this.#pending.set(result.index, { term: result.term, done });
     });

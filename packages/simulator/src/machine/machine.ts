@@ -1,15 +1,18 @@
 /**
- * The parts that a user of the consensus core provides for a simulation: a state machine, the calls of its clients, and a check of the
- * answers. Commands, responses and snapshots are bytes that the simulator does not interpret.
+ * Interfaces for simulating your own state machine: the machine itself, a client workload, and a check of the responses. Commands,
+ * responses and snapshots are bytes that the simulator does not interpret.
  */
 import type { OperationOutcome } from '../checks/history.js';
 import type { Stream } from '../world/random.js';
 
-/** The state of one replica. It must be deterministic: without a clock, randomness, or anything else that differs between replicas. */
+/**
+ * One replica of your state machine. It must be deterministic: it may not use a clock, randomness or anything else that differs between
+ * replicas.
+ */
 export interface Machine {
-  /** Carries out a committed command and returns the response. It must not throw: an error is a response too. */
+  /** Executes a committed command and returns the response. It must not throw: report errors in the response instead. */
   apply(command: Uint8Array): Uint8Array;
-  /** Returns the whole state. Equal states have equal bytes. */
+  /** Serializes the whole state. Equal states must produce identical bytes. */
   snapshot(): Uint8Array;
   /** Restores the state from a snapshot taken on any replica. Called at most once, on a new machine. */
   restore(snapshot: Uint8Array): void;

@@ -69,7 +69,8 @@ export class Connection
 
   execute({ operation }: Command, done: Answer<Response>): void {
     const isWrite = operation.kind === 'put' || operation.kind === 'txn';
-    // Tag each write with a unique limit, too large to have any effect, so that the rule `at most once` can identify it in the log.
+    // Give each write a unique `keysMax` limit, too large to have any effect. This lets the `at most once` check tell writes apart in the
+    // log.
     const limits = { keyBytesMax: NO_LIMIT, valueBytesMax: NO_LIMIT, keysMax: NO_LIMIT + this.#owner.nextNumber() };
     const data = encodeCommand(this.#world.platform, { operation, limits: isWrite ? limits : undefined });
     this.#ask(

@@ -1,6 +1,6 @@
 /**
- * Processes that run the same program on the simulated cluster. Each has a store of its own, with all recipes. Processes are paused for longer
- * than their leases, killed and replaced, while the cluster has its own faults.
+ * Client processes that run the same program against the simulated cluster, each with its own Store. The simulator pauses them until their
+ * leases expire, or kills and replaces them, while also injecting faults into the cluster.
  */
 
 import { type Store, StoreError } from '@quorate/recipes';

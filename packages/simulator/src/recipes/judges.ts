@@ -1,4 +1,4 @@
-/** Helpers for checking recipes: a limit on concurrent holders, and access to the final keys. */
+/** Helpers that check how many processes hold a lock or semaphore at once, and that list the keys left at the end of a run. */
 import { type KeyValue, rangeOf, type Store as StoreState } from '@quorate/replica/internal';
 import { require } from '../checks/violation.js';
 
@@ -6,7 +6,7 @@ interface Held {
   readonly signal: AbortSignal;
 }
 
-/** Checks that a resource has at most `places` concurrent holders. A holder stops counting when its signal is aborted. */
+/** Checks that at most `places` processes hold a lock or semaphore at once. A process stops counting when its abort signal fires. */
 export class Holders {
   readonly #rule: string;
   readonly #places: number;
@@ -18,7 +18,7 @@ export class Holders {
   }
 
   async during(held: Held, work: () => Promise<void>): Promise<void> {
-    // Remove aborted holders. A killed process counts as a holder until its lease expires.
+    // Forget the processes whose abort signal has fired. A killed process still counts until its lease expires.
     for (const one of this.#held) if (one.signal.aborted) this.#held.delete(one);
     if (held.signal.aborted) return;
     this.#held.add(held);

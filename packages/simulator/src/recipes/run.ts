@@ -65,7 +65,7 @@ export function recipeScenarioOf(seed: number): Scenario {
   };
 }
 
-/** Yields to the event loop until all promises are blocked on simulated events. Large reads need several iterations. */
+/** Yields to the event loop until the programs can only wait for the next simulated event. A large read takes several loop iterations. */
 async function rest(): Promise<void> {
   do await new Promise((resolve) => void setImmediate(resolve));
   while (!slicedWork.isIdle);

@@ -22,7 +22,10 @@ const ROLES = ['one', 'two'] as const;
 const TYPES = ['read', 'write', 'readwrite'] as const;
 const ENDS = [undefined, ...AUTH_KEYS.slice(1), '\0'] as const;
 
-/** Probability of proposing a request despite a failed local permission check. The log may contain a grant not yet applied locally. */
+/**
+ * Probability of proposing a request that fails the local permission check. The request may still succeed, if the log holds a grant that
+ * this member has not yet applied.
+ */
 const UNJUDGED_CHANCE = 0.3;
 /** Probability that an auth change is made as the root user, instead of internally by the member. */
 const ROOT_CHANCE = 0.3;
@@ -109,7 +112,7 @@ export class Administrator extends Person {
     return { operation: { kind: 'auth', ...change }, limits: undefined, author };
   }
 
-  /** Advances only on success. Changes are idempotent, so retrying after an unknown outcome is safe. */
+  /** Moves on to the next change only after a success. Changes are idempotent, so retrying after an unknown outcome is safe. */
   protected override answered(isDone: boolean): void {
     if (isDone) this.#step += 1;
   }

@@ -1,6 +1,6 @@
 /**
- * A run in which users, roles and permissions change while users write, under the faults of the seed's scenario. Every member must carry out
- * exactly the commands that are authorized at their log index: see checks/auth-model.ts.
+ * Simulates changes to users, roles and permissions while clients write and faults are injected. Every member must execute exactly the
+ * commands that are authorized at their log index (see checks/auth-model.ts).
  */
 import { AuthModel } from '../checks/auth-model.js';
 import { require } from '../checks/violation.js';

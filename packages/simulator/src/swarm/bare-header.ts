@@ -10,7 +10,7 @@ export function* bareHeader(stage: Stage): Plan {
   const before = yield* stage.scene(2);
   if (before === undefined) return;
   const { world, random } = stage;
-  // Force an election, so that the victim has a persisted vote that a bug could lose. The victim cast no vote in its first term.
+  // Force an election, because the victim has not voted yet. It needs a persisted vote that a bug could lose.
   const [victim, next] = before.others as [Member, Member];
   before.leader.administer({ kind: 'transfer', target: next.memberId }, () => {});
   yield* stage.until(() => stage.isSucceeded(before.term), 2);

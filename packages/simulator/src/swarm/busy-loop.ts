@@ -6,7 +6,10 @@ import type { Member } from '../world/member.js';
 import { linksBetween } from './cuts.js';
 import type { Plan, Stage } from './stage.js';
 
-/** Probability per poll that another member campaigns. A campaign can succeed once the followers have timed out on the leader. */
+/**
+ * Probability that a follower campaigns, each time the plan checks for a new leader. It can win only after the others have timed out on
+ * the old leader.
+ */
 const CAMPAIGN_CHANCE = 0.5;
 
 export function* busyLoop(stage: Stage): Plan {

@@ -16,11 +16,17 @@ import { TimeLimit } from './time-limit.js';
 /** Maximum one-way latency between client and member, in milliseconds. */
 const CALL_MS_MAX = 2;
 const SWITCH_CHANCE = 0.2;
-/** Number of revisions that a put's historical read can choose from. The range ends 3 revisions after the last known one. */
+/**
+ * Some puts also read their key at a random revision. That revision is drawn from this many, the highest being the last known revision +
+ * 3.
+ */
 const LOOK_BACK = 9;
 /** Probability that a client picks a member that considers itself the leader, even if it has been deposed. */
 const LEADER_CHANCE = 0.4;
-/** Probability that a client other than the first is read-only. Writers block on an isolated leader and would miss its stale reads. */
+/**
+ * Probability that a client is read-only; the first client never is. Read-only clients catch stale reads at an isolated leader, where a
+ * writing client would be stuck.
+ */
 const READER_CHANCE = 0.4;
 
 export class Client {
@@ -40,7 +46,7 @@ export class Client {
   #revision = 0;
   /** The revision for the historical read that accompanies the current put, or 0 for a plain put. */
   #lookBack = 0;
-  /** Last known value of each key. Swaps that expect this value often succeed. */
+  /** Last known value of each key. Swaps use it as their expected value, so that they often succeed. */
   readonly #known = new Map<string, string | null>();
 
   /** Ends the current operation. */

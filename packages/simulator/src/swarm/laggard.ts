@@ -57,7 +57,7 @@ function* campaignInstalling(stage: Stage, { leader, others }: Scene, victim: Me
   yield* stage.until(isOver, 3);
 }
 
-/** The follower's own, older snapshot completes only after it has installed the leader's snapshot. */
+/** The follower starts a snapshot of its own, but finishes it only after installing a newer snapshot from the leader. */
 function* takeInstalling(stage: Stage, _scene: Scene, victim: Member): Plan {
   let isInstalled = false;
   stage.watch(victim, (name) => {

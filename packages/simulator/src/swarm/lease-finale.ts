@@ -11,7 +11,7 @@ import type { World } from '../world/world.js';
 const KEPT: LeaseId = 999n;
 /** TTL in seconds of the one lease that is kept alive throughout the check. */
 const KEPT_SECONDS = 60;
-/** Client number reserved for these requests. */
+/** Client number under which this check sends its lease requests. */
 const NUMBER = 200;
 const TRANSFERS = 3;
 /** Election timeouts allowed per leader change, to cover leader discovery, the new leader's grace period and pending requests. */

@@ -9,7 +9,7 @@ const LATE_CHANCE = 0.15;
 /** Probability that a grant reuses the id of a lease that the client has given up. */
 const AGAIN_CHANCE = 0.1;
 const FORMER_MAX = 8;
-/** Size of each client's range of ids. */
+/** Number of lease ids reserved for each client. */
 const IDS_EACH = 1_000_000;
 const SECOND_MS = 1_000;
 

@@ -175,8 +175,8 @@ export class Membership {
   }
 
   /**
-   * Whether every voter's log records that the member has started. Founding members publish this record after the cluster forms. Until it
-   * commits, only the peers' in-memory state distinguishes a wiped member from one that starts late (docs/decisions/0010).
+   * Whether every voter's log records that the member has started; founding members write this record after the cluster forms. Before
+   * that, peers can tell a wiped member from a late starter only until they restart (docs/decisions/0010).
    */
   #isKnownToBeStarted({ memberId }: Member, voters: readonly number[]): boolean {
     const replicas = this.#world.members.filter((member) => voters.includes(member.memberId));

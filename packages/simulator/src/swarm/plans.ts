@@ -46,8 +46,8 @@ export const PLANS: Readonly<Record<PlanName, (stage: Stage) => Plan>> = {
 };
 
 /**
- * Waits for a random point between two of the leader's quorum checks. The point at which a leader is cut off determines how long it takes
- * to step down.
+ * Waits until a random time between two of the leader's quorum checks. This varies how long the leader takes to step down once it is cut
+ * off.
  */
 function* lateInItsCheck(stage: Stage, { leader }: Scene): Plan {
   const share = stage.random.between(0, 0.9);
@@ -67,7 +67,7 @@ function* lonelyLeader(stage: Stage): Plan {
   yield* stage.sleep(stage.random.between(0, stage.electionMs));
 }
 
-/** An isolated leader's uncommitted entries are overwritten by a shorter suffix from the new leader. The old leader then crashes. */
+/** The new leader overwrites an isolated leader's uncommitted entries, leaving it with a shorter log. The old leader then crashes. */
 function* cutTail(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -295,8 +295,8 @@ function* retiringLeader(stage: Stage): Plan {
 }
 
 /**
- * A member loses its disk just after the entry recording its first start commits. The others restart before they persist that commit
- * index. The wiped member must not bootstrap the cluster again.
+ * A founding member loses its disk just after the cluster has committed the record that the member started. The other members restart
+ * before they persist that commit index. The wiped member must not bootstrap the cluster again.
  */
 function* forgottenFounder(stage: Stage): Plan {
   stage.quiet();

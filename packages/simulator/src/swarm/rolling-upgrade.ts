@@ -23,7 +23,7 @@ export function* rollingUpgrade(stage: Stage): Plan {
   const member = random.pick(isBack ? upgraded : former);
   const release = releases.of(member) + (isBack ? -1 : 1);
   const { highest: known } = releases.versionsOf(former[0] ?? leader);
-  // The leader must reject a command whose version some member does not support.
+  // The leader must reject a command unless every member supports the command's version.
   leader.execute(Uint8Array.of(known + 1, 0), (result) =>
     require(!result.ok, 'upgrade', () => `${leader.name} takes a command of version ${known + 1}`),
   );

@@ -35,7 +35,7 @@ export interface RunResult {
   readonly seed: number;
   readonly scenario: Scenario;
   readonly failure: { readonly rule: string; readonly message: string; readonly stack: string } | undefined;
-  /** Hash of the event log; equal for equal runs. */
+  /** Hash of the event log. Identical runs have the same hash. */
   readonly hash: string;
   readonly virtualMs: number;
   readonly events: number;

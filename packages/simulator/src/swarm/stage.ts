@@ -181,7 +181,7 @@ export class Stage {
     });
   }
 
-  /** Calls back after each step of the member. */
+  /** Calls `step` after each step of the member. */
   follow(member: Member, step: () => void): void {
     member.onStep = step;
     this.undoLater(() => {

@@ -16,7 +16,7 @@ import type { Stream } from '../world/random.js';
 /** Key prefix reserved for StoreClients. */
 const KEYS = 'e';
 const KEYS_END = 'f';
-/** How many revisions a read may go back from the last known revision, and how many it may go ahead. */
+/** How far a read's revision may lie before and after the last known revision. */
 const REVISIONS_BACK = 12;
 const REVISIONS_AHEAD = 2;
 const OPERATIONS_MAX = 3;

@@ -1,6 +1,6 @@
 /**
- * A client's request timeout. Requests share one scheduled event, because most finish in time and per-request events would stay queued long
- * after the response.
+ * A client's request timeout. All its requests share one timer event: most finish in time, so per-request timers would only fill the event
+ * queue.
  */
 import type { Schedule } from '../world/schedule.js';
 

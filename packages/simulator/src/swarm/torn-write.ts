@@ -27,7 +27,8 @@ export function* tornWrite(stage: Stage): Plan {
   const { leader, others } = scene;
   const [victim, away, last, witness] = others as [Member, Member, Member, Member];
   stage.cut(linksBetween([victim, away], [leader, last, witness]));
-  // Pad the log so that the victim's first write stops short of the demotions, because every write also persists the commit index.
+  // Pad the log so that the victim's first write ends before the demotion entries. Otherwise that write would also persist a commit index
+  // that covers them.
   fill(stage, leader, ENTRIES_BEFORE);
   yield* stage.sleep(stage.electionMs / 4);
   if (!(yield* demote(stage, leader, away))) return;

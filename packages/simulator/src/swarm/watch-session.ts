@@ -110,7 +110,7 @@ export class WatchSession {
     });
   }
 
-  /** Draws a new watch that starts near `revision`, the chosen member's current revision. */
+  /** Creates a random watch that starts near `revision`, the chosen member's current revision. */
   #begin(revision: number): WatchRecord {
     const random = this.#random;
     const away = 1 + random.integer(REVISIONS_AWAY);

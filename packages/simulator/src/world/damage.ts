@@ -22,7 +22,7 @@ const SECTOR_CHANCE = 0.3;
 /** Probability of damaging the last END_BYTES of the log. This is the hardest case, as no later frame proves that the data was written. */
 const END_CHANCE = 0.4;
 const END_BYTES = 64;
-/** Number of attempts to pick a nonzero byte, since most of a file may be unwritten. */
+/** Maximum number of attempts to find a nonzero byte to corrupt. Most of a file may be unwritten zeros. */
 const TRIES = 20;
 
 /** Corrupts the disk and describes the damage. Returns undefined if there is nothing to corrupt. */

@@ -20,7 +20,7 @@ export class Life {
   backlog: (() => void)[] = [];
   /** Timers that expired while the process was paused. */
   dueTimers: (() => void)[] = [];
-  /** True if another process has taken over the data folder. This process may still run, but must not give wrong answers. */
+  /** True if another process has taken over the data folder. The old process may keep running, but must not give wrong answers. */
   isFormer = false;
   /** Number of disk and network operations left before an injected crash; undefined if no crash is planned. */
   operationsLeft: number | undefined;

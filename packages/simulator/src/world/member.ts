@@ -83,7 +83,10 @@ export class Member implements Resident {
   removed = false;
   /** Corruption injected into the disk, if any. When set, the member is allowed to refuse to start. */
   #damage: Damage | undefined;
-  /** The member refused its data folder, or stopped because it was in another cluster (#isStray). An operator replaces the folder. */
+  /**
+   * True if the member rejected its data folder, or stopped because it belonged to another cluster (#isStray). An operator then replaces
+   * the folder.
+   */
   refused = false;
   /** True if the member formed a separate cluster, by bootstrapping again [M6] or through `forceNewCluster`. Checks skip such a member. */
   #isStray = false;
@@ -223,7 +226,7 @@ export class Member implements Resident {
     life.isPaused = false;
     this.#world.log.note('member', this.name, `resumes, with ${life.backlog.length} inputs waiting`);
     for (const run of life.backlog.splice(0)) run();
-    // Run overdue timers last: after being blocked, an event loop first handles pending input and the work that the input schedules.
+    // Run overdue timers last, because a real event loop that was blocked first handles pending input and the work that follows from it.
     const timers = life.dueTimers.splice(0);
     if (timers.length === 0) return;
     this.#world.schedule.after(this.#world.scenario.turnDelayMs, () => {
@@ -233,7 +236,7 @@ export class Member implements Resident {
 
   /**
    * Starts a second process for this member on a machine that shares its data folder. The new process takes over the folder if the current
-   * process stops renewing its claim for long enough. `done` reports whether the takeover succeeded.
+   * one stops renewing its folder lock for long enough. `done` reports whether the takeover succeeded.
    */
   startElsewhere(done: (hasFolder: boolean) => void): void {
     const life = this.#life;
@@ -437,7 +440,10 @@ export class Member implements Resident {
     };
   }
 
-  /** Aborts the start. Rejecting a disk that the simulator did not damage is a violation, because the member itself has lost data. */
+  /**
+   * Aborts the start because the member has rejected its disk. Unless the simulator damaged that disk, this is a violation: the member
+   * itself has lost data.
+   */
   #refuse(error: WalError): never {
     const isDamaged = this.#damage !== undefined;
     require(isDamaged, 'recovery', () => `${this.name} refuses to start: ${error.message}`);
@@ -591,7 +597,7 @@ export class Member implements Resident {
       event: (name, data) => {
         if (life.over || life.isFormer) return;
         log.record('trace', this.name, name.length, () => `${name} ${JSON.stringify(data)}`);
-        // The simulated network delivers frames whole and unaltered, so the parts of a snapshot always fit together.
+        // A refused snapshot indicates a bug, because the simulated network never truncates or corrupts frames.
         if (name === 'snapshot-refused')
           throw new Violation('snapshot transfer', `${this.name}: ${JSON.stringify(data)}`);
         this.onTrace?.(name, data);

@@ -74,8 +74,8 @@ export interface Surroundings {
   belongs(member: Resident, clusterId: number): void;
   ended(member: Resident): void;
   /**
-   * Returns the peer addresses known to the members in `reached`. Also asks one extra member, as if an operator had pointed to that
-   * member.
+   * Asks the members in `reached` for the peer addresses that they know. Also asks one more member, as if an operator had supplied its
+   * address.
    */
   addressesFor(asking: Resident, reached: readonly PeerAddress[]): readonly PeerAddress[];
   /** Sends a join request to one member, or to two at once. `done` gets undefined on a timeout or refusal. */

@@ -171,7 +171,7 @@ export interface Scenario {
   readonly thinkMs: number;
   readonly clientTimeoutMs: number;
   readonly valueBytesMax: number;
-  /** Weights of the operations. */
+  /** Relative frequencies of gets, puts, deletes and swaps. */
   readonly gets: number;
   readonly puts: number;
   readonly deletes: number;

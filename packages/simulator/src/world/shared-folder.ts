@@ -1,6 +1,7 @@
 /**
- * A data folder shared by several machines, so no kernel can tell whether the folder's owner is alive. The owner periodically renews a
- * claim, which acts as a lease. Another process may take over the folder if the renewals stop for long enough.
+ * Simulates a data folder shared by several machines, where the operating system cannot tell whether the folder's owner is alive. The
+ * owner therefore renews its lock on the folder periodically. Another process may take over the folder if the renewals stop for long
+ * enough.
  */
 import {
   DiskError,
@@ -13,7 +14,7 @@ import {
 import type { Scenario } from './scenario.js';
 import type { Schedule } from './schedule.js';
 
-/** Election timeouts without a renewal after which the folder may be taken. */
+/** Another process may take over the folder once its lock has not been renewed for this many election timeouts. */
 const STILL_ELECTIONS = 3;
 /** Number of times a waiting process checks whether the folder's owner is still alive, within STILL_ELECTIONS election timeouts. */
 const LOOKS = 40;
@@ -83,7 +84,7 @@ class Claims implements ForeignClaims {
     this.#renewals.set(claim, 0);
   }
 
-  /** Renews a claim. Returns false if another process has taken over the folder. */
+  /** Renews a process's lock on the folder. Returns false if another process has taken over the folder. */
   renew(claim: string): boolean {
     const renewals = this.#renewals.get(claim);
     if (renewals !== undefined) this.#renewals.set(claim, renewals + 1);

@@ -1,4 +1,4 @@
-/** Simulates peer rediscovery by members that hear from no leader, like member/peer-finder.ts of @quorate/replica. */
+/** Simulates how a member looks up its peers' addresses when it hears from no leader, like member/peer-finder.ts of @quorate/replica. */
 import type { Life } from './life.js';
 import type { Resident, Surroundings } from './resident.js';
 

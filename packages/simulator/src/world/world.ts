@@ -86,8 +86,8 @@ export class World implements Surroundings {
   #makeFounding(): Founding {
     const { founding, members } = this.scenario;
     if (founding === 'listed') return new ListedFounding(this, this.members[0] as Member);
-    // One-member clusters use LoneFounding, because a sole listed founder that loses its disk has no peer to ask (docs/decisions/0010). The
-    // plan `forgetful-founder` covers that case.
+    // One-member clusters use LoneFounding. With CommonFounding, a member that lost its disk would have no peer to tell it that the
+    // cluster already exists (docs/decisions/0010). The plan `forgetful-founder` tests that case.
     return founding === 'alone' || founding === 'restored' || members === 1
       ? new LoneFounding(this)
       : new CommonFounding(this, this.members);
