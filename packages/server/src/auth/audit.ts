@@ -105,7 +105,7 @@ function partOf(request: unknown): unknown {
   return fields.length === 0 ? undefined : Object.fromEntries(fields);
 }
 
-/** Keys that are not UTF-8 are written as base64: as text, many of them would look alike. */
+/** Logs non-UTF-8 keys as base64, because decoding them as text would make different keys look identical. */
 function textOfBytes(bytes: Uint8Array): string | { readonly base64: string } {
   const shown = Buffer.from(bytes.subarray(0, TEXT_MAX));
   return isUtf8(bytes) ? shown.toString() : { base64: shown.toString('base64') };
@@ -131,7 +131,10 @@ export class AuditLog implements Audit {
   #gap = 0;
   #isFailing = false;
 
-  /** `target`: a path, or `stderr`. Throws if the file cannot be opened. `failed` is called once per run of consecutive write errors. */
+  /**
+   * `target` is a file path or `stderr`; throws if the file cannot be opened. Calls `failed` on a write error, but not again until a write
+   * has succeeded.
+   */
   constructor(target: string, failed: (error: Error) => void) {
     this.#target = target;
     this.#failed = failed;
@@ -175,7 +178,10 @@ export class AuditLog implements Audit {
     this.#writing = undefined;
   }
 
-  /** Drains the buffer. If lines were dropped, prepends a record with their count, on a new line because the file may end mid-line. */
+  /**
+   * Drains the buffer and prepends a record of how many lines were dropped, if any. That record starts with a newline, because a failed
+   * write may have left a partial line.
+   */
   #take(): string {
     const time = new Date().toISOString();
     const gap = this.#gap === 0 ? '' : `\n${JSON.stringify({ time, lostLines: this.#gap })}\n`;

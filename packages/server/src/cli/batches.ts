@@ -90,7 +90,7 @@ export class Batches {
           .commit();
         return;
       } catch (error) {
-        // A lease with little time left can expire before its keys are written.
+        // Retry if a lease expired before its keys were written, which can happen with a short TTL.
         if (!(error instanceof StoreError) || error.code !== 'lease-not-found' || attempt === ATTEMPTS_MAX) throw error;
       }
     }

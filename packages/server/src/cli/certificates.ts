@@ -19,7 +19,7 @@ export interface CertificatesOptions {
   readonly members: readonly string[];
   /** Extra host names and addresses for the certificates, in addition to those of this machine. */
   readonly hosts: readonly string[];
-  /** Names of users. */
+  /** User names to issue client certificates for. */
   readonly clients: readonly string[];
   /** Validity period in days. Defaults to the previous certificate's period on renewal, otherwise to DAYS. */
   readonly days?: number;

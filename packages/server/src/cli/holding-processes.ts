@@ -51,7 +51,10 @@ export class CommandProcesses {
     send(this.#find(), 'SIGKILL');
   }
 
-  /** Returns the ids of the running processes. The command comes first, so that a script is killed before it can start its next step. */
+  /**
+   * Returns the ids of the command and its descendants. The command is listed first, so that a script is killed before it can start its
+   * next step.
+   */
   #find(): readonly number[] {
     const all = process.platform === 'linux' ? fromProc() : fromPs();
     const self = all.find(({ pid }) => pid === process.pid);

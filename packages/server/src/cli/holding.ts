@@ -80,7 +80,10 @@ export async function elect(
   });
 }
 
-/** Runs the command, or waits for a signal if there is none. Ends the command when the lock is lost, and awaits all its processes. */
+/**
+ * Runs the command while the lock is held, or waits for a signal if no command is given. If the lock is lost, terminates the command and
+ * its descendants and waits for them to exit.
+ */
 async function whileHeld(
   io: CliIo,
   held: Lock,
@@ -98,7 +101,7 @@ async function whileHeld(
     if (!stopping.aborted) throw new CliFailure(EXIT.failed, 'the lock was lost');
     return EXIT.ok;
   }
-  // Use a unique variable name, so that a nested `quorate lock` does not overwrite the outer command's marker.
+  // This environment variable identifies the command's processes. Its name is random, so that a nested `quorate lock` cannot overwrite it.
   const marker = `_QUORATE_COMMAND_${randomBytes(12).toString('hex')}`;
   const env = { ...io.env, [marker]: '1', QUORATE_LOCK_KEY: key, QUORATE_LOCK_REVISION: String(revision) };
   const child = spawn(program, words, { stdio: 'inherit', env });
@@ -107,7 +110,7 @@ async function whileHeld(
     child.once('exit', (exitCode, exitSignal) => resolve([exitCode, exitSignal]));
   });
   const processes = new CommandProcesses(child, marker);
-  // A second signal exits at once, which must not leave the command running.
+  // A second signal makes this process exit immediately, so kill the command on exit rather than leave it running.
   const kill = (): void => processes.kill();
   process.once('exit', kill);
   try {

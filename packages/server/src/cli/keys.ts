@@ -167,7 +167,7 @@ function readVerdict({ code, message }: GatewayFailure): Verdict {
   return REFUSALS.has(code) ? 'final' : 'elsewhere';
 }
 
-/** Unless the server definitely rejected a failed write, the write may still be applied. */
+/** Classifies a failed write. Its outcome is unknown unless the server definitely rejected it. */
 function writeVerdict({ code, message }: GatewayFailure): Verdict {
   if (ELSEWHERE.has(message)) return 'elsewhere';
   return REFUSALS.has(code) ? 'final' : 'unknown';

@@ -80,7 +80,7 @@ async function* withExpiry(store: ClientStore, found: AsyncIterable<KeyValue>): 
     return keyValues.flatMap(({ key, value, lease }): Entry | [] => {
       const time = times.get(lease);
       if (time === undefined) return { key, value };
-      // Add a second, because the store rounds down and a key must not expire early.
+      // Add one second, because the store rounds the remaining TTL down and an imported key must not expire early.
       const seconds = Math.min(time.remainingSeconds + 1, time.grantedSeconds);
       return seconds > 0 ? { key, value, lease, ttlMs: 1000 * seconds } : [];
     });

@@ -183,7 +183,7 @@ function addServe(program: Command, io: CliIo, loadServe: () => Promise<ServeMod
   });
 }
 
-/** `--service-debug` alone means `--service-debug=true`. The description shows the default with its unit. */
+/** Builds the CLI option for a setting, with its default in the help text. A boolean flag without a value means true. */
 function settingOption(setting: Setting<unknown>): Option {
   const isBoolean = setting.kind.parse('true') === true;
   const flag = `--${flagName(setting.name)} ${isBoolean ? '[boolean]' : '<value>'}`;

@@ -108,7 +108,7 @@ export async function saveStream(
   const present = await stat(given).catch(() => undefined);
   if (present !== undefined && !present.isFile() && !present.isDirectory()) return writeToDevice(pieces, given);
   requireReplaceable(given, present, options.overwrite);
-  // Replace the target of a link, not the link.
+  // Resolve symlinks, so that the backup replaces the linked file and not the link itself.
   const file = present === undefined ? given : await realpath(given);
   const folder = path.dirname(file);
   await requireFolder(folder);

@@ -19,7 +19,7 @@ export interface EnvFile {
 
 const ALLOWED = 'NAME=value, NAME="value", a comment that begins with #, or nothing';
 const ASSIGNMENT = /^\s*(?:export\s+)?([A-Za-z_][\w.-]*)\s*=\s*(.*)$/;
-/** A quoted text, which may span lines, followed by nothing but a comment. */
+/** Matches a quoted value, which may span lines, and an optional trailing comment. */
 const QUOTED = /^(["'`])((?:(?!\1)[^])*)\1[^\S\n]*(?:#.*)?(?:\n|$)/;
 
 export function parseEnvFile(content: string): EnvFile {

@@ -170,7 +170,10 @@ function find(
     : { readings: value.readings, origin: file.path, line: value.line };
 }
 
-/** Resolves an ambiguous folder or member name by matching it against the data on disk. A wrong guess would start a new, empty member. */
+/**
+ * If a folder or member name can be parsed in several ways, picks the one that matches the data on disk. A wrong guess would start a new,
+ * empty member.
+ */
 function usedReading(
   key: SettingKey,
   { readings }: Found,

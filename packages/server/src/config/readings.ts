@@ -3,7 +3,7 @@
  * interpretation that is valid for the setting's type wins; if several are valid, the user gets an error.
  */
 
-/** A quoted text, followed by nothing but a comment. */
+/** Matches a quoted value and an optional trailing comment. */
 const QUOTED = /^(["'`])((?:(?!\1)[^])*)\1\s*(?:#.*)?$/;
 const COMMENT = /(?:^|\s)#.*$/;
 

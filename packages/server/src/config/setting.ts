@@ -8,7 +8,9 @@ export interface Setting<T> {
   readonly kind: Kind<T>;
   /** The default value, if any. See also `required`. */
   readonly default: T | undefined;
-  /** `raft`: required unless SERVICE_DEBUG is set. `founder`: required unless SERVICE_DEBUG or QUORATE_EXPECT is set. */
+  /**
+   * When the setting is required. `raft` means unless SERVICE_DEBUG is set; `founder` means unless SERVICE_DEBUG or QUORATE_EXPECT is set.
+   */
   readonly required: 'always' | 'raft' | 'founder' | 'no';
   /** One line for help and the manual. */
   readonly doc: string;

@@ -14,7 +14,9 @@ const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 const MEBIBYTE = 1024 * 1024;
 
-/** Rejects quoted folders and names, because some env file parsers keep the quotes. Also rejects folders that seem to include a comment. */
+/**
+ * Patterns for folder paths and member names. They reject the quotes and trailing comments that some env file parsers leave in a value.
+ */
 const FOLDER = /^(?!(["'`]).*\1$)(?!\s|.*\s(?:#|$))\P{Cc}+$/u;
 const NAME = /^(?!(["'`]).*\1$)[^\s,\p{Cc}]{1,128}$/u;
 

@@ -28,13 +28,13 @@ export class CallCount {
     this.#versions = versions;
   }
 
-  /** Counts a started call. `clientVersion`: the value of CLIENT_VERSION_HEADER. */
+  /** Records the start of a call. `clientVersion` is the value of CLIENT_VERSION_HEADER. */
   begin(clientVersion: string | undefined): void {
     this.started += 1;
     this.#versions.count(clientVersion, this.kind === 'unary');
   }
 
-  /** Counts an ended call. `begunMs`: the call's start on the clock of `performance.now()`. */
+  /** Records the end of a call. `begunMs` is the call's start time, from `performance.now()`. */
   end(code: number, begunMs: number): void {
     const known = code < this.ended.length ? code : GRPC_CODES.UNKNOWN;
     this.ended[known] = (this.ended[known] ?? 0) + 1;

@@ -76,7 +76,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     outgoing.once('close', () => {
       if (!this.#isEnded) options.count.end(GRPC_CODES.CANCELED, begunMs);
     });
-    // Duplex streams have no timeout for slow readers, because a stalled watch stores only its position.
+    // Do not time out slow readers of duplex streams: a stalled watch keeps only its position, so it uses little memory.
     this.#sender = new JsonSender(outgoing, options.unread, method.kind !== 'duplex');
     this.#sender.onDrain(() => this.#run(this.#drained));
   }
@@ -181,7 +181,10 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     if (result !== 'ok') this.#refuseBody(result);
   }
 
-  /** Handles invalid data. An invalid first message is an error; a later one just ends the body, as in etcd's gateway. */
+  /**
+   * Handles invalid data in the request body. As in etcd's gateway, this is an error only in the first message; after that, it just ends
+   * the body.
+   */
   #refuseBody(result: CutResult): void {
     const message = result === 'too-large' ? 'a message is too large' : 'a message is not a JSON object';
     this.#refuse({ code: GRPC_CODES.INVALID_ARGUMENT, message });

@@ -118,7 +118,7 @@ export class Gateway {
   #refuse(incoming: IncomingMessage, outgoing: ServerResponse, failure: RpcFailure): void {
     const call = new HttpCall(incoming, outgoing, () => {});
     if (incoming.headers.expect !== undefined) {
-      // The client waits for `100 Continue` and has not sent the body.
+      // There is no body to drain, because the client is still waiting for `100 Continue`.
       answerFailure(outgoing, failure, true);
       call.over();
       return;

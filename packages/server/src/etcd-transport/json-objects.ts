@@ -22,7 +22,7 @@ export class JsonObjects {
   #isInString = false;
   #isEscaped = false;
 
-  /** `bytesMax`: limit for one object. */
+  /** `bytesMax` is the maximum size of one JSON object. */
   constructor(bytesMax: number, onObject: (text: string) => void) {
     this.#bytesMax = bytesMax;
     this.#onObject = onObject;

@@ -11,7 +11,7 @@ const SLICE_BYTES = 49_152;
 const STANDSTILL_MS = 2000;
 
 export interface UnreadLimits {
-  /** Maximum bytes buffered for all clients together. Above it, new responses wait and responses to stalled clients are dropped. */
+  /** Maximum bytes buffered across all clients. Above this limit, the server delays new responses and drops those of stalled clients. */
   readonly waitingBytesMax: number;
   /** Milliseconds that a client may leave an answer unread. */
   readonly unreadMs: number;
@@ -33,7 +33,7 @@ export class UnreadAnswers {
     this.limits = limits;
   }
 
-  /** Calls `then` when there is room for another answer. */
+  /** Calls `then` once there is buffer space for another response. */
   whenRoom(then: () => void): void {
     if (this.#asking.length === 0 && this.#hasRoom) {
       then();

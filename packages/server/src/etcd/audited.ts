@@ -49,7 +49,8 @@ export function audited(served: readonly Served[], callers: Callers, audit: Audi
     const { name } = one.method;
     const recorder = (call: CallContext): Recorder => {
       const credentials = { authorization: authorizationOf(call), certificateName: call.certificateName };
-      // Identify the caller now, because the call may invalidate its token. If that fails, retry after the call has verified the password.
+      // Identify the caller before the call runs, because the call may invalidate the caller's token. A caller whose password is not
+      // verified yet is identified after the call.
       const before = callers.identify(credentials);
       return (outcome, about, result) => {
         const caller = typeof before === 'object' ? before : callers.identify(credentials);

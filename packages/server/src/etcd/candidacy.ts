@@ -93,7 +93,7 @@ export class Candidacy {
     const place: Place = { key, lease, createRevision, revision, hasWaited: !isOldest };
     const { call, name } = this.#options;
     if (call.isCancelled) {
-      // Keep a key that already existed and is first in the queue: an earlier call of this session has won with that key.
+      // Do not delete the key if it already existed and is first in the queue: an earlier call in this session already won with it.
       if (isNew || !isOldest) this.#giveUp(place, etcdFailure('RequestCanceled'));
       else this.#end(etcdFailure('RequestCanceled'));
       return;

@@ -123,7 +123,7 @@ export class Candidates {
     });
   }
 
-  /** Waits until all older candidates, as determined by `revision`, have left the queue for `name`. */
+  /** Waits until all candidates that joined before `revision` have left the queue for `name`. */
   waitFor(name: Key, revision: number, done: Done<undefined>): Wait {
     return new Wait(this.#owner, this, { name, revision, done });
   }

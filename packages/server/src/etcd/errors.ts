@@ -48,7 +48,7 @@ const STORE_ERRORS: Readonly<Record<Exclude<StoreErrorCode, UpdateRefusal>, Etcd
   'permission-denied': 'PermissionDenied',
 };
 
-/** Maps a store error to etcd's. Increment and merge are Quorate extensions, so their errors have no etcd equivalent. */
+/** Maps a store error to an etcd error. Increment and merge errors have no etcd equivalent and become InvalidArgument. */
 export function storeFailure(code: StoreErrorCode): RpcFailure {
   if (code === 'not-a-number' || code === 'not-json') return invalidArgument(UPDATE_REFUSALS[code]);
   return FAILURES[STORE_ERRORS[code]];

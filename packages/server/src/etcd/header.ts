@@ -32,7 +32,7 @@ export class Headers {
     if (this.#answer.length !== end) {
       this.#answer = new Uint8Array(end);
       this.#answer[0] = 0x0a;
-      // Two ids, a revision and a term take at most 44 bytes, so the length is one byte.
+      // The length prefix fits in one byte, because two ids, a revision and a term take at most 44 bytes.
       this.#answer[1] = end - 2;
       this.#answer.set(this.#identities, 2);
     }

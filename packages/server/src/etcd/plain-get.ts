@@ -26,12 +26,12 @@ const MOD_REVISION = 0x18;
 const VERSION = 0x20;
 const VALUE = 0x2a;
 const COUNT = 0x20;
-/** Longest key whose length takes one byte. */
+/** Maximum key size whose length prefix fits in one byte. */
 const KEY_BYTES_MAX = 0x7f;
 /** Upper bound for the header, tags, lengths and numbers of an answer. */
 const OTHER_BYTES_MAX = 128;
 
-/** All answers share this memory, because gRPC copies them. */
+/** Buffer for encoding responses. It is safe to reuse, because gRPC copies each response. */
 const memory = new ArrayBuffer(REFERENCED_BYTES_MIN + KEY_BYTES_MAX + OTHER_BYTES_MAX);
 const answer = new Uint8Array(memory);
 

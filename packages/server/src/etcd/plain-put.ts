@@ -20,7 +20,7 @@ import type { DirectCall } from './service.js';
 
 const KEY_TAG = 0x0a;
 const VALUE_TAG = 0x12;
-/** The command is this much longer than the request: a four-byte head replaces two one-byte tags. */
+/** Bytes by which the log command exceeds the request: a four-byte header replaces two one-byte tags. */
 const MORE_BYTES = 2;
 
 /**

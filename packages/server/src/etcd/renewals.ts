@@ -50,7 +50,10 @@ interface Logged {
 
 export class Renewals {
   readonly #owner: RenewalsOwner;
-  /** The last logged renewal of each lease, in two generations. The older generation is dropped once all of its entries have expired. */
+  /**
+   * The last logged renewal of each lease, split between a current and an older map. The older map is dropped once all its entries have
+   * expired.
+   */
   #latest = new Map<LeaseId, Logged>();
   #former = new Map<LeaseId, Logged>();
   #latestSince: Moment;

@@ -150,7 +150,8 @@ export class SessionWatch implements WatchSink {
       before !== undefined &&
       (before.bytes + bytes > GATHERED_BYTES_MAX || before.revisions + revisions > GATHERED_REVISIONS_MAX)
     ) {
-      // Send the batch's last revision, not the current one as etcd does. Some clients resume from the header and would miss events.
+      // Put the batch's last revision in the header, whereas etcd puts the store's current revision there. Some clients resume from the
+      // header's revision and would otherwise miss events.
       this.#sendGathered(before.through);
     }
     this.#gathered ??= { batches: [], revisions: 0, bytes: 0, through: 0 };

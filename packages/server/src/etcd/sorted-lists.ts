@@ -8,7 +8,7 @@ import type { Operation } from '@quorate/replica/internal';
 
 /** Sorted lists with at most this many results bypass the queue. */
 const SHORT_KEYS_MAX = 10_000;
-/** Maximum total results of the long sorted lists in progress. A larger list runs alone. */
+/** Maximum number of results across all large sorted lists in progress. A list that exceeds this limit by itself runs alone. */
 const KEYS_MAX = 4_000_000;
 
 interface Waiting {

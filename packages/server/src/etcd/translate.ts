@@ -112,7 +112,8 @@ export function putOperation(request: PutRequest): PutOperation {
 function updatingPut(request: PutRequest): PutOperation {
   const { key, value, prevKv: returnPrevious, change, ttlMs, ignoreValue, lease, ignoreLease } = request;
   if (ignoreValue) throw new Refused(invalidArgument('ignore_value excludes change and ttl_ms'));
-  // Allow a lease together with ignore_lease: clients send both so that a real etcd rejects the extended put.
+  // Accept a lease if ignore_lease is also set. Clients send this invalid pair on purpose, so that a real etcd rejects the put instead of
+  // ignoring the extension.
   if (lease !== 0n && !ignoreLease) throw new Refused(invalidArgument('lease excludes change and ttl_ms'));
   if (ttlMs < 0) throw new Refused(invalidArgument(`ttl_ms is ${ttlMs}; allowed: milliseconds from 0`));
   const update = updateOf({ change, ttlMs: safeInteger(ttlMs) });

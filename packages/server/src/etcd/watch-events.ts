@@ -40,7 +40,7 @@ function lengthOf(parts: readonly Uint8Array[]): number {
   return parts.reduce((bytes, part) => bytes + part.length, 0);
 }
 
-/** Joins many small parts into one. */
+/** Concatenates the buffers into one if they are small on average. */
 function joined(parts: readonly Uint8Array[]): EncodedEvents {
   const bytes = lengthOf(parts);
   const areSmall = parts.length > 1 && bytes < parts.length * REFERENCED_BYTES_MIN;

@@ -32,7 +32,7 @@ function readCheck(options: ReadOptions): Check {
 const serializableRead = readCheck({ consistency: 'serializable' });
 const linearizableRead = readCheck({ consistency: 'linearizable' });
 
-/** Only checks for the CORRUPT alarm, because a member whose own data is corrupt stops itself. */
+/** Checks only the CORRUPT alarm. Local data needs no check, because a member stops itself when it finds corruption. */
 const dataCorruption: Check = (member) => {
   const isRaised = alarmsOf(member).includes('CORRUPT');
   return Promise.resolve(isRaised ? 'alarm activated: CORRUPT' : undefined);

@@ -47,7 +47,7 @@ export class NodeExchange implements Exchange {
   readonly #incoming: IncomingMessage;
   readonly #outgoing: ServerResponse;
   #body: GatheredBytes | undefined;
-  /** The client waits for `100 Continue` before it sends the body. */
+  /** Whether the client is waiting for `100 Continue` before sending the body. */
   #awaitsContinue: boolean;
   #handedOver = false;
   #answered = false;
@@ -74,7 +74,7 @@ export class NodeExchange implements Exchange {
   }
 
   expire(): void {
-    // A write that reached the member may still be applied.
+    // Report an unknown outcome if a write already reached the member, because it may still be applied.
     const unknown = this.#handedOver && this.isWrite;
     this.#send(unknown ? answers.OUTCOME_UNKNOWN : answers.TIMED_OUT, !this.#incoming.complete);
   }

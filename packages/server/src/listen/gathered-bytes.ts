@@ -21,7 +21,7 @@ export class GatheredBytes {
     this.#bytes = bytes;
   }
 
-  /** Returns all bytes and empties this object, which never writes to the returned buffer again. */
+  /** Returns the collected bytes and resets the collector. Later writes do not modify the returned buffer. */
   take(): Buffer {
     const whole = this.#only ?? this.#buffer;
     const taken = Buffer.from(whole.buffer, whole.byteOffset, this.#bytes);

@@ -45,7 +45,7 @@ export function hostOf(authority: string): string {
  */
 export function isBrowser(headers: IncomingHttpHeaders): boolean {
   if (headers['sec-fetch-site'] !== undefined) return true;
-  // A page that sets `Range` makes the browser ask for `identity`.
+  // Match `identity` too: browsers send that encoding when a page sets the `Range` header.
   const hasEncoding = /^(?:gzip, deflate|identity)/.test(headers['accept-encoding'] ?? '');
   return hasEncoding && headers['accept-language'] !== undefined && headers['sec-fetch-mode'] === undefined;
 }

@@ -78,7 +78,7 @@ export class PlainConnection {
     this.#owner.exchange(this.#underWay);
   };
 
-  /** Checks the `Host` header, unless the headers are unchanged since the previous request. With TLS, the certificate verifies the name. */
+  /** Whether the `Host` header is allowed. Skips the check for TLS connections and for headers identical to the previous request's. */
   #isForHere({ fields }: PlainRequest): boolean {
     return fields === this.#fields || 'encrypted' in this.#socket || this.#owner.isServedHost(fields);
   }
@@ -161,7 +161,7 @@ class PlainExchange implements Exchange {
   }
 
   expire(): void {
-    // A write that reached the member may still be applied.
+    // Report an unknown outcome for a write, because the member may still apply it.
     this.#send(this.isWrite ? answers.OUTCOME_UNKNOWN : answers.TIMED_OUT);
   }
 

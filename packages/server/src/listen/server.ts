@@ -65,7 +65,10 @@ export interface HttpServerOptions {
 }
 
 const KEEP_ALIVE_MS = 75_000;
-/** Extra time before an idle connection closes, so that a request sent at the last moment is served. Must be below a second. */
+/**
+ * Time that an idle connection stays open past the advertised timeout, so that a last-moment request is still served. Keep it below one
+ * second, or it would show in the Keep-Alive header.
+ */
 const KEEP_ALIVE_MARGIN_MS = 900;
 /** Idle time before TCP keepalive probes start. */
 const TCP_KEEP_ALIVE_MS = 30_000;

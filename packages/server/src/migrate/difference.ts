@@ -67,7 +67,7 @@ export class Difference {
   }
 }
 
-/** Whether the key is correctly ordered after `last` in the target. A tie in revision is allowed only if the source has that tie too. */
+/** Whether the key was created after `last` in the target. The two may share a creation revision only if they also do in the source. */
 function follows(
   key: SourceKey,
   found: TargetKey,

@@ -119,7 +119,7 @@ export class LeaseMirror {
       this.#leases.delete(id);
       return;
     }
-    // Add a second, because the source rounds the remaining time down.
+    // Add one second, because the source rounds the remaining TTL down.
     const sourceEndsMs = performance.now() + (remainingSeconds + 1) * 1000;
     if (sourceEndsMs <= lease.endsMs) return;
     const ttlSeconds = await persistently(() => this.#target.leases.keepAliveOnce(id));

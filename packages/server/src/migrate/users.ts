@@ -26,7 +26,7 @@ export async function copyUsers(
   keep: (user: string, password: string) => void,
 ): Promise<CopiedUsers> {
   const isEnabled = await asksForUsers(source);
-  // Quorate does not reveal passwordless users, and probing would trigger its login throttle.
+  // Only etcd reveals passwordless users through trial logins. On Quorate, those logins would just trigger throttling.
   const mayProbe = isEnabled && !(await isQuorate(source));
   const roles = await source.auth.roles();
   for (const role of roles) {

@@ -61,7 +61,7 @@ export class ExpectedMembers {
     const others = answers.length - (isListed ? 1 : 0);
     const isWholeList = others < this.#expected;
     const positions = answers.map((_, position) => position).slice(0, isWholeList ? undefined : this.#expected);
-    // If a non-founder already belongs to a cluster, do not create another: that cluster is waiting for its founders to return.
+    // Do not create a cluster if a non-founder already belongs to one. The existing cluster is just waiting for its founders to return.
     if (answers.slice(positions.length).some(({ isMember }) => isMember === true)) return undefined;
     const listed = positions.map((position) => this.#known.get(position));
     const founders = isWholeList && !isListed ? [this.#self, ...listed] : listed;

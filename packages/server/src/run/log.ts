@@ -60,7 +60,9 @@ function writeToStandardError(onLost: (lines: number) => void): (line: string) =
   return (line) => only.write(line);
 }
 
-/** `07:12:45.123 INFO  listening address=localhost:8888`. Fields follow the message, and an error's stack is below. */
+/**
+ * Formats a JSON log line as text, such as `07:12:45.123 INFO  listening address=localhost:8888`. Stack traces go on the following lines.
+ */
 export function textLine(line: string): string {
   const { time, level, msg, err, ...fields } = JSON.parse(line) as Record<string, unknown>;
   const clock = typeof time === 'string' ? time.slice(11, 23) : '';

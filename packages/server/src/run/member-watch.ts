@@ -94,7 +94,7 @@ export class MemberWatch {
     const sizes = { storeBytes, quotaBytes };
     if (!isFull) this.#log.info(sizes, 'the store has room again');
     else {
-      // Keys and leases are in the JavaScript heap, which has its own limit.
+      // If the store is full well below its quota, the cause is the JavaScript heap, which holds keys and leases and has its own limit.
       const more = storeBytes < HEAP_SIGN * quotaBytes ? MORE_HEAP : MORE_MEMORY;
       const advice = `delete keys or compact, or ${more}`;
       this.#log.warn({ ...sizes, advice }, 'the store has reached its quota: writes that need more memory are refused');
@@ -144,7 +144,7 @@ export class MemberWatch {
       this.#logLeftOut(status, led);
       return;
     }
-    // Elections cause traffic with every reachable member, so an unchanged byte count means that a member is unreachable.
+    // Every reachable member sends messages during an election, so a member is unreachable if no bytes arrived since the last check.
     const answering = status.members.filter(({ id }) => sight.received[id] !== previous?.[id]).map(named);
     const syncMs = meanMs(since.syncs, sight.syncs);
     const { electionMs } = this.#options;

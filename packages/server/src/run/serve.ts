@@ -82,7 +82,7 @@ export interface RunningServer {
   close(): Promise<void>;
 }
 
-/** Kept outside RunningServer, which is public and should not show the join token. */
+/** Each server's TLS settings and join token. They are stored here so that the public RunningServer does not expose the token. */
 const accesses = new WeakMap<RunningServer, MemberAccess>();
 
 /** Returns the TLS settings and join token that the server uses for requests to other members. */
@@ -90,7 +90,7 @@ export function accessOf(server: RunningServer): MemberAccess {
   return accesses.get(server) ?? {};
 }
 
-/** Holds the member once it is open, for the parts that start earlier. */
+/** A reference to the member for components that start before it. Empty until the member is open. */
 interface Opened {
   member?: Member;
 }
@@ -227,7 +227,7 @@ async function openMember(
     join: addresses.length > 0 ? join : undefined,
     locate: (clusterId) => locateMembers(addresses, clusterId, { security, token }),
     ...(tls.members && { tls: tls.members.options }),
-    // Advertise https only if TLS is mandatory. While TLS is optional, clients that read endpoints from the member list may not support it.
+    // Advertise https only if TLS is mandatory. Otherwise some clients may lack TLS, and could not use the URLs in the member list.
     ...(tls.isRequired && { clientUrls: etcdOptions?.member.clientUrls ?? [`https://${clientAddress}`] }),
     log,
     onFault,

@@ -27,7 +27,7 @@ export interface ServerTlsOptions {
   readonly onRefused: TlsAcceptorOptions['onRefused'];
 }
 
-/** Maximum number of concurrent client handshakes. A full batch takes about 60 ms on the main thread. */
+/** Maximum number of concurrent client handshakes. That many handshakes take about 60 ms on the main thread. */
 const HANDSHAKES_MAX = 32;
 
 export class ServerTls {
