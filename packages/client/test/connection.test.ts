@@ -1,4 +1,4 @@
-/** Calls to servers that do not exist, stop answering, shut down, or ask for a user. */
+/** Tests calls to servers that do not exist, stop answering, shut down, or require authentication. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -184,7 +184,7 @@ for (const kind of KINDS) {
         assert.deepEqual(await client.maintenance.alarms(), []);
         await client.maintenance.disarm();
         await client.kv.put('a', 'b');
-        // Each member hashes its own state. The linearizable read makes sure that the state is complete.
+        // Each member hashes its own state, so first make sure with a linearizable read that each has caught up.
         for (const endpoint of servers.endpoints) await client.kv.get('a', { endpoint });
         const hashes = await Promise.all(
           servers.endpoints.map((endpoint) => client.maintenance.hash({ endpoint, revision: 2 })),

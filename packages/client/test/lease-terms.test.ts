@@ -144,7 +144,7 @@ describe('the terms of leases', () => {
     });
     const clients = Array.from({ length: 16 }, () => new Client({ endpoints: [server.endpoint] }));
     const firsts = await Promise.all(clients.map((one) => one.leases.grant(1)));
-    // After the first renewal, the streams for renewals are open.
+    // Wait until every client has renewed once, so that its keep-alive stream is open.
     while (!firsts.every(({ id }) => renewals.includes(id))) await live(clock, TICK_MS, clients);
     const seconds: Lease[] = [];
     for (const [turns, one] of clients.entries()) {

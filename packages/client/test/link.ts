@@ -9,7 +9,7 @@ export class Link {
   readonly endpoint: string;
   /** While true, the proxy holds back all data without notifying either side. */
   isSilent = false;
-  /** Limit for each direction of each connection. */
+  /** Bandwidth limit for each direction of each connection. */
   bytesPerSecond: number = Infinity;
   /** Milliseconds by which all data is delayed. */
   delayMs = 0;

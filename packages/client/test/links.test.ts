@@ -1,4 +1,4 @@
-/** Connections that are slow, silent or broken, and programs that are too busy to listen. */
+/** Tests the client with slow, silent or broken connections, and with a blocked event loop. */
 import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';

@@ -101,7 +101,7 @@ describe('watches and leases of users', { skip: skipOf('etcd') }, () => {
     servers.member(0).start();
     await waitUntil(async () => (await client.kv.put('u/1', 'x', { deadlineMs: 1_000 })).revision > 0, 'a put');
     assert.equal((await first).value?.keyValue.key.toString(), 'u/1');
-    // Without a renewal, the remaining time would only fall.
+    // Detect a renewal by waiting for the lease's remaining time to increase.
     let leastSeconds = Infinity;
     await waitUntil(async () => {
       const { remainingSeconds } = await client.leases.timeToLive(lease.id);

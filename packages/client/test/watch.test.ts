@@ -1,4 +1,4 @@
-/** Watches and leases of etcd and Quorate, also when members die. */
+/** Tests watches and leases against etcd and Quorate, including when members die. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, describe, test } from 'node:test';

@@ -1,4 +1,4 @@
-/** Honest clients that do much at once: nothing is refused or cut off, and no other client has to wait. */
+/** Heavy load from well-behaved clients is never refused or cut off, and does not delay other clients. */
 import assert from 'node:assert/strict';
 import { afterEach, describe, it } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';

@@ -137,7 +137,7 @@ describe('room for answers', () => {
     for (const call of server.open) call.send(shared);
     const { bytesWaiting } = server.grpc.stats();
     assert.ok(bytesWaiting >= 1_400_000 && bytesWaiting < 2_000_000, `${bytesWaiting}`);
-    // This takes long enough for the server to notice stalled clients.
+    // These calls take long enough for the server to notice stalled clients.
     const reader = await connect([4, WIDE]);
     reader.send(windowUpdate(0, WIDE));
     for (let id = 1; id < 40; id += 2) {

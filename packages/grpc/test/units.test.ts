@@ -1,4 +1,4 @@
-/** Small parts by themselves: limits, timeouts, metadata, deadlines, the method table. */
+/** Unit tests for limits, timeouts, metadata, deadlines, the method table. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type DeadlineEntry, DeadlineWheel } from '../src/grpc/deadline-wheel.js';

@@ -118,7 +118,7 @@ function fieldCode(field: protobuf.Field): FieldCode {
     ...kind,
     read: () => `reader.${kind.method}()`,
     write: (value) => {
-      // Writer.bool() writes only true, which is enough where false is left out.
+      // Writer.bool() always writes true. That suffices outside a oneof, where a false value is omitted.
       if (isBool) return isMember ? `writer.boolValue(${tag}, ${value});` : `writer.bool(${tag});`;
       return `writer.${kind.method}(${tag}, ${value});`;
     },
@@ -130,7 +130,7 @@ function fieldCode(field: protobuf.Field): FieldCode {
   };
 }
 
-/** Returns whether the message contains byte strings outside of lists. No message contains itself outside of lists. */
+/** Returns whether the message has a bytes field at any depth. Skips repeated fields, the only way a message can contain itself. */
 function hasBytes(message: protobuf.Type): boolean {
   return message.fieldsArray.some(
     ({ repeated, type, resolvedType }) =>
@@ -138,12 +138,12 @@ function hasBytes(message: protobuf.Type): boolean {
   );
 }
 
-/** Returns an expression for the approximate size of a nested message. Messages without byte strings are small: their length takes one byte. */
+/** Returns an expression that estimates a nested message's size. Messages without bytes fields are small, so their estimate is 0. */
 function sizeHint(message: protobuf.Type, value: string): string {
   return hasBytes(message) ? `${lowerFirst(message.name)}Size(${value})` : '0';
 }
 
-/** Returns a function for the approximate size of a message: a byte string takes two more bytes than its length, a number about four. */
+/** Generates a function that estimates a message's size: a byte string counts as its length plus 2, and a number as 4 bytes. */
 function sizeFunction(message: protobuf.Type): string {
   const single = message.fieldsArray.filter(({ repeated }) => !repeated).map(fieldCode);
   const sizes = single.flatMap(({ field, property, type }) => {

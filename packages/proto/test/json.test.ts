@@ -311,7 +311,7 @@ test('a text in parts has the long byte strings of its message, and the length t
     parts.reduce((sum, part) => sum + jsonPartLength(part), 0),
     whole.length,
   );
-  // A long text without byte strings has several parts, too.
+  // Long JSON output is split into parts even if no single value is large.
   const many = Array.from({ length: 3000 }, () => ({ key: text('a key of some length') }));
   assert.ok(RangeResponse.toJsonParts({ kvs: many }).every(({ bytes }) => bytes.length < 70_000));
 });

@@ -1,4 +1,4 @@
-/** The writer: several messages, gRPC's frames, growth, and messages that cannot be encoded. */
+/** Tests the protobuf writer: multiple messages, gRPC framing, buffer growth, and messages that cannot be encoded. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';

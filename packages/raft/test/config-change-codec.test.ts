@@ -14,7 +14,7 @@ const member = fc.oneof(
   fc.integer({ min: 0, max: 53 }).map((bits) => 2 ** bits - 1),
   fc.integer({ min: 0, max: 52 }).map((bits) => 2 ** bits),
 );
-/** Plain objects like those of the decoder. */
+/** Makes fast-check generate objects with the ordinary prototype, as the decoder does. */
 const PLAIN = { noNullPrototype: true } as const;
 const singleChange = fc.record(
   {
@@ -51,7 +51,7 @@ const sampleBytes = Uint8Array.from(
   ].flat(),
 );
 
-/** A change that adds this voter, encoded. */
+/** Returns an encoded change that adds the given voter. */
 function addVoter(...id: number[]): number[] {
   return [1, 0, 1, 0, ...id, 0];
 }

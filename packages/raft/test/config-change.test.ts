@@ -44,7 +44,7 @@ const stableConfig: fc.Arbitrary<ConfigState> = fc
   })
   .filter((config) => config.voters.length > 0);
 
-/** Frozen, so that writing to it throws. */
+/** Builds a frozen configuration, so that any attempt to modify it throws. */
 function configOf(parts: Partial<ConfigState>): ConfigState {
   return frozen({ ...EMPTY_CONFIG, ...parts });
 }

@@ -154,7 +154,7 @@ function readChanges(input: string): SingleChange[] {
     });
 }
 
-/** The Changer of etcd-io/raft: a configuration with a Progress for each member, made by the command that added the member. */
+/** Mimics etcd-io/raft's Changer. Holds a configuration and one Progress per member, created when the member is added. */
 class ConfigChangeHarness {
   #config = EMPTY_CONFIG;
   #progress = new Map<MemberId, Progress>();

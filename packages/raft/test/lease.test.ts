@@ -1,4 +1,4 @@
-/** Lease reads when ticks come late: only the clock counts. */
+/** A leader's read lease expires by the clock, even when ticks are late. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EMPTY_CONFIG, type MemberId } from '../src/index.js';
@@ -43,7 +43,7 @@ test('[C5] a leader whose program was busy does not use an expired lease', () =>
   assert.equal(cluster.member(2).raft.role, 'leader');
   cluster.member(2).run((raft) => raft.propose(Uint8Array.of(1)));
   cluster.settle();
-  // The leader has had no tick since. The cluster asserts that no read gets an index that is too low.
+  // The old leader has not ticked since it was replaced. The test cluster throws if a read gets a stale index.
   cluster.read(1, 2);
   cluster.settle();
   assert.equal(cluster.readsAnswered, 1);
@@ -60,7 +60,7 @@ test('[C5] a follower whose ticks come all at once keeps its promise to the lead
   tick(1, 1);
   cluster.settle();
   clock.ticks += 1;
-  // Enough ticks to vote for another member, and then to campaign.
+  // Give member 2 enough ticks to vote for another member, and then enough to campaign itself.
   for (const count of [ELECTION_TICKS, 2 * ELECTION_TICKS]) {
     tick(count, 2);
     tick(2 * ELECTION_TICKS, 3);

@@ -54,7 +54,7 @@ function stepsOf(count: fc.Arbitrary<number>): fc.Arbitrary<Step[]> {
   );
 }
 
-/** Entries are equal if their bytes are: no two entries have the same data. */
+/** Compares entries by their data, which is unique to each entry in this test. */
 function isSame(a: Entry | undefined, b: Entry | undefined): boolean {
   if (a === b) return true;
   if (a === undefined || b === undefined) return false;
@@ -75,7 +75,7 @@ class Model {
   applied = 0;
   compacted = 0;
   lastId = 0;
-  /** Slices that were read, with a copy of their content: they must never change. */
+  /** Slices returned by the log, each with a copy for checking that the slice never changes. */
   readonly held: { readonly read: readonly Entry[]; readonly was: readonly Entry[] }[] = [];
 
   run(step: Step): void {

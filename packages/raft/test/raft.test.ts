@@ -14,7 +14,7 @@ import { configOf, initialOf } from './support/member.js';
 
 const NO_DATA = new Uint8Array(0);
 
-/** Carries out all duties of a single member and returns its messages. */
+/** Processes every pending Ready of one member, and returns the outgoing messages. */
 function drain(raft: Raft): Message[] {
   const messages: Message[] = [];
   while (raft.hasReady()) {

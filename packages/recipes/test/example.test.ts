@@ -56,7 +56,7 @@ class Together {
   }
 }
 
-/** Kills the leader, and checks that another process leads, and that all go on counting. */
+/** Kills the leader, and checks that another process takes over and that the survivors keep counting. */
 async function survivesItsLeader(together: Together, numbers: readonly number[]): Promise<void> {
   for (const number of numbers) together.start(number);
   const hasCounted = (number: number, after: number): boolean =>

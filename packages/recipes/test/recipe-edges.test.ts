@@ -1,4 +1,4 @@
-/** Reused barriers, deadlines, refused fences, short rate limits and misplaced arguments. */
+/** Tests edge cases of recipes: reused barriers, deadlines, rejected fencing tokens, short rate limits and misplaced arguments. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type TestStore, testStore } from '@quorate/replica/test-store';
@@ -13,7 +13,7 @@ async function after(store: TestStore, delayMs: number, call: Promise<unknown>):
   return await Promise.race([outcome, Promise.resolve('pending')]);
 }
 
-/** Returns a process whose requests take far longer than any deadline. */
+/** Returns another client of the store, whose requests take far longer than any deadline. */
 function cutOff(store: TestStore): TestStore {
   return store.another({ delayMs: 1e9 });
 }

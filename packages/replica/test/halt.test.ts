@@ -1,4 +1,4 @@
-/** Errors in a member's own code or in its caller's trace do not end the process or disturb other members. */
+/** Errors in a member's own code or in its caller's trace callback do not end the process or disturb other members. */
 import assert from 'node:assert/strict';
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -66,7 +66,7 @@ describe('an error in a turn', () => {
     const member = await open(options);
     await member.kv.put('a', 'b');
     breakStore(member);
-    // Not a plain put, which takes another path.
+    // Use create(), because a plain put would bypass the broken store method.
     await assert.rejects(member.kv.create('c', 'd'), { name: 'QuorateError', outcome: 'unknown' });
     const reason = await member.stopped;
     assert.ok(reason instanceof QuorateError);

@@ -34,7 +34,7 @@ describe('a program with a member', () => {
     try {
       const member = await alone('relative');
       process.chdir(tmpdir());
-      // Write more than fits into the log file that existed before the change.
+      // Write enough to make the member create a new log file after the directory change.
       const value = Buffer.alloc(1024 * 1024);
       for (let n = 0; n < 70; n += 1) await member.kv.put('key', value);
       await member.close();

@@ -54,7 +54,7 @@ test('[D1] a killed member of version 0.1.0 restarts with all its data', () =>
     }
   }));
 
-/** The log begins with a reset and entries. The hard state, of term 9, comes after them. */
+/** In this fixture, a reset record and some entries come before the hard state, which has term 9. */
 test('[D1] a log of version 0.1.0 opens when entries come before the hard state', () =>
   withFolder('reset-log-0.1.0.json.gz', async (dir) => {
     const disk = new FileDisk(dir);

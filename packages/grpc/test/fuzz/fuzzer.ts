@@ -73,7 +73,7 @@ export class Fuzzer {
     return { streams, frames, connectionErrors, streamResets, replies };
   }
 
-  /** Runs one stream. Throws an AssertionError if the server breaks a rule. */
+  /** Feeds one mutated byte stream to the server. Throws an AssertionError if the server breaks a rule. */
   async run(seed: number): Promise<void> {
     const dice = new Dice(seed);
     const frames = mutate(this.recordings, dice);

@@ -59,7 +59,7 @@ function mistake(frames: Buffer[], other: readonly Buffer[], dice: Dice): void {
       flip(frame, dice);
       break;
     case 2:
-      // Another type or other flags, with the same payload.
+      // Change the frame's type or flags, but keep its payload.
       frame[3 + dice.roll(2)] = dice.roll(2) === 0 ? dice.roll(11) : dice.roll(256);
       break;
     case 3:
@@ -103,7 +103,7 @@ function resize(frames: Buffer[], at: number, dice: Dice): void {
   frames[at] = resized;
 }
 
-/** Splits the same bytes into other chunks. */
+/** Splits the bytes into chunks of random size. */
 export function cut(bytes: Buffer, dice: Dice): Buffer[] {
   const chunks: Buffer[] = [];
   const largest = dice.pick([1, 9, 30, 300, 5000, 100_000]);

@@ -11,7 +11,7 @@ export interface EchoServer {
   readonly held: UnaryCall[];
   /** Open calls to `/test.Echo/Open` and `/test.Echo/Follow`. The test sends their responses. */
   readonly open: StreamCall[];
-  /** Events of calls, in order: `cancel client`, ... */
+  /** Log of call events, such as `cancel client`, oldest first. */
   readonly events: string[];
   close(): Promise<void>;
 }
@@ -29,7 +29,7 @@ export function registerEcho(grpc: GrpcServer): Pick<EchoServer, 'held' | 'open'
       call.replyParts([Buffer.alloc(bytes)]);
     });
   });
-  // Makes an answer of the requested length in parts, while the client reads.
+  // Sends a response of the requested length in parts, as fast as the client reads them.
   grpc.unary('/test.Echo/Parts', (call, request) => {
     let left = Number(Buffer.from(request).toString());
     const next = (): void => {

@@ -32,7 +32,7 @@ export function parseDataDriven(text: string): DataDrivenCase[] {
     const fence = lines.indexOf(FENCE, place);
     if (fence < 0) throw new Error(`line ${line}: no ${FENCE} after the command`);
     const inputLines = lines.slice(place + 1, fence);
-    // This fence belongs to another command.
+    // A blank line ends a test case, so a `----` after one belongs to a later command.
     if (inputLines.includes('')) throw new Error(`line ${line}: no ${FENCE} before a blank line`);
     const input = inputLines.join('\n');
     const output = readOutput(lines, fence + 1);

@@ -32,7 +32,7 @@ export async function freePorts(count: number): Promise<number[]> {
 
 async function reserveBlock(): Promise<void> {
   while (blocksTried < BLOCKS) {
-    // Start at a block chosen by the process id, so that few processes have to try a second one.
+    // Pick the first block of ports by process id, so that concurrent processes rarely try the same block.
     const first = FIRST_PORT + ((process.pid + blocksTried) % BLOCKS) * PORTS_PER_BLOCK;
     blocksTried += 1;
     const holder = await listenOn(first);

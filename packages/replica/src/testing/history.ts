@@ -1,5 +1,5 @@
 /**
- * Records of HTTP requests and their results, and their conversion to a history for the linearizability checker. docs/simulation.md
+ * Converts recorded HTTP requests and their results into a history for the linearizability checker. docs/simulation.md
  * describes the format.
  */
 

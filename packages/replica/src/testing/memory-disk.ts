@@ -1,6 +1,6 @@
 /**
  * The simulated Disk: files in memory. Its owner provides a scheduler and random numbers, so a seed determines every delay and loss.
- * Faults that the seam Disk allows:
+ * It simulates the faults that the Disk interface allows:
  * - crash: each sector that was not synced may be lost or not (memory-file.ts), and so may creations, renames and removals without
  *   syncDirectory()
  * - failed write: a part of the data is written
@@ -8,7 +8,7 @@
  * - full disk: a write stores what fits, and fails
  * - latency: operations on different paths overtake each other
  * - hang: no operation ends before resume()
- * flipBit(), loseSector() and loseFile() damage durable data, which the seam does not allow.
+ * flipBit(), loseSector() and loseFile() damage durable data, which the interface does not allow.
  * The disk throws if the caller modifies a chunk before `done` is called.
  */
 import { PathOrder } from '../adapters/path-order.js';

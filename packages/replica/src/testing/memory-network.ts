@@ -1,14 +1,14 @@
 /**
  * The simulated Network for any number of members. Its owner provides a scheduler and random numbers, so a seed determines every delay and
  * loss.
- * Faults that the seam Network allows:
+ * It simulates the faults that the Network interface allows:
  * - delay: each frame has its own latency; channels overtake each other, but frames of one channel keep their order
  * - drop: a frame is lost, and its sender is not informed
  * - duplicate: a frame arrives again, later and out of order
- * - move: only members that know its current address reach a member
+ * - move: a member changes its address, and only peers that know the new address can reach it
  * - cut: one direction between two members fails, with the frames in flight; the sender learns that the peer is unreachable
  * - restart: frames to a member before its restart are not delivered after it
- * A frame that its sender changes after sending makes the network throw. Delivered frames are overwritten after the call, so a receiver must
+ * The network throws if a sender modifies a frame after sending it. Delivered frames are overwritten after the call, so a receiver must
  * copy them.
  */
 import { FrameQueue, frameBytes, type QueueLimits } from '../adapters/frame-queue.js';

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** Node.js for members that live for seconds. V8's optimizing compiler would take a third of their processor time. */
+/** Node.js command for short-lived members. Disables V8's optimizing compiler, which would take a third of their CPU time. */
 export const SHORT_LIVED_NODE: readonly string[] = [process.execPath, '--no-opt'];
 
 const PROGRAMS = fileURLToPath(new URL('../../../../server/dist/programs', import.meta.url));

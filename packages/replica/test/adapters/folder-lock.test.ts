@@ -170,7 +170,7 @@ describe('data-folder lock', () => {
   test('[D2] a container is refused while another one has the folder', { skip: containerSkip }, () =>
     withFolder((folder) =>
       withHolder(folder, CONTAINER, async () => {
-        // Both have process id 1.
+        // In their containers, both processes have process id 1.
         const second = new Holder(folder, CONTAINER);
         assert.match(await second.line(), /^denied .*pid 1/);
         await second.kill();

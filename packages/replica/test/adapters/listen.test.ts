@@ -1,4 +1,4 @@
-/** Listening at a name with several addresses. */
+/** Tests listening on a host name that resolves to several addresses. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, createServer, type Server } from 'node:net';
@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { listenAtHost } from '../../src/adapters/listen.js';
 
 const create = (): Server => createServer((socket) => socket.destroy());
-/** Addresses for documentation, which no machine has. */
+/** IP addresses reserved for documentation, so no machine has them. */
 const NOT_HERE = '192.0.2.1';
 
 /** Returns a DNS lookup stub that resolves every name to the given addresses. */

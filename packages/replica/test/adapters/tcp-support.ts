@@ -133,7 +133,7 @@ export async function stalledMember(id: number): Promise<{ server: Server; addre
   return { server, address: `127.0.0.1:${bound.port}`, sockets };
 }
 
-/** Short times: silence is noticed after a tenth of a second. */
+/** Short timeouts, so that a silent peer is detected after a tenth of a second. */
 export const QUICK: Partial<TcpLimits> = {
   keepaliveMs: 20,
   silenceMs: 100,

@@ -14,7 +14,7 @@ test('a file that is written, renamed, or behind a link that Kubernetes swaps, i
     mkdirSync(file(version));
     writeFileSync(file(version, 'tls.crt'), version);
   };
-  // A secret in a pod: tls.crt -> ..data/tls.crt, ..data -> ..1
+  // Mimic the symlinks of a mounted Kubernetes secret: tls.crt -> ..data/tls.crt, ..data -> ..1
   fill('..1');
   symlinkSync('..1', file('..data'));
   symlinkSync('..data/tls.crt', file('tls.crt'));

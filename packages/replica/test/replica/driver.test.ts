@@ -56,7 +56,7 @@ describe('ticks', () => {
       lagsMs.push(cluster.nowMs - ticksOf(follower) * TICK_MS);
       frame(...input);
     };
-    // Reads come at uneven times, so that frames find none, one or several ticks due.
+    // Space the reads unevenly, so that zero, one or several ticks are due when a frame arrives.
     for (let pauseMs = 1; pauseMs < 4 * TICK_MS; pauseMs += 3) {
       cluster.theLeader.replica?.read(() => {});
       cluster.run(pauseMs);

@@ -6,7 +6,7 @@ import { randomOf } from './virtual-cluster.js';
 
 const config = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
-/** Returns 50 pairs of election delays for two voters. The voters have applied different terms, which puts them in the same slot. */
+/** Returns 50 pairs of election delays for two voters. The voters get the same time slot, because their applied terms differ. */
 function draws(electionTicks: number, hasLeader: boolean): readonly (readonly [one: number, other: number])[] {
   const random = randomOf(1);
   const one = electionDelays(

@@ -1,4 +1,4 @@
-/** Errors thrown by a program's callbacks do not disturb the turn that calls them. */
+/** Errors thrown by a program's callbacks do not disturb the member's main loop. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { nodePlatform } from '../../src/adapters/platform.js';

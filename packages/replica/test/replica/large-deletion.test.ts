@@ -54,7 +54,7 @@ describe('a large deletion', () => {
     cluster.until(() => deletion.result !== undefined && put.result !== undefined);
     assert.ok(cluster.nowMs - beganMs < 100, `${cluster.nowMs - beganMs} ms`);
     assert.equal(cluster.leader, leader);
-    // This member reads the deletion again from its log, and the tree that it builds has other nodes.
+    // After a restart, this member replays the deletion from its log and builds a differently shaped tree.
     other.kill();
     other.start();
     cluster.run(500);

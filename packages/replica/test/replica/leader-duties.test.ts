@@ -15,7 +15,7 @@ function setUp(): { cluster: VirtualCluster; leader: VirtualMember; follower: Vi
   return { cluster, leader, follower };
 }
 
-/** The answer is stored in the returned object. */
+/** Sends an admin request. The returned object receives the answer when it arrives. */
 function ask({ replica }: VirtualMember, operation: AdminOperation): { answer?: string } {
   const asked: { answer?: string } = {};
   replica?.administer(operation, (result) => {

@@ -237,7 +237,7 @@ describe('leases that expire together', () => {
       assert.equal(leader.put('other', 'x').kind, 'put');
       slowestMs = Math.max(slowestMs, cluster.nowMs - askedMs);
     }
-    // In virtual time this shows that no round waits for a tick.
+    // Expiry would take longer than this if each batch of leases waited for a tick.
     assert.ok(cluster.nowMs - beganMs < 500, `${cluster.nowMs - beganMs} ms`);
     assert.ok(slowestMs < 50, `a put took ${slowestMs} ms`);
     assert.equal(leader.store.keyCount, 1);

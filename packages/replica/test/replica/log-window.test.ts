@@ -6,7 +6,7 @@ import { LogWindow } from '../../src/replica/upkeep/log-window.js';
 
 const NOBODY = Number.POSITIVE_INFINITY;
 
-/** One entry per step; index = step number. */
+/** Returns a window that holds `bytes` of log, in entries of LOG_MEMORY_STEP_BYTES each, numbered from 1. */
 function filled(bytes: number): LogWindow {
   const window = new LogWindow();
   for (let index = 1; index <= bytes / LOG_MEMORY_STEP_BYTES; index++) window.appended(index, LOG_MEMORY_STEP_BYTES);

@@ -145,7 +145,7 @@ describe('[N5] a member goes on', () => {
       const [follower] = cluster.followers as [VirtualMember];
       const leader = cluster.theLeader;
       cluster.catchUp();
-      // The leader never sent this, so it must not be acknowledged.
+      // The append below is forged, so keep the follower's acknowledgement from reaching the leader.
       cluster.network.cut(follower.id, leader.id);
       const { lastIndex: previousIndex = 0, term = 0 } = leader.replica?.raft ?? {};
       const entries: readonly Entry[] = [{ index: previousIndex + 1, term, type: 'config', data }];

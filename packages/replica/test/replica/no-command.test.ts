@@ -1,4 +1,4 @@
-/** Entries of the log without a valid command. */
+/** Tests log entries that contain no valid command. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Entry } from '@quorate/raft';

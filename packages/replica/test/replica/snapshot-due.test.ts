@@ -17,7 +17,7 @@ describe('a snapshot is due', () => {
     assert.ok(laggard && other);
     cluster.network.partition([[laggard.id], [sender.id, other.id]]);
     for (let i = 0; i < 200; i += 1) sender.ask(putOf(`key${i}`, VALUE));
-    // After a restart its memory contains only the log after its snapshot, which is not enough for the follower that lags.
+    // A restarted sender holds only the entries after its snapshot, which are not enough to catch up the lagging follower.
     sender.kill();
     sender.start();
     cluster.until(() => sender.replica !== undefined && cluster.leader !== undefined);

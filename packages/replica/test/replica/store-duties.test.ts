@@ -101,7 +101,7 @@ describe('the quota', () => {
   });
 });
 
-/** `transactions` of 100 keys each, with one revision per transaction. */
+/** Runs the given number of transactions. Each writes 100 keys and creates one revision. */
 function history(member: VirtualMember, transactions: number): void {
   for (let n = 0; n < transactions; n++) {
     const success = Array.from({ length: 100 }, (_, key) => putOf(`k${key}`, Buffer.from(String(n))));
@@ -139,7 +139,7 @@ describe('automatic compaction', () => {
       cluster.run(100);
     }
     const { revision, compactRevision } = leader.store;
-    // One put per 100 ms: three seconds are nearly 30 revisions.
+    // At one put per 100 ms, three seconds of history hold nearly 30 revisions.
     assert.ok(compactRevision > revision - 40 && compactRevision <= revision - 27, `${compactRevision} of ${revision}`);
     cluster.run(10_000);
     for (const { store } of cluster.members) assert.equal(store.compactRevision, revision);

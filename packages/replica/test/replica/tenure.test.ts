@@ -7,7 +7,7 @@ import { DiskError } from '../../src/seams/disk.js';
 
 const STILL_MS = 1_000;
 
-/** A holder with a clock and renewals that the test controls. */
+/** Simulates a process that holds the folder lock. The test controls its clock and its lock renewals. */
 class Held {
   nowMs = 0;
   isThere = true;

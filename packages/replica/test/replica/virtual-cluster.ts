@@ -238,7 +238,7 @@ export class VirtualMember {
     });
   }
 
-  /** The answer is stored in the returned object. */
+  /** Submits a command without waiting. The returned object receives the result when it arrives. */
   execute(operation: Command['operation']): { result?: Result<Response> } {
     const answer: { result?: Result<Response> } = {};
     this.enter(() =>

@@ -220,7 +220,7 @@ const anyLimits = fc.option(
   { nil: undefined, freq: 3 },
 );
 
-/** The command with another time; undefined if it has none. */
+/** Returns a copy of the command with the given timestamp, or undefined if the command has no timestamp. */
 export function atTime(command: Command, timeMs: number): Command | undefined {
   const { operation } = command;
   if ('timeMs' in operation) return { ...command, operation: { ...operation, timeMs } };

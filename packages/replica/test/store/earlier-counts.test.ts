@@ -26,7 +26,7 @@ test('pages at an earlier revision have the count of that revision, whatever is 
     else apply(store, txn([], [put(`a${key()}`, 'v'), del(key()), del(key())]));
   };
   for (let i = 0; i < KEYS; i++) change();
-  // A view that was frozen at a revision visits all keys to count them.
+  // Frozen views provide the expected counts, because they count by visiting every key.
   const views = [0, 1, 2].map(() => {
     for (let i = 0; i < 700; i++) change();
     return store.freeze();

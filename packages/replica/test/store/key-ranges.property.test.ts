@@ -1,4 +1,4 @@
-/** A set of key ranges compared with a search of each range, and the check of a transaction with very many of them. */
+/** Compares the key range set with a linear search, and tests validating a transaction with very many ranges. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
@@ -59,7 +59,7 @@ const nest = (from: number, count: number, width: number): TxnOperation => ({
 
 test('a hundred thousand nested operations are checked without comparing each with each', () => {
   const width = 36;
-  // Within etcd's limit of 128 on every level, and 1.4 MB as a request.
+  // This transaction stays within etcd's limit of 128 operations per level, and encodes to 1.4 MB.
   const operation = nest(0, width ** 3, width);
   assert.equal(validateOperation(operation, 128), undefined);
   const last = operation.success.at(-1) as TxnOperation;

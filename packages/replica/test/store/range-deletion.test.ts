@@ -87,7 +87,7 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
   },
 );
 
-/** A store with its first content: every second key, some of them with a lease. */
+/** Returns a store that holds every even-numbered key. Some of the keys have a lease. */
 function filled(markedKeysMin: number): Store {
   const store = new Store(platform, { slabBytes: 4096, markedKeysMin, collectEvents: false });
   for (const lease of LEASES) apply(store, { kind: 'lease-grant', lease, ttlSeconds: 9, timeMs: 0 });

@@ -21,14 +21,14 @@ const name = (number: number): string => `k${String(number).padStart(4, '0')}`;
 const grant = (lease: bigint): Operation => ({ kind: 'lease-grant', lease, ttlSeconds: 9, timeMs: 0 });
 const revoke = (lease: bigint): Operation => ({ kind: 'lease-revoke', lease });
 
-/** Lease 1 has whole leaves, leases 2 and 3 have keys in every leaf, and lease 4 has a key in few leaves. */
+/** Picks a key's lease. Lease 1 covers whole tree leaves, leases 2 and 3 are spread across the tree, and lease 4 is rare. */
 function leaseOf(number: number): bigint {
   if (number % 211 === 0) return 4n;
   if (number % 1000 < 200) return 1n;
   return [2n, 3n][number % 5] ?? 0n;
 }
 
-/** The model keeps a copy of the state for each revision, so the keys come in transactions. */
+/** Writes the initial keys in batches to save revisions, because the model copies its whole state for each revision. */
 const FILLING: readonly Operation[] = [
   ...LEASES.map(grant),
   ...Array.from({ length: KEYS / 100 }, (_, batch) => {

@@ -104,7 +104,7 @@ function checkControl(store: Store, model: StoreModel): void {
   assert.deepEqual(store.alarms(), byMember);
 }
 
-/** Reads every revision that can be read, and the two next to them that cannot. */
+/** Compares reads with the model at every readable revision, and at one revision beyond each end of that range. */
 function checkAll(read: (operation: RangeOperation) => Response, model: StoreModel): void {
   for (let revision = Math.max(1, model.compactRevision - 1); revision <= model.revision + 1; revision++) {
     const operation = { ...ALL, revision };
@@ -128,7 +128,7 @@ class PausedStream {
     this.#chunks = frozen.chunks();
   }
 
-  /** False at the end. */
+  /** Reads one more chunk. Returns false at the end of the stream. */
   step(): boolean {
     const part = this.#chunks.next(PAUSED_CHUNK_BYTES);
     if (part !== undefined) this.#parts.push(part);

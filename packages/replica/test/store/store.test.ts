@@ -194,7 +194,7 @@ test('[E11] a delete without an end does not count, as in etcd: its keys may be 
   copy.checkInvariants();
   for (const each of [store, copy]) assert.deepEqual(history(each, 4), seen);
   apply(store, compact(4));
-  // A compaction at a revision leaves the last change of each key in it.
+  // Within the compaction revision itself, only each key's last change survives.
   const compacted = load(serialise(store.freeze()));
   for (const each of [store, compacted]) {
     assert.deepEqual(history(each, 4), ['delete c', 'put b']);

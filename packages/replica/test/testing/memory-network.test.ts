@@ -83,7 +83,7 @@ function send(from: Member, to: number, text: string, channel: 'control' | 'appe
   from.endpoint.send(to, channel, [Buffer.from(text)]);
 }
 
-/** Frames that three members receive with random delays, losses and repetitions. */
+/** Runs three members on a network that randomly delays, drops and duplicates frames. Returns the frames received. */
 function runOf(seed: number): readonly string[] {
   const world = new World(seed);
   const members = world.members(3);

@@ -36,7 +36,7 @@ type Action =
   | { readonly kind: 'kill' };
 
 const small = fc.nat({ max: 4 });
-/** With the largest size, one write has several frames. */
+/** Entry sizes in bytes. The largest size makes a single write span several frames. */
 const bytes = fc.oneof(
   { weight: 30, arbitrary: fc.constantFrom(0, 3, 100, 500, 1100, 3000) },
   { weight: 1, arbitrary: fc.constant(140_000) },

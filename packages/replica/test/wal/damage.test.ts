@@ -1,4 +1,4 @@
-/** Small logs with damage at every position: either everything acknowledged is restored, or the start is refused. */
+/** Damages small logs at every offset. Recovery must restore all acknowledged data or refuse to start. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Entry } from '@quorate/raft';
@@ -67,7 +67,7 @@ describe('write-ahead log: damage', () => {
     let refused = 0;
     for (let offset = 0; offset < SEGMENT_BYTES; offset += 1) {
       for (let bit = 0; bit < 8; bit += 1) {
-        // After the end all positions are alike: test some of them.
+        // Offsets well past the end of the log all behave alike, so test only a sample.
         if (offset > end + 600 && offset % 97 !== 0) continue;
         disk.flipBit(FILE, offset, bit);
         const recovered = attempt(written.world);

@@ -27,7 +27,7 @@ function put(index: number, term: number): LogRecord {
   return { type: 'entry', entry: entry(index, term) };
 }
 
-/** The refusal of the last record. All records before it must be accepted. */
+/** Replays the records and returns why the last one was refused, if it was. All earlier records must be accepted. */
 function refusal(records: readonly LogRecord[], snapshot = NOTHING): string | undefined {
   const replay = new Replay(snapshot);
   for (const [i, record] of records.entries()) {

@@ -1,4 +1,4 @@
-/** The sector layer: stream bytes are found in their sectors, with a marker at the end of each. */
+/** Tests how the log's byte stream is split into disk sectors, each of which ends with a marker. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
@@ -16,7 +16,7 @@ const piece = fc.oneof(
   fc.integer({ min: 1, max: 3 * SECTOR_BYTES }).map((size) => new Uint8Array(size).fill(size)),
   fc.constantFrom(SECTOR_DATA_BYTES - 1, SECTOR_DATA_BYTES, SECTOR_BYTES).map((size) => new Uint8Array(size).fill(7)),
 );
-/** Pieces that are laid out together, and bytes that then overwrite their start. */
+/** Byte arrays to write consecutively, and a patch that then overwrites the first bytes written. */
 const run = fc.record({ pieces: fc.array(piece, { maxLength: 6 }), patch: fc.uint8Array({ maxLength: 40 }) });
 
 test('bytes are in their sectors, for any start and any pieces', () => {

@@ -43,7 +43,7 @@ function onlyHeaderSectorLeft(seed: number): World | undefined {
   return isOnlyHeader ? world : undefined;
 }
 
-/** One of a few seeds leaves exactly that sector. */
+/** Tries seeds until the crash keeps only the sector with the segment header. */
 function worldWithOnlyHeaderSector(): World {
   for (let seed = 1; seed <= 100; seed += 1) {
     const world = onlyHeaderSectorLeft(seed);
@@ -52,7 +52,7 @@ function worldWithOnlyHeaderSector(): World {
   return assert.fail('no crash left the header alone');
 }
 
-/** Starts after such a crash. The log continues in the second segment, directly after its header. */
+/** Opens the log after a crash that left only the second segment's header. The log continues right after that header. */
 function openBehindHeader(world: World): Recovered {
   const recovered = world.open(OPTIONS);
   assert.deepEqual(recovered.last, FULL);

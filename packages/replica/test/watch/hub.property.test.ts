@@ -321,7 +321,7 @@ class World {
     for (const client of this.clients) client.check();
   }
 
-  /** After all writes, resumes and polls every watcher must have everything. */
+  /** Resumes all watchers, runs the hub until it is idle, and checks that no watcher has missed an event. */
   finish(): void {
     for (const client of this.clients) client.acts.length = 0;
     for (const client of this.clients) client.resume(1_000_000);

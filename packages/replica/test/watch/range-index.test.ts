@@ -20,7 +20,7 @@ test('the index finds exactly the ranges that contain a key, after random additi
     fc.property(fc.array(anyRange, { maxLength: 80, size: 'max' }), fc.array(anyKey), (ranges, keys) => {
       const index = new RangeIndex<KeyRange>();
       for (const range of ranges) {
-        // A range that is already there is removed.
+        // Toggle the range: add it if it is missing, and remove it otherwise.
         const present = index.get(range);
         if (present === undefined) index.add(range);
         else index.remove(present);

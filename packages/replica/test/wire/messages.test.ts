@@ -61,7 +61,7 @@ function raft<Fields extends object>(
     .map((values) => ({ type, from, to, ...values }) as unknown as WireMessage);
 }
 
-/** One generator per message: a new type does not compile without one. */
+/** One generator per message type. Adding a message type without a generator is a compile error. */
 const RAFT_MESSAGES = {
   append,
   'append-response': raft('append-response', {
