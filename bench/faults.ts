@@ -1,5 +1,5 @@
 /**
- * The longest gap without an acknowledged write while links fail. Each row has a cluster of three real processes with default settings, and
+ * Measures the longest write outage while network links fail. Each scenario runs three real members with default settings, and
  * two of the members can always reach each other. Prints a table, and writes bench/results/faults.json.
  *
  *     node bench/dist/faults.js [--seconds 25] [--rows flap] [--seed 1]
@@ -107,7 +107,7 @@ function newestLeader(cluster: ProcessCluster): Promise<{ readonly member: Proce
   }, 'a member leads');
 }
 
-/** Writes while `during` runs. Resolves with the times of the start, of each acknowledgement, and of the end. */
+/** Writes while `during` runs. Resolves with timestamps for the start, each acknowledgement and the end. */
 async function writing(members: readonly ProcessMember[], during: () => Promise<void>): Promise<number[]> {
   const agent = new Agent({ keepAlive: true });
   const call = { method: 'POST', path: '/key', timeoutMs: WRITE_TIMEOUT_MS, agent } as const;

@@ -105,7 +105,7 @@ async function timed(client: RawClient, { method, path: at, body, status }: Call
 
 /** The members under test and the calls that they support. */
 interface Target {
-  /** The member that is written to, and the one that is read from. */
+  /** Addresses of two members: the first receives the writes, and the second the reads. */
   readonly addresses: readonly string[];
   set(key: string, value: string): Call;
   get(key: string): Call;

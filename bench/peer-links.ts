@@ -1,6 +1,6 @@
 /**
- * The links between the members of a cluster of processes, each direction of which can be cut. Every member advertises the address of a proxy
- * in front of its port for other members.
+ * Simulates network partitions between member processes, separately for each direction. Every member advertises the address of a proxy
+ * in front of its peer port.
  *
  * A member sends only on connections that it has dialled, and its hello contains its advertised address (docs/wire-format.md). So the first
  * bytes of a connection show its direction. A cut direction keeps its bytes and closes nothing, like a network that loses all packets. But the
@@ -79,7 +79,7 @@ export class PeerLinks {
     ] as const) {
       this.#sockets.add(source);
       source.on('data', (chunk: Buffer) => pass(() => target.write(chunk)));
-      // 'close' follows every error.
+      // Ignore errors, because a 'close' event always follows and is handled below.
       source.on('error', () => undefined);
       source.once('close', () => {
         this.#sockets.delete(source);

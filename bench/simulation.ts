@@ -27,7 +27,7 @@ const RESULTS = path.join(ROOT, 'bench', 'results');
 /** Number of runs until V8 has compiled most of the code. */
 const FIRST_RUNS = 40;
 
-/** Never add members: they would stay, and a cluster could grow to nine. */
+/** Faults to leave out. Added members are never removed, so `add` could grow a cluster to nine members. */
 const WITHOUT: readonly FaultName[] = ['add'];
 
 const CROWD = { members: 3, clients: 6 } as const;

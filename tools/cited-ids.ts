@@ -1,6 +1,6 @@
 /**
  * Rules have ids: a letter or two and a number, cited in brackets by code, by the names of tests and by documents. Every cited rule must
- * be defined in one of the documents below, every rule must be cited, and every invariant by a test.
+ * be defined in one of the documents below, every rule must be cited, and every invariant must be cited by a test.
  */
 
 /** Documents that define rules, one to a line: `- **[S1]** text`. */

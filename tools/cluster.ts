@@ -18,7 +18,7 @@ const QUORATE = path.join(ROOT, 'packages', 'server', 'dist', 'programs', 'quora
 /** Milliseconds to wait for a graceful stop before killing the members. */
 const STOP_TIMEOUT_MS = 10_000;
 const POLL_MS = 100;
-/** Milliseconds to wait for a leader before this program gives up waiting. The members' own lines show the reason. */
+/** Milliseconds to wait for a leader. If none is elected, the members' logs show why. */
 const START_TIMEOUT_MS = 30_000;
 const COLOURS: readonly number[] = [36, 33, 35, 32, 34, 31];
 
@@ -74,7 +74,7 @@ function start(envFile: string, index: number): Running {
   return running;
 }
 
-/** Files that `quorate certificates` has made. Undefined: the members serve without TLS. */
+/** Folder with the output of `quorate certificates`. If it is unset, the members run without TLS. */
 const tlsDir = process.env['QUORATE_TLS_DIR'];
 
 function statusOf(member: Running): Promise<Status | undefined> {

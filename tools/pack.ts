@@ -1,4 +1,4 @@
-/** Makes the archive that `npm install` takes, and prints its path. */
+/** Builds the npm package tarball and prints its path. */
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

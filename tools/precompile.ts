@@ -45,7 +45,7 @@ async function scriptOf(folder: string): Promise<string> {
   return `(function (PROGRAM, require, __filename, __dirname) {${output[0].code}\n})`;
 }
 
-/** Compiles all functions at once. The flag is restored first, because V8 refuses code that was saved under other flags. */
+/** Compiles all functions eagerly. Restores `--lazy` before creating the code cache, because V8 rejects a cache made under other flags. */
 function compile(source: string): Buffer {
   setFlagsFromString('--no-lazy');
   const script = new Script(source, { filename: 'programs.js' });

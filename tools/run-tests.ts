@@ -15,7 +15,7 @@ import { precompile } from './precompile.js';
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
 /** Number of test processes that run at the same time: more than processors, because many tests wait for clusters and timers. */
 const FILES_AT_ONCE = availableParallelism() + 3;
-/** Milliseconds after which a file counts as hanging. It fails, and the others go on. */
+/** Timeout for one test file, in milliseconds. A file that exceeds it fails without stopping the run. */
 const FILE_TIMEOUT_MS = 600_000;
 /**
  * Path fragments of the long tests, in starting order. Tests that mostly wait start first, alongside some CPU-bound ones; short CPU-bound
@@ -105,7 +105,7 @@ function rankOf(file: string): number {
   return rank === -1 ? LONG.length : rank;
 }
 
-/** Milliseconds that all processors together were idle, and in total. */
+/** Returns the idle time and the total time in milliseconds, summed over all processors. */
 function processorTimes(): readonly [idleMs: number, allMs: number] {
   let [idleMs, allMs] = [0, 0];
   for (const { times } of cpus()) {

@@ -1,6 +1,6 @@
 /**
- * The longest wait of small requests while another client sends a heavy one: a long list, a backup, a large deletion. Three
- * members; both clients are connected to the leader. The heavy client is a process of its own, so that it does not delay the other one.
+ * Measures the worst latency of small requests while another client sends a heavy request: a long list, a backup or a large deletion.
+ * Both clients connect to the leader of three members. They run in separate processes, so that neither delays the other.
  *
  *     PATH=<folder of etcd>:$PATH node bench/dist/etcd/heavy-requests.js [--system quorate] [--keys 1000000] [--rounds 3] [--rows pages]
  */
@@ -37,7 +37,7 @@ const EVERY_KEY = { key: new Uint8Array(1), rangeEnd: new Uint8Array(1) };
 const LIST_KEYS = 10_000;
 const LISTS = 100;
 const PAGE_KEYS = 500;
-/** A prime, so that steps of this length reach each key once. */
+/** Stride for visiting the keys in shuffled order. It is prime, so each key is visited exactly once. */
 const SHUFFLING_STRIDE = 61_813;
 
 /** Makes one call. Resolves with whether it was answered. */
@@ -117,7 +117,7 @@ interface Outcome {
   readonly refused: number;
 }
 
-/** The heavy client's process. */
+/** Sends the heavy request. Runs in a child process. */
 async function runHeavy({ origin, heavy, keys }: Order): Promise<Outcome> {
   const request = HEAVY.find(({ name }) => name === heavy);
   if (request === undefined) throw new Error(`no heavy request '${heavy}'`);

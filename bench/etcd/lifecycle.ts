@@ -67,7 +67,7 @@ async function put(member: SystemMember): Promise<boolean> {
   return (await callOnce(member.origin, '/etcdserverpb.KV/Put', message)) !== undefined;
 }
 
-/** Whether the member's own state has the key at `version` or a later one. */
+/** Whether the member's local copy of the key has at least this `version`. */
 async function serves(member: SystemMember, key: Uint8Array, version = 1): Promise<boolean> {
   const reply = await callOnce(
     member.origin,
@@ -130,8 +130,8 @@ async function catchUp(system: System): Promise<number> {
 }
 
 /**
- * Replaces a follower that has lost its folder. In both systems its id must be removed, and a new one added, because its votes are lost. The
- * measured time begins with the start of the new member.
+ * Replaces a follower that has lost its folder. The follower has forgotten its votes, so both systems require a new member id.
+ * Timing begins when the new member starts.
  */
 async function replaceWiped(system: System, last: Uint8Array): Promise<number> {
   const member = await follower(system);

@@ -29,7 +29,7 @@ const WINDOW_REFILL_BYTES = 2 ** 26;
 /** Encoded request headers, shared by all calls to one method. */
 export type HeaderBlock = Buffer;
 
-/** HPACK literals without indexing (RFC 7541 6.2.2): the same bytes for each call, on every connection. See also SystemMember.origin. */
+/** Encodes headers as unindexed HPACK literals (RFC 7541 6.2.2), so any call can reuse them. For `origin`, see SystemMember.origin. */
 export function headerBlock(origin: string, rpc: string): HeaderBlock {
   const { host, username } = new URL(origin);
   const token = username === '' ? [] : [Buffer.from([0x00]), text('token'), text(decodeURIComponent(username))];
@@ -138,7 +138,7 @@ export class LoadConnection {
     return id;
   }
 
-  /** Respects only the send window of the connection: the messages are smaller than the window of a stream. */
+  /** Checks only the connection's flow-control window, because the messages always fit in a stream's window. */
   #sendData(id: number, message: Uint8Array, flags: number): void {
     const data = frame(DATA, flags, id, message);
     if (this.#blocked.length > 0 || this.#sendWindow < message.length) {

@@ -125,7 +125,7 @@ function h2loadGroup(kind: Kind, phase: Phase): Group {
   return { phase, rows, warmUp };
 }
 
-/** FIRST_PUTS makes this many calls per requested second. Both systems get the same count, which takes them roughly a second. */
+/** Number of calls that FIRST_PUTS makes per second of `--seconds`. Both systems need roughly a second for this many. */
 const FIRST_CALLS_PER_SECOND = 1_000;
 
 /** Puts right after the start, without any warm-up. */
@@ -174,7 +174,7 @@ const IDLE: Row = {
   },
 };
 
-/** Puts of one client, while another one lists all keys again and again. */
+/** Measures one client's puts while a second client repeatedly lists all keys. */
 const BESIDE_LISTS: Row = {
   name: 'put, 1 in flight, while another client lists all keys',
   phase: 'after the burst',
@@ -288,7 +288,7 @@ function spreadRow(name: string, make: Maker): Row {
   return { name, phase: 'after the burst', goal: undefined, run };
 }
 
-/** Puts while `watchers` watchers receive every change. */
+/** Measures puts while the given number of watchers receive every change. */
 function watchedRow(watchers: number): Row {
   const name = `spread: puts with ${watchers} watchers`;
   const run = async (origin: string, effort: Effort): Promise<LoadResult> => {

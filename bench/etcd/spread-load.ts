@@ -25,7 +25,7 @@ export interface SpreadResult extends LoadResult {
   readonly beganMs: Float64Array;
 }
 
-/** A long list of numbers, in blocks. Copying one growing array would pause the load tool, and the pauses would count as latency. */
+/** Stores samples in fixed-size chunks. Growing a single array would pause the load tool and inflate the measured latency. */
 class Samples {
   static readonly #BLOCK = 65_536;
   readonly #blocks: Float64Array[] = [];

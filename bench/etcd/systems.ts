@@ -66,7 +66,7 @@ export class SystemMember {
     return `${this.folder}.log`;
   }
 
-  /** URL for calls. Its user name is the caller's token. */
+  /** The member's client URL. The auth token, if any, is carried in the URL's username field. */
   get origin(): string {
     const { scheme, token } = this.#access;
     return `${scheme}://${token === '' ? '' : `${encodeURIComponent(token)}@`}127.0.0.1:${this.clientPort}`;
@@ -145,7 +145,7 @@ function folderBytes(folder: string): number {
   let bytes = 0;
   for (const entry of readdirSync(folder, { withFileTypes: true })) {
     const at = path.join(folder, entry.name);
-    // Count allocated blocks: both systems reserve space in advance, so a file may be longer than its blocks.
+    // Count allocated blocks, because both systems extend files in advance and a file's length may overstate its disk usage.
     bytes += entry.isDirectory() ? folderBytes(at) : statSync(at).blocks * 512;
   }
   return bytes;

@@ -1,8 +1,8 @@
 /**
  * Turns a CPU profile of V8 into a tree of calls, and counts its samples by room: a package, a folder in it, or a part of Node.js.
  *
- * The number of samples stands for processor time. The times between samples do not: they include the time for which the thread waited for
- * a processor.
+ * CPU time is estimated from sample counts. The intervals between samples would overstate it, because they include time spent waiting
+ * for a CPU.
  */
 import type { Profiler } from 'node:inspector';
 

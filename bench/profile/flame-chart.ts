@@ -61,7 +61,7 @@ ${[...legend, ...bars].join('\n')}
 `;
 }
 
-/** The calls that take at least `shareMin` of the root's time, each indented below its caller. */
+/** Formats the call tree as indented text. Omits calls that take less than `shareMin` of the total time. */
 export function textChart(root: Call, micros: number, shareMin = 0.02): string {
   const lines: string[] = [];
   const write = (call: Call, depth: number): void => {

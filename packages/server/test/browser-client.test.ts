@@ -1,4 +1,4 @@
-/** The client for browsers against a member in this process, with a fetch() that counts and breaks requests. */
+/** Tests the browser client against an in-process member. A wrapper around fetch() counts requests and can make them fail. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { connect } from '@quorate/client/browser';
@@ -27,7 +27,7 @@ async function setUp(t: TestContext, auth?: { user: string; password: string }) 
   });
   const store = await connect({ endpoints: [address, `${address}/second`], ...(auth && { auth }) });
   t.after(() => store.close());
-  /** Starts a watch. Returns a function that reads the revisions of at least `count` events. */
+  /** Starts a watch. Returns a function that waits for at least `count` events and returns their revisions. */
   const watch = async (key: string, startRevision = 0) => {
     const batches = store.watch({ key, ...(startRevision > 0 && { startRevision }) }).batches();
     await batches.next();

@@ -1,4 +1,4 @@
-/** The command line against fake members behind real sockets: what it prints, where, and its exit codes. */
+/** Tests the CLI's stdout, stderr and exit codes against fake members on real sockets. */
 import assert from 'node:assert/strict';
 import { type SpawnSyncReturns, spawnSync } from 'node:child_process';
 import { type TestContext, test } from 'node:test';
@@ -76,7 +76,7 @@ test('status without an endpoint asks the members that this one would join', asy
   const { address } = await run(t, member);
   const env = { SERVICE_RAFT_JOIN_ADDR: `"${address}"` };
   const nobody = await nobodyAt();
-  // Another program on this machine may be using the default port.
+  // Name an unused endpoint, because another program on this machine may be listening on the default port.
   const told = await quorate(['status'], { ...env, QUORATE_ENDPOINTS: nobody });
   assert.deepEqual([told.code, told.out], [4, ''], 'only whom it was told to ask');
   assert.deepEqual(neighbours(env), [address, 'localhost:8889', 'localhost:8890']);

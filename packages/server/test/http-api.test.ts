@@ -1,4 +1,4 @@
-/** The HTTP API in this process: the calls and odd inputs of the key API, PUT, errors, the cluster and probes. */
+/** Tests the HTTP API in-process: key requests, unusual inputs, errors, cluster endpoints and health probes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
@@ -109,7 +109,7 @@ test('the map takes as many keys as its limit says, and no more', async () => {
   assert.equal((await call(api, 'PUT', '/key/a', '{"value":"c"}')).status, 200);
 });
 
-/** Bodies of POST /key, with the key and value that exist afterwards. Undefined: the body is refused. */
+/** Request bodies for POST /key, each with the key and value it should store. An undefined key means that the body is refused. */
 const BODIES: readonly (readonly [body: string, key: string | undefined, value?: string])[] = [
   ['{"key":"x","value":"y"}', 'x', 'y'],
   [' \n{ "key" : "x" , "value" : "y" } \n', 'x', 'y'],

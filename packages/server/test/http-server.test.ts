@@ -1,4 +1,4 @@
-/** The HTTP interface on real sockets: limits, deadlines, pipelining, and a close that finishes what is under way. */
+/** Tests the HTTP server on real sockets: limits, deadlines, pipelining and graceful shutdown. */
 import assert from 'node:assert/strict';
 import { Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';

@@ -1,4 +1,4 @@
-/** A server over a member in memory, on a free port, for one test. */
+/** Starts a test server on a free port, backed by an in-memory member. */
 import type { TestContext } from 'node:test';
 import { formatAddress } from '../src/config/address.js';
 import { HttpApi } from '../src/http-api/api.js';

@@ -82,7 +82,7 @@ async function ageSettings(clone: string): Promise<void> {
   }
 }
 
-/** Returns a fresh clone, to notice files that are missing from the repository. Without a repository, the sources themselves. */
+/** Returns the path of a fresh clone, so that uncommitted files cannot hide a failure. Outside a git repository, returns ROOT. */
 async function sources(): Promise<string> {
   if (!existsSync(path.join(ROOT, '.git'))) return ROOT;
   const clone = path.join(folder, 'clone');

@@ -1,4 +1,4 @@
-/** A log that nobody reads, or whose disk is full or closed: lines may be lost, but the program goes on and reports their number. */
+/** If the log output is unread, full or closed, the program must keep running and report how many lines it dropped. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -176,7 +176,7 @@ test('the last lines of a process are in the file that it logs to', async (t) =>
 test('after a line that was cut off the next one begins anew', { skip: POSIX }, async (t) => {
   const file = path.join(folder(t), 'log');
   const descriptor = openSync(file, 'a');
-  // The system limits the file to a few kilobytes, until somebody truncates it.
+  // `ulimit -f` caps the file at a few kilobytes, so writes fail until the file is truncated.
   const child = logging(t, descriptor, 20, 'json', ['sh', '-c', 'ulimit -f 8; exec "$@"', 'sh'], 1);
   const lost = Number((await said(child)).replace('goes on ', ''));
   const before = readFileSync(file, 'utf8');

@@ -40,7 +40,7 @@ async function answerTo(connection: RawConnection, bytes: string): Promise<strin
   return connection.received.replace(/Date: [^\r]+/, 'Date: then');
 }
 
-/** A connection whose client has asked for more than the buffers hold, and does not read yet. */
+/** Opens a connection and requests more data than the socket buffers can hold, without reading any of it. */
 async function askedWithoutReading(address: string, member: FakeMember): Promise<RawConnection> {
   const value = Buffer.alloc(8 * 1024 * 1024, 'v');
   member.entries.set('big', { key: Buffer.from('big'), value, createRevision: 1, modRevision: 1, version: 1 });

@@ -134,7 +134,7 @@ test('clients get https URLs as soon as all members are reached over TLS', async
     });
     return clientUrls;
   };
-  // Undefined means the default http URL.
+  // If `clientUrls` is undefined, the member advertises its default http URL.
   assert.deepEqual([await told('allowed'), await told('probes')], [undefined, ['https://kv1:2379']]);
 });
 

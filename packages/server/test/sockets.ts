@@ -29,7 +29,7 @@ export class RawConnection {
     this.socket.write(text);
   }
 
-  /** Resolves when the text so far matches, or rejects when the connection has closed without it. */
+  /** Resolves once the received text matches the pattern. Rejects if the connection closes first. */
   async until(pattern: RegExp): Promise<string> {
     while (!pattern.test(this.received)) {
       if (this.socket.destroyed) throw new Error(`closed after: ${this.received}`);

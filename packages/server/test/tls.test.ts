@@ -19,7 +19,7 @@ interface Secured {
   readonly credentials: TlsCredentials;
 }
 
-/** A server that answers everything and keeps the requests. */
+/** Starts a TLS server that answers and records every request. */
 async function secured(
   t: TestContext,
   options: TlsOptions,
@@ -118,7 +118,7 @@ for (const [rule, refusal] of RULES) {
       ...rule,
     });
     const fitting = ca.issue('n2', 'server', ['n2.test', '127.0.0.1', '::1']);
-    // With a host name here, the source check would ask DNS.
+    // Use only an IP address, because a host name would trigger a DNS lookup when the server checks the client's address.
     const other = ca.issue('n22', 'server', ['127.0.0.2']);
     assert.equal(await get(address, '/a', presenting(fitting, ca)), 200);
     await assert.rejects(get(address, '/b', presenting(other, ca)));

@@ -1,4 +1,4 @@
-/** Users of the HTTP API, and the parts that recognize them. */
+/** Tests user authentication in the HTTP API and the components behind it. */
 import assert from 'node:assert/strict';
 import { constants, createHmac, generateKeyPairSync, sign } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';

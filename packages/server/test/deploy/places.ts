@@ -1,6 +1,6 @@
 /**
- * Containers and machines as processes on this one: each has a loopback address of its own and a folder for its volumes, and its
- * environment is the one that its manifest gives, with host names, addresses and paths put in their places.
+ * Simulates containers and machines with local processes, each with its own loopback address and volume folder. The environment comes
+ * from the manifest, with host names, addresses and paths rewritten as follows:
  *
  *     SERVER_ADDRESS=:2379                     127.83.201.1:2379
  *     SERVICE_RAFT_JOIN_ADDR=node1:2379,…      127.83.201.1:2379,…

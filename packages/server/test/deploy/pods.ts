@@ -1,6 +1,6 @@
 /**
- * The chart's StatefulSet as processes, which behave like pods in Kubernetes. Containers that end are started again, pods that are scaled
- * away run their hook first and keep their volumes, and a fake Kubernetes API reports the number of replicas.
+ * Simulates the chart's StatefulSet with local processes and a fake Kubernetes API that reports the replica count. Containers restart
+ * when they exit, and scaled-down pods run their preStop hook and keep their volumes.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -116,7 +116,7 @@ export class Pods {
     }
   }
 
-  /** Returns the arguments of another container with the pod's mounts, with the addresses and paths of this machine. */
+  /** Rewrites a container's arguments to use local addresses and paths. The container shares the named pod's mounts. */
   argumentsIn(name: string, container: { readonly args: readonly string[] }): readonly string[] {
     return container.args.map((word) => this.#placeOf(name).value(word, (host) => this.#hostOf(host)));
   }
@@ -153,7 +153,7 @@ export class Pods {
     return answers.every((answer) => answer.kind === 'answer' && answer.status === 200);
   }
 
-  /** Returns the cluster of all pods. Fails if they belong to several clusters. */
+  /** Returns the cluster id that all pods share. Throws if their ids differ. */
   async clusterId(): Promise<number> {
     const ids = new Set([...(await this.cluster.statuses()).values()].map((status) => status?.clusterId));
     const [id] = ids;
@@ -248,7 +248,7 @@ export class Pods {
       words.map((word) => place.path(word)),
       { env: { ...env, ...kubernetes }, stdio: ['ignore', 'inherit', 'inherit'] },
     );
-    // The hook ends together with its container.
+    // As in Kubernetes, the preStop hook is killed when its container exits.
     void member.exited.then(() => hook.kill('SIGKILL'));
     await new Promise((resolve) => {
       hook.once('close', resolve);

@@ -37,7 +37,7 @@ function watchForOthers(pods: Pods, clusterId: number): { readonly end: () => Pr
       await delay(LOOK_EVERY_MS);
     }
   })();
-  // end() reports the error.
+  // Avoid an unhandled rejection; end() reports the error later.
   watched.catch(() => {});
   return {
     end: () => {

@@ -1,9 +1,9 @@
 /**
- * Many random sequences, each on the cluster that the one before has left:
+ * Runs many random sequences of pod events, one after another on the same cluster:
  *
  *     node packages/server/dist/test/deploy/soak.js --sequences 100 --seed 1
  *
- * The environment is the chart's, but for the ten minutes after which absent members are removed, and for the number of keys.
+ * The pods use the chart's environment, except that absent members are removed sooner and the key limit is higher.
  */
 import path from 'node:path';
 import { parseArgs } from 'node:util';

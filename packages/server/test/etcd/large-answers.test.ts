@@ -126,7 +126,7 @@ const atOnce = (door: MemberDoor): MemberDoor => finding(door, { ...FOUND, versi
 const FOUND = { key: 'foo', createRevision: 1, modRevision: 1, version: 1, lease: 0n };
 
 test('over gRPC, an answer larger than any client takes is refused', async (t) => {
-  // The encoder reads only the length of the value before it refuses the answer.
+  // A fake value is enough, because the encoder refuses the answer after reading only the value's length.
   const value = { length: 2 ** 31 };
   const server = await runEtcd(t, { door: (door) => finding(door, { ...FOUND, value }) });
   const error = (await call(server, KV.Range, { key: bytes('foo') }).catch(

@@ -41,7 +41,7 @@ test('ranges: a limit or bound beyond every revision, alone and in a transaction
   for (const revision of HUGE) {
     const range = { key: A, revision };
     const both = { success: [{ requestPut: { key: bytes('b') } }, { requestRange: range }] };
-    // As in etcd a negative revision is the latest, but not in a transaction.
+    // As in etcd, a negative revision reads the latest data, except inside a transaction.
     if (revision < 0) assert.equal((await call(server, KV.Range, range)).kvs.length, 1);
     else await refuses(call(server, KV.Range, range), 'FutureRevision');
     await refuses(call(server, KV.Txn, both), revision < 0 ? 'Compacted' : 'FutureRevision');

@@ -7,7 +7,7 @@ import { type Moment, Renewals } from '../../src/etcd/renewals.js';
 
 const LEASE: LeaseId = 7n;
 
-/** A member with at most one lease, which counts the renewals in its log. */
+/** A fake member that holds at most one lease and counts the renewals written to its log. */
 class Member {
   logged = 0;
   reads = 0;

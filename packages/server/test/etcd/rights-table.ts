@@ -38,9 +38,9 @@ const USERS: readonly CallerName[] = ['outsider', ...SHARERS];
 const bytes = (text: string): Uint8Array => Buffer.from(text);
 const MINE = bytes('mine');
 const OTHER = bytes('other');
-/** A lease with the key `mine`. */
+/** The lease that the key `mine` is attached to. */
 export const LEASE = 77n;
-/** The lease of all locks and campaigns, so that no caller waits for another. */
+/** All locks and election campaigns share this lease, so that no caller waits for another. */
 export const LOCK_LEASE = 78n;
 
 function row<Request, Response>(
@@ -66,7 +66,7 @@ const pastLeader = { name: POST, key: bytes('shared/post/1'), rev: 1, lease: LOC
 const putMine = { requestPut: { key: MINE, value: bytes('1') } };
 const putOther = { requestPut: { key: OTHER, value: bytes('1') } };
 
-/** The requests to test. None of them changes state that a later one depends on. */
+/** The requests to test. No request changes state that later requests depend on. */
 export const ROWS: readonly Row[] = [
   // The lease requests come first, because later requests detach the key from its lease.
   row(KV.Put, { key: MINE, value: bytes('1'), lease: LEASE }, WRITER, { name: 'Put, with a lease' }),

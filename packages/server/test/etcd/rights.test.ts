@@ -1,4 +1,4 @@
-/** Every call by every kind of caller, over gRPC, the JSON gateway and the key API, as rights-table.ts describes it. */
+/** Checks the permissions in rights-table.ts for every call and caller, over gRPC, the JSON gateway and the key API. */
 import assert from 'node:assert/strict';
 import { describe, it, test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
@@ -146,7 +146,7 @@ describe('a token', () => {
   });
 
   it('lets nobody guess passwords quickly', async (t) => {
-    // The wait must not run out on a slow machine.
+    // Freeze the clock, so that the login lockout cannot expire on a slow machine.
     t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
     const server = await runEtcd(t);
     await guard(server);

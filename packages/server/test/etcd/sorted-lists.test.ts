@@ -6,7 +6,7 @@ import { SortedLists } from '../../src/etcd/sorted-lists.js';
 
 const MILLION = 1_000_000;
 
-/** A store that has this number of keys in every range. */
+/** A fake store that reports `count` keys for every range. */
 const storeWith = (count: number): Store => ({ range: () => ({ kind: 'range', count }) }) as unknown as Store;
 
 test('long sorted lists wait for memory in their order, and others do not wait', () => {

@@ -276,7 +276,7 @@ export async function postJson(
   return { status: response.status, type: response.headers.get('content-type'), body: await response.json() };
 }
 
-/** A call of the gateway whose body and answer are both streams. */
+/** A JSON gateway call that streams both its request and its response. */
 export class JsonStream {
   readonly request: ClientRequest;
   response: IncomingMessage | undefined;

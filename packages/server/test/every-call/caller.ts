@@ -14,7 +14,7 @@ import type { Field, Shape, Signature, Surface } from './public-types.js';
 import { RightValues, type Surroundings } from './right-values.js';
 import { type End, isWrite, remember, type Told, type Write, writeOf } from './writes.js';
 
-/** An object that has functions. */
+/** An open object whose methods the fuzzer can call. */
 interface Live {
   readonly value: object;
   readonly at: number;
@@ -61,11 +61,11 @@ export interface Counts {
 }
 
 const PACKAGES: Readonly<Record<string, object>> = { client, raft, replica };
-/** Longest time for any call. */
+/** Timeout for a single call. */
 const PATIENCE_MS = 60_000;
 const LIVE_MAX = 4;
 const ANY_PLACE = 1_000_000;
-/** Probability that a writing caller picks a function that writes. */
+/** Probability of picking a write function when writes are allowed. */
 const WRITES_CHANCE = 0.5;
 
 /** Functions that are not called, and why. */
@@ -149,7 +149,7 @@ export class Caller {
     else if (mayWrite) await this.#write(one, signature, values, fit);
   }
 
-  /** Chooses each function equally often, whatever the number of its objects. */
+  /** Picks each function with equal probability, however many objects provide it. */
   #choose(isToWrite: boolean): PublicFunction {
     const { random } = this.#options;
     this.#choices ??= this.#sorted();
@@ -282,7 +282,7 @@ export class Caller {
     }
   }
 
-  /** Reads the first items for a moment, and then leaves the iterator. */
+  /** Reads from the iterator briefly and then closes it. */
   async #readSome(one: PublicFunction, source: AsyncGenerator): Promise<void> {
     const stop = Date.now() + 50;
     try {
@@ -321,7 +321,7 @@ export class Caller {
       this.#choices = undefined;
       known.push({ value, at: shape.at, isCluster, root });
       this.#live.set(shape.at, known);
-      // The first object stays, because it belongs to the cluster.
+      // Never evict the first object, because it belongs to the cluster under test.
       const surplus = known.length > LIVE_MAX ? known[1 + random.integer(known.length - 2)] : undefined;
       if (surplus !== undefined) {
         this.#forget(surplus);
@@ -343,7 +343,7 @@ function letGo(value: object | undefined): void {
 
 class NoAnswer extends Error {}
 
-/** A wrong result of a function. */
+/** An error that reports a public function's incorrect behaviour. */
 class Fault extends Error {
   readonly kind: string;
 

@@ -57,7 +57,7 @@ function fitsObject(
   const found = fields.map(({ name, isOptional, shape }): Fit => {
     const { [name]: one } = value as Readonly<Record<string, unknown>>;
     if (one === undefined && isOptional) return 'yes';
-    // A flag that is missing may count as unset.
+    // The function may treat a missing boolean field as false.
     return one === undefined && shape.kind === 'simple' && shape.name === 'boolean' ? 'perhaps' : within(shape, one);
   });
   const names = new Set(fields.map(({ name }) => name));

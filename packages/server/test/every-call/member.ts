@@ -1,6 +1,6 @@
 /**
- * A member of the cluster as a program that embeds it: it serves, and calls public functions on request. `node member.js ORDERS.json
- * --env-file FILE`; it receives requests on a socket beside its data folder.
+ * A program that embeds a cluster member and calls public functions on request. Requests arrive on a socket next to the data folder.
+ * Usage: `node member.js ORDERS.json --env-file FILE`.
  */
 import { ftruncateSync, mkdirSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -16,7 +16,7 @@ import { runCli } from '../../src/cli/program.js';
 import { Caller, type Journal } from './caller.js';
 import type { Surface } from './public-types.js';
 
-/** Given to every member at its start. */
+/** Fuzzer settings that every member reads at startup. */
 export interface Orders {
   readonly seed: number;
   readonly surface: Surface;
@@ -46,7 +46,7 @@ function detailsOf(error: unknown): string {
   return `${error.stack ?? error.message}${error.cause === undefined ? '' : `\ncaused by ${detailsOf(error.cause)}`}`;
 }
 
-/** The bytes of a small store. */
+/** Returns a snapshot of a small store. */
 async function savedState(): Promise<Uint8Array> {
   const member = openStandalone();
   await member.kv.put('saved', 'value');
@@ -58,7 +58,7 @@ async function savedState(): Promise<Uint8Array> {
   return Uint8Array.from(Buffer.concat(pieces));
 }
 
-/** Returns the address of a port of this process that closes every connection. */
+/** Starts a listener that closes every connection, and returns its address. */
 async function listenNowhere(): Promise<string> {
   const server = createServer((socket) => socket.destroy());
   await new Promise<void>((resolve) => {
@@ -68,7 +68,7 @@ async function listenNowhere(): Promise<string> {
   return `127.0.0.1:${(server.address() as { readonly port: number }).port}`;
 }
 
-/** Writes each entry at once, so that it stays if this process is killed. */
+/** Creates a journal that writes each entry immediately, so that entries survive if this process is killed. */
 function journalIn(file: string): Journal & { restart(): void } {
   const descriptor = openSync(file, 'a');
   ftruncateSync(descriptor);

@@ -80,7 +80,7 @@ export class PossibleStores {
   }
 }
 
-/** Returns the state, and the states in which some of the open writes have been applied meanwhile, in any order. */
+/** Returns this state and every state reachable by applying some of its unanswered writes, in any order. */
 function later({ model, open }: Possible): Possible[] {
   const all: Possible[] = [{ model, open }];
   for (const [index, write] of open.entries()) {
@@ -97,7 +97,7 @@ function kindOf(response: unknown): string {
   return (response as { readonly kind: string }).kind;
 }
 
-/** The code of an error, or the kind of another response. */
+/** Returns the response's error code, or its kind if it is not an error. */
 function codeOf(response: unknown): string {
   return (response as { readonly code?: string }).code ?? kindOf(response);
 }

@@ -1,4 +1,4 @@
-/** The public functions and classes of packages with their parameters and results, read from their declarations by the compiler. */
+/** Uses the TypeScript compiler to read the signatures of each package's public functions and classes. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -24,7 +24,7 @@ export type SimpleName = 'string' | 'number' | 'bigint' | 'boolean' | 'symbol' |
 
 export interface Signature {
   readonly parameters: readonly Field[];
-  /** The last parameter stands for any number of them. */
+  /** Whether the last parameter is a rest parameter. */
   readonly hasRest: boolean;
   readonly returns: Shape;
 }
@@ -36,7 +36,7 @@ export interface Field {
 }
 
 export interface ObjectShape {
-  /** With the package that declares it, such as `client.Kv`. */
+  /** Type name, qualified by its package, such as `client.Kv`. */
   readonly name: string;
   readonly fields: readonly Field[];
   /** Value type of the index signature, if there is one. */

@@ -17,7 +17,7 @@ export interface Surroundings {
   revision(): number;
   /** Returns a data folder, either new or previously used. */
   folder(): string;
-  /** A saved state. */
+  /** A valid store snapshot. */
   readonly state: Uint8Array;
 }
 
@@ -84,7 +84,7 @@ const CORE = {
   priority: 100,
 };
 
-/** Frozen copies, because the originals belong to all clients. */
+/** Frozen copies of the method descriptors, because all clients share the originals. */
 const [Range, Put, DeleteRange, Compact, MemberList, LeaseLeases, WatchKeys, KeepAlive] = [
   SERVICES['etcdserverpb.KV'].Range,
   SERVICES['etcdserverpb.KV'].Put,
@@ -243,7 +243,7 @@ export class RightValues {
   }
 }
 
-/** Converts a value to the type of the parameter, since several parameters share a name. Undefined: the types do not fit. */
+/** Converts a value to the parameter's type, because parameters with the same name may differ in type. Returns undefined on failure. */
 function adapted(shape: Shape, value: unknown): unknown {
   const kinds = shape.kind === 'union' ? shape.of : [shape];
   const takes = (name: string): boolean =>

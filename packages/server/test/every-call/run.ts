@@ -1,6 +1,6 @@
 /**
- * Three members in processes of their own call every public function, and are killed meanwhile. In the end, and after a restart, all of
- * them must have the state of a simple model.
+ * Three member processes call every public function while being killed at random. At the end, and again after a restart, every member's
+ * state must match a simple model.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
@@ -24,7 +24,7 @@ export interface RunOptions {
   readonly secondsMax: number;
   /** Number of calls that each member makes before the results are compared with the model. Default: 3,000. */
   readonly callsAtATime?: number;
-  /** Flags of the members' Node.js. Default: source maps for stack traces. */
+  /** Node.js flags for the member processes. Default: source maps for stack traces. */
   readonly nodeFlags?: readonly string[];
   readonly progress?: (line: string) => void;
 }

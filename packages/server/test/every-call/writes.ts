@@ -43,7 +43,7 @@ interface Revised {
 }
 
 const OPERATIONS_MAX = 128;
-/** Shorter leases could end during a run. */
+/** Minimum lease TTL. A shorter lease could expire during a run. */
 const TTL_SECONDS_MIN = 10_000;
 
 /** The comparisons and operations added to each client transaction so far. */
@@ -233,12 +233,12 @@ export function isWrite(name: string): boolean {
   return Object.hasOwn(WRITES, name);
 }
 
-/** Undefined if the call should not be made, or the server could not read it. */
+/** Returns the write that a call would make. Returns undefined if the call should be skipped or the server could not decode it. */
 export function writeOf(name: string, call: Call): Write | undefined {
   try {
     const write = WRITES[name]?.(call);
     if (hasTimeToLive([call.values, write?.command])) return undefined;
-    // A value that cannot be copied cannot be written to the journal.
+    // If structuredClone() throws, the call is skipped, because the journal could not store the command either.
     return write && { ...write, command: structuredClone(write.command) };
   } catch {
     return undefined;

@@ -1,6 +1,6 @@
 /**
- * etcdctl, and etcd's clients in other languages, at members with TLS and users: with a client certificate, with a password, and with both.
- * They share locks and elections with `quorate/client`.
+ * Tests etcdctl and etcd's clients in other languages over TLS, logging in with a client certificate, a password, or both.
+ * The clients must also share locks and elections with `quorate/client`.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -31,7 +31,7 @@ const SCRIPT: readonly (readonly [call: string, answer: string])[] = [
   ['unlock', 'done'],
 ];
 
-/** How a client's program shows two refusals. */
+/** The errors that a client prints for a missing permission and for a wrong password. */
 interface Refusals {
   readonly missingRight: string;
   readonly wrongPassword: string;
@@ -87,7 +87,7 @@ async function speaks(client: ClientProgram, members: Guarded, refusals: Refusal
     assert.equal(await client.ask('close'), 'done');
   }
   const connected = await client.ask(connectCall({ endpoint: members.byPassword, password: 'wrong' }));
-  // Some clients log in with the first call.
+  // Some clients log in lazily, so the refusal comes only with their first call.
   const refused = connected === 'done' ? await client.ask('get jobs/colour') : connected;
   assert.equal(refused, refusals.wrongPassword);
 }
@@ -140,7 +140,7 @@ interface Case {
   readonly sharesTurns: boolean;
 }
 
-/** Installing and compiling the clients takes a minute and a half of processor time. */
+/** True unless CI or CLIENTS is set. Quick runs avoid installing and compiling the clients, which takes 90 seconds of CPU time. */
 const isQuick = ['CI', 'CLIENTS'].every((name) => (process.env[name] ?? '') === '');
 
 const CASES: readonly Case[] = [

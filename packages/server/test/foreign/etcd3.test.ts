@@ -228,7 +228,7 @@ describe('the npm package etcd3', () => {
   });
 });
 
-/** Each value has a key of its own, so that a repeated write has no further effect. */
+/** Writes the value through any running member. Each value has its own key, which is created only once, so retries are safe. */
 async function writeSomewhere(members: readonly ForeignMember[], value: string): Promise<void> {
   const hosts = members.filter(({ pid }) => pid !== undefined).map(({ endpoint }) => endpoint);
   const writer = new Etcd3({ hosts });

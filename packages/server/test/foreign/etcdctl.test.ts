@@ -16,7 +16,7 @@ type Arguments = readonly string[] | ((system: ForeignSystem) => readonly string
 interface Step {
   readonly args: Arguments;
   readonly stdin?: string;
-  /** Whether to sort the lines of the output, because each system has an order of its own. */
+  /** Whether to sort the lines of the output, because the two systems order them differently. */
   readonly isSorted?: boolean;
   readonly endpoints?: (system: ForeignSystem) => string;
 }
@@ -28,7 +28,7 @@ function words(line: string): Step {
 /** Enough large values to exceed a gRPC client's default message size limit. */
 const LARGE_VALUES = 6;
 
-/** Lines of a table that may belong to any member. */
+/** Returns a table's lines in sorted order, with member names and numbers masked. */
 function tableLines(text: string): string[] {
   return text
     .split('\n')
@@ -210,7 +210,7 @@ describe('etcdctl', () => {
         const watch = new RunningCommand(system, ['watch', '-i']);
         watch.write('watch i1\n');
         watch.write('watch i2 -- printenv ETCD_WATCH_EVENT_TYPE ETCD_WATCH_KEY ETCD_WATCH_VALUE\n');
-        // Only the output of a watch shows that the watch has begun, so writes continue until then.
+        // etcdctl does not report when a watch starts, so keep writing until the watch prints an event.
         await untilTold(system, watch, 'i1');
         await untilTold(system, watch, 'i2');
         const { stdout } = await watch.end();
@@ -383,7 +383,7 @@ describe('etcdctl', () => {
         ]);
         const [, id = ''] = /^Member +([0-9a-f]+) added/.exec(printed.stdout) ?? [];
         added.set(system, id);
-        // ETCD_INITIAL_CLUSTER lists the members in an order of its own.
+        // Sort the members in ETCD_INITIAL_CLUSTER, because their order differs between the systems.
         const text = printed.stdout.replace(/^ETCD_INITIAL_CLUSTER="(.*)"$/m, (_, all: string) =>
           all.split(',').toSorted().join(','),
         );

@@ -1,8 +1,8 @@
 /**
- * Users as etcd's own clients know them: etcdctl and the package etcd3 with passwords.
+ * Tests users and password logins with etcdctl and the npm package etcd3.
  *
  * `ETCD=<path of etcd 3.7> node --test packages/server/dist/test/foreign/users.test.js` also compares every call of rights-table.ts by every
- * caller with that etcd. Older ones have holes there. CI builds its own.
+ * caller with that etcd. Older etcd versions lack some permission checks, so CI builds 3.7.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -68,7 +68,7 @@ describe('with passwords', () => {
       const seen = new Promise((resolve) => watcher.once('put', ({ value }) => resolve(value.toString())));
       await boss.kv.put('a/2', 'two');
       assert.equal(await seen, 'two');
-      // Otherwise etcd3 looks for the stopped server for ever.
+      // Cancel the watcher, or etcd3 keeps trying to reconnect after the server stops.
       await watcher.cancel();
       await boss.auth.disable();
     } finally {
@@ -96,7 +96,7 @@ describe('with passwords', () => {
 function isKnownDifference({ method }: Row, ours: string, etcds: string): boolean {
   // etcd ends a refused Observe stream without an error.
   if (method.name === 'Observe') return etcds === 'no answer' && ours.includes('etcdserver: ');
-  // etcd's locks and elections lose the status of this error.
+  // etcd's lock and election services report this error as UNKNOWN instead of UNAUTHENTICATED.
   if (etcds === 'UNKNOWN etcdserver: invalid auth token')
     return ours === 'UNAUTHENTICATED etcdserver: invalid auth token';
   // etcd accepts an old JWT in these calls.

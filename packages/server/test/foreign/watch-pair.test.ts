@@ -1,4 +1,4 @@
-/** Tests the comparison of watches itself, with fake systems that answer as late as a test wants. */
+/** Tests the watch comparison helper, using fake systems whose responses a test can delay. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type MessageInit, WatchRequest, WatchResponse } from '@quorate/proto';

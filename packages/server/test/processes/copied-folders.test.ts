@@ -1,4 +1,4 @@
-/** Copies of a member's data folder: restored in its place, or started beside it. */
+/** Tests copies of a member's data folder that replace the original or run alongside it. */
 import assert from 'node:assert/strict';
 import { cpSync, rmSync } from 'node:fs';
 import path from 'node:path';
@@ -68,7 +68,7 @@ describe('a copy of a data folder', () => {
       workingFolder: cluster.folder,
     });
     const other = cluster.member('node1');
-    // The member compares the others' addresses every three seconds.
+    // Wait for one check of the peer addresses, which runs every three seconds.
     await forSeconds(3.5);
     second.start();
     try {

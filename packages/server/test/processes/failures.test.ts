@@ -1,6 +1,6 @@
 /**
- * One cluster of three whose processes are killed, paused, stopped and wiped while clients write. `underLoad` judges the history of all
- * these clients and compares the members.
+ * Kills, pauses, stops and wipes the members of a three-member cluster while clients write. `underLoad` checks the clients' history and
+ * compares the members' data.
  */
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, describe, it } from 'node:test';
@@ -166,7 +166,7 @@ function isAnsweredRead(operation: Operation): boolean {
   return operation.kind === 'read' && operation.outcome === 'acknowledged';
 }
 
-/** Overwrites the same keys, so that the log outgrows the state, until the leader's log begins after that index. */
+/** Writes until the leader has truncated its log past `index`. Reuses the same keys, so that the log outgrows the stored data. */
 async function writeUntilTruncated(cluster: ProcessCluster, index: number): Promise<void> {
   const leader = await cluster.leader();
   let round = 0;

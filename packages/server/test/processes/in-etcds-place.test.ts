@@ -1,4 +1,4 @@
-/** Members started as etcd is, by flags and ETCD_* variables, as real processes. */
+/** Tests real member processes started with etcd's flags and ETCD_* variables. */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';

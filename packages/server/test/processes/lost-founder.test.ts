@@ -1,4 +1,4 @@
-/** The founding member loses its data while all members are down and creates a second cluster. It must detect the first one. */
+/** The founding member loses its data while all members are down and creates a second cluster. It must detect the original cluster. */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { expectStatus, startCluster } from './support.js';
@@ -20,7 +20,7 @@ it('a founder that lost its folder waits for the others, founds alone, and is no
     const probe = await founder.call({ method: 'GET', path: '/readyz' });
     expectStatus(probe, 503);
     assert.match(probe.kind === 'answer' ? probe.body : '', /own_cluster failed/);
-    // The log advises to start the founder with an empty folder.
+    // Follow the advice in the log: restart the founding member with an empty folder.
     await founder.kill('SIGTERM');
     founder.wipe();
     founder.start();

@@ -1,11 +1,11 @@
-/** Members that all come back under other addresses. */
+/** Tests a cluster whose members all restart with new addresses. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { it } from 'node:test';
 import { freePorts, type ProcessCluster } from '@quorate/replica/testing';
 import { startCluster } from './support.js';
 
-/** Gives each member another port for its peers from its next start on. */
+/** Assigns each member a new peer port, which takes effect at its next start. */
 async function move({ folder, members }: ProcessCluster): Promise<void> {
   const ports = await freePorts(members.length);
   for (const [position, { name }] of members.entries()) {

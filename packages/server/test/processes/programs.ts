@@ -1,8 +1,8 @@
 /**
- * The programs of two releases, and members that change from one to the other.
+ * Provides the programs of two releases, and switches members between them.
  *
  * `fixtures/quorate-0.1.0.json.gz` holds the program of commit 50db4be as that release bundles it, minified, without the parts that
- * `quorate serve` does not load: JSON in gzip, with the text of each file under its path. Packages of others are those of today.
+ * `quorate serve` does not load: JSON in gzip, with the text of each file under its path. Third-party packages use their current versions.
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

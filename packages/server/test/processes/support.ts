@@ -17,7 +17,7 @@ import { judgeHistory, readHistory } from '@quorate/simulator';
 
 const QUORATE = fileURLToPath(new URL('../../programs/quorate.js', import.meta.url));
 
-/** Enough to be sure that writes go on at every member. */
+/** Number of writes to wait for, to be sure that every member still accepts writes. */
 const WRITES = 30;
 /** A light load on few keys, so that clients contend for each key but leave enough CPU for the members. */
 const LOAD = { keys: 10, thinkMs: 15 } as const;
@@ -103,7 +103,7 @@ export async function statusOf(member: ProcessMember): Promise<MemberStatus> {
   return status;
 }
 
-/** The members as one member knows them, by name. */
+/** Returns one member's view of the cluster membership, keyed by name. */
 export async function membersOf(member: ProcessMember): Promise<Map<string, MemberInfo>> {
   const { members } = await statusOf(member);
   return new Map(members.map((info) => [info.name, info]));
@@ -113,7 +113,7 @@ export function removeMember(via: ProcessMember, name: string): Promise<HttpResu
   return via.call({ method: 'DELETE', path: `/cluster/members/${name}`, timeoutMs: 30_000 });
 }
 
-/** Fails unless the answer has that status, and says what it was instead. */
+/** Asserts the response's HTTP status, and shows the actual response on failure. */
 export function expectStatus(result: HttpResult, status: number): void {
   const told =
     result.kind === 'answer' ? `${result.status}: ${result.body}` : `no answer (${result.kind}): ${result.reason}`;

@@ -38,7 +38,7 @@ describe('a cluster of two releases', () => {
     const [one, two, three] = cluster.members as [ProcessMember, ProcessMember, ProcessMember];
     await underLoad(cluster, async (workload) => {
       for (const release of ['first', 'present'] as const) {
-        // If 0.1.0 is killed, the current release waits ten seconds for its data folder. The founder's restart below covers that case.
+        // Stop 0.1.0 gracefully here: after a kill, the new release waits ten seconds for the data folder. A later restart tests that.
         await restart(two, release, workload, release === 'first' ? 'SIGKILL' : 'SIGTERM');
         assert.equal((await statusOf(three)).clusterVersion, 1);
       }

@@ -14,7 +14,7 @@ export interface Answer {
 const OWN_FIELDS: ReadonlySet<string> = new Set(['cluster_id', 'member_id', 'raft_term']);
 /** Matches the Go gRPC library's error for malformed messages, whose wording differs from ours. */
 const MALFORMED = /^grpc: error unmarshalling request: .*$/s;
-/** Remaining time is rounded down to seconds, so two clocks may differ by one. */
+/** A lease's remaining time is rounded down to whole seconds, so the two systems may differ by one second. */
 const TTL_TOLERANCE_SECONDS = 1;
 
 export function answerOf(method: Method<unknown, unknown>, outcome: Outcome<unknown>): Answer {

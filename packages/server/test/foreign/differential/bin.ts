@@ -1,9 +1,9 @@
 /**
- * Compares a real etcd and Quorate over as many requests as wanted:
+ * Compares a real etcd with Quorate over any number of random requests:
  *
  *     node packages/server/dist/test/foreign/differential/bin.js [--seed 1] [--requests 100000] [--differences 1]
  *
- * Members keep their data under TMPDIR: a file system in memory makes the run as fast as the two can answer.
+ * Members keep their data under TMPDIR. Point it at an in-memory file system for the fastest run.
  */
 import { parseArgs } from 'node:util';
 import { ForeignSystem } from '../support/systems.js';

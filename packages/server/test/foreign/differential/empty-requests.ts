@@ -9,7 +9,7 @@ const WAITING: ReadonlySet<string> = new Set(['/v3lockpb.Lock/Lock', '/v3electio
 const NEWER: ReadonlySet<string> = new Set([
   '/etcdserverpb.Maintenance/Downgrade',
   '/etcdserverpb.Auth/AuthStatus',
-  // Since 3.5 a missing permission is found before a missing role.
+  // Since 3.5, etcd checks for a missing permission before it checks for a missing role.
   '/etcdserverpb.Auth/RoleGrantPermission',
   // etcd's compacted revision begins at -1 (see requests.ts).
   '/etcdserverpb.KV/Compact',

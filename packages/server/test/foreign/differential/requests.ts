@@ -51,7 +51,7 @@ const VALUES: readonly Uint8Array[] = [
   ...['0', '1', '2', 'ten bytes.'].map((value) => TEXT.encode(value)),
   new Uint8Array([0, 0xff, 0x80]),
 ];
-/** Ids of leases in requests. The last one is never granted. */
+/** Lease ids to use in requests. UNKNOWN_LEASE is never granted. */
 const LEASES: readonly bigint[] = [1n, 2n, 3n, 4n, 2n ** 62n, -5n];
 const UNKNOWN_LEASE = 999n;
 /** Lease TTLs outlast a run, and are far enough apart that the expiry order is deterministic. */
@@ -60,7 +60,7 @@ const TTL_STEP_SECONDS = 10_000;
 const TTL_STEPS = 1_000;
 const TTL_TOO_LARGE_SECONDS = 9_000_000_001;
 const TXN_OPERATIONS_MAX = 128;
-/** Just above and below the limits on requests. */
+/** Sizes just above and below the request size limits. */
 const LARGE_BYTES: readonly number[] = [1_500_000, 1_572_860, 1_600_000, 2_097_000, 2_200_000];
 /** Maximum nesting depth of generated transactions. It is low enough to keep requests small. */
 const NESTING_MAX = 3;
@@ -159,7 +159,7 @@ export class RequestSource {
   }
 
   #delete(): Init<DeleteRangeRequest> {
-    // Most deletes have one key. Otherwise few keys would be left to read.
+    // Most deletes target a single key, because frequent range deletes would leave few keys to read.
     const isWide = this.#random.oneIn(4);
     return { key: this.key(), rangeEnd: isWide ? this.rangeEnd() : NO_BYTES, prevKv: this.#random.oneIn(2) };
   }
@@ -219,7 +219,7 @@ export class RequestSource {
       key: this.key(),
       rangeEnd: random.oneIn(3) ? this.rangeEnd() : NO_BYTES,
     };
-    // A missing operand, or one for another target, counts as 0.
+    // Sometimes omit the operand or set it for the wrong comparison target. The server then compares with 0.
     switch (random.oneIn(15) ? random.pick(['VERSION', 'VALUE', undefined] as const) : target) {
       case 'VERSION':
         return { ...shown, version: random.below(4) - (random.oneIn(20) ? 2 : 0) };
@@ -270,7 +270,7 @@ export class RequestSource {
     return { ID, TTL: TTL_BASE_SECONDS + (this.#ttls % TTL_STEPS) * TTL_STEP_SECONDS };
   }
 
-  /** Requests that no client sends. */
+  /** Builds an unusual request that no real client would send. */
   #odd(): Call {
     const random = this.#random;
     const draw = random.below(6);

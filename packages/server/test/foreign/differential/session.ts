@@ -29,7 +29,7 @@ const WATCH_STEP_IN = 80;
 const WATCH_CHECK_EVERY = 200;
 const WATCHES_MAX = 12;
 const SHOWN_CHARACTERS = 3_000;
-/** A key that is written so that its watch has events. */
+/** A marker key, written to check that the watches have caught up. */
 const MARK = new TextEncoder().encode('mark');
 const KV = SERVICES['etcdserverpb.KV'];
 const SYSTEMS = ['etcd', 'quorate'] as const;

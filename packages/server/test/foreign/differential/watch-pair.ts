@@ -1,4 +1,4 @@
-/** Keeps the same watches at both systems, on one stream each. Each watch must have the same events in the same order. */
+/** Opens the same watches on etcd and Quorate, with one stream per system. Both must deliver the same events in the same order. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { type JsonValue, type MessageInit, type WatchCreateRequest, WatchRequest, WatchResponse } from '@quorate/proto';
@@ -51,7 +51,7 @@ class WatchLog {
     this.#told = 0;
   }
 
-  /** Whether the awaited watch exists and has sent something. */
+  /** Whether the watch created after awaitNextWatch() has delivered anything. */
   hasNextWatchTold(): boolean {
     return this.#told > 0;
   }
@@ -93,7 +93,7 @@ export class WatchPair {
     await this.#ask({ progressRequest: {} }, true);
   }
 
-  /** Watches that exist and have not ended. */
+  /** Returns the ids of the active watches. */
   running(): number[] {
     return [...this.#logs[0].lines].filter(([id, lines]) => id >= 0 && !isEnded(lines)).map(([id]) => id);
   }

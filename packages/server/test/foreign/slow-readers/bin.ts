@@ -1,5 +1,5 @@
 /**
- * Runs the three loads of load.ts in full on three members, and prints the calls of another client meanwhile:
+ * Runs the three loads from load.ts at full size on three members, and prints the latency that another client sees meanwhile:
  *
  *     node packages/server/dist/test/foreign/slow-readers/bin.js [--system etcd]
  *

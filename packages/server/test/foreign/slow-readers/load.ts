@@ -1,6 +1,6 @@
 /**
- * Three loads by honest clients: watches that read slowly, reads that time out together, and long lists at once. Each function fails if a
- * call is refused, a watch ends or misses an event, or a connection ends.
+ * Three heavy but legitimate loads: slow watchers, reads that time out together, and concurrent large listings. Each function fails if a
+ * call is refused, a watch ends or misses an event, or a connection closes.
  */
 import assert from 'node:assert/strict';
 import { SERVICES, type WatchResponse } from '@quorate/proto';
@@ -15,10 +15,10 @@ const PUTS_PER_TXN = 100;
 const LISTED_VALUE = Buffer.alloc(100, 'v');
 const LONG = { timeoutMs: 600_000 };
 
-/** A long election timeout: a short pause of the leader must not cause an election. */
+/** Sets a long election timeout, so that briefly pausing the leader does not cause an election. */
 export const FLAGS: Readonly<Record<string, string>> = { 'election-timeout': '10000' };
 
-/** One watch on a stream of its own, which reads an answer, is busy for up to `busyMs`, and reads the next. */
+/** A watch on its own stream that pauses for up to `busyMs` after each response. */
 class SlowWatch {
   readonly revisions: number[] = [];
   isCreated = false;
@@ -40,7 +40,7 @@ class SlowWatch {
     stream.write({ createRequest: { key } });
   }
 
-  /** Whether the watch has received that number of events, or has ended. */
+  /** Whether the watch has ended or has received the given number of events. */
   isDone(events: number): boolean {
     return this.revisions.length >= events || this.end !== undefined;
   }

@@ -1,6 +1,6 @@
 /**
- * A client that nothing should disturb, in a process of its own: it puts and reads one small key again and again. When it is stopped, it
- * returns the times that its calls took.
+ * A latency probe that repeatedly puts and reads one small key from a separate process. When stopped, it reports its failures and its
+ * median and worst latency.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';

@@ -12,7 +12,7 @@ export interface Printed {
   readonly stderr: string;
 }
 
-/** A command that runs until it is ended. */
+/** A long-running etcdctl command, such as `watch`. */
 export class RunningCommand {
   readonly #child: ChildProcess;
   #stdout = '';

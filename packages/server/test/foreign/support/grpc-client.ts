@@ -26,7 +26,7 @@ function framed(message: Uint8Array): Buffer {
 class Unframer {
   #chunks: Buffer[] = [];
   #bytes = 0;
-  /** Bytes until the next message is whole, or its length is known. */
+  /** Number of bytes needed to read the next length prefix or complete message. */
   #wanted = GRPC_PREFIX_BYTES;
 
   *take(chunk: Buffer): Generator<Buffer> {
@@ -98,7 +98,7 @@ export class GrpcStream<Request, Reply> {
     this.#stream.end();
   }
 
-  /** Reads nothing more from the server, so that flow control stops it. */
+  /** Stops reading, so that flow control blocks the server. */
   pause(): void {
     this.#stream.pause();
   }

@@ -58,7 +58,7 @@ async function addUsers(client: Client): Promise<void> {
     await auth.grantRole('root', 'root');
     await auth.addRole('works');
     await auth.grantPermission('works', 'readwrite', { prefix: 'jobs/' });
-    // Python's etcd3 keeps its locks there.
+    // Python's etcd3 client stores its locks under /locks/.
     await auth.grantPermission('works', 'readwrite', { prefix: '/locks/' });
     await auth.grantRole('worker', 'works');
     await auth.addRole('views');

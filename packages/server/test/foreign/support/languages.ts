@@ -12,7 +12,7 @@ import { promisify } from 'node:util';
 const SOURCES = fileURLToPath(new URL('../../../../test/foreign/clients/', import.meta.url));
 const run = promisify(execFile);
 
-/** These programs live for seconds: compiling hot code well would cost more than it saves. */
+/** JVM flags for a fast start. The programs run for only seconds, so the optimizing compiler would cost more than it saves. */
 const QUICK_JAVA = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'];
 const COPY_JARS = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies';
 
@@ -68,7 +68,7 @@ export const GO: Language = {
   },
 };
 
-/** A program that answers each line with a line. */
+/** A client process that prints one line of output for each line of input. */
 export class ClientProgram {
   readonly #child: ChildProcess;
   readonly #waiting: { readonly resolve: (answer: string) => void; readonly reject: (error: Error) => void }[] = [];

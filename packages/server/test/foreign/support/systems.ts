@@ -52,7 +52,7 @@ export class ForeignMember {
     }
   }
 
-  /** Resident memory, from /proc; undefined where there is none. */
+  /** Resident memory in bytes, or undefined if /proc is unavailable. */
   residentBytes(): number | undefined {
     try {
       const [, kibibytes] = /VmRSS:\s+(\d+) kB/.exec(readFileSync(`/proc/${this.pid}/status`, 'latin1')) ?? [];
