@@ -11,6 +11,8 @@ import { createLog } from '../src/run/log.js';
 import { startServer } from '../src/run/serve.js';
 import { FakeMember } from './fake-member.js';
 
+const open = (): Promise<FakeMember> => Promise.resolve(new FakeMember());
+
 test('a foreign Origin, a foreign Host and a missing certificate each get an audit line, and a redirect gets none', async (t) => {
   const ca = new TestCa(t);
   const { certFile, keyFile } = ca.issue('node', 'server');
@@ -27,7 +29,6 @@ test('a foreign Origin, a foreign Host and a missing certificate each get an aud
   };
   const parsed = parseConfig({ flags, env: {}, readFile: () => undefined });
   assert.ok(parsed.ok, parsed.ok ? '' : parsed.errors.join());
-  const open = (): Promise<FakeMember> => Promise.resolve(new FakeMember());
   const log = createLog({ level: 'silent', format: 'json' });
   const server = await startServer(parsed.config, { openMember: open, openStandalone: open, log });
   t.after(() => server.close());
