@@ -1,6 +1,6 @@
 /**
- * The real disk: one data folder. Reads are synchronous and happen at the start of a member; writes use Node's thread pool, so that a hanging
- * disk does not stop the main thread.
+ * The real disk: one data folder. Reads are synchronous and happen only during member startup. Writes use Node's thread pool, so that a
+ * hanging disk does not stop the main thread.
  *
  * The exception is a short synced write while the disk is fast and allowWaiting() permits blocking. Such a write runs on the main thread,
  * which saves a thread switch.
@@ -57,8 +57,8 @@ export interface DiskWaiting {
 }
 
 /**
- * Open flags that make each write also sync, which cuts a short write's latency by about a fifth. Linux only: elsewhere O_DSYNC is
- * missing or weaker than fdatasync.
+ * Flags for open() that sync each write as part of the write call, which cuts a short write's latency by about a fifth. Linux only:
+ * elsewhere O_DSYNC is missing or weaker than fdatasync.
  */
 const SYNCED_WRITES: number | undefined =
   process.platform === 'linux' ? constants.O_RDWR | constants.O_DSYNC : undefined;
@@ -73,7 +73,7 @@ export class FileDisk implements Disk {
   #lock: Pick<FolderLock, 'isDoubtful' | 'confirm'> | undefined;
   #waiting: DiskWaiting = { mayWait: () => false, waited: () => {} };
   awaitedWrites = 0;
-  /** Open files in the order of opening. */
+  /** The files that are currently open, oldest first. */
   readonly #files = new Map<string, OpenFile>();
   /** The callback passed to close(), deferred until all operations in flight have finished. */
   #closing: (() => void) | undefined;

@@ -47,7 +47,7 @@ function dropBytes(chunks: readonly Uint8Array[], count: number): readonly Uint8
   return [];
 }
 
-/** Reserves space by writing zeros. ftruncate() would make a sparse file, and later writes to it cost more (docs/decisions/0004). */
+/** Reserves space by writing zeros. ftruncate() would make a sparse file, which is slower to write to (docs/decisions/0004). */
 export function fillWithZeros(fd: number, offset: number, end: number, finished: FileCallback): void {
   if (offset >= end) {
     soon(finished, null);

@@ -29,7 +29,7 @@ export interface Claim {
 const CLAIM_NAME = /^lock-(\d+)-(\d*)$/;
 export const HELD_SUFFIX = '.held';
 export const TAKEN_SUFFIX = '.taken';
-/** Indexes in the result of statOf(), which begins with field 3 of /proc/<pid>/stat. */
+/** Positions in the array returned by statOf(). That array starts at field 3 of /proc/<pid>/stat. */
 const STATE_FIELD = 0;
 const START_TIME_FIELD = 22 - 3;
 
@@ -78,10 +78,10 @@ export function readClaim(folder: string, name: string, own: Claim): Claim {
 }
 
 /**
- * State of the process or thread that made a claim.
+ * State of the process or thread that created a lock file.
  * - `alive`: it uses the folder or is about to;
  * - `dead`: it has ended;
- * - `unknown`: it may run on another machine or in another container. Only renewals of the claim show that it is alive.
+ * - `unknown`: it may run on another machine or in another container. Only renewals of the lock file show that it is alive.
  */
 export type ClaimState = 'alive' | 'dead' | 'unknown';
 
@@ -101,11 +101,11 @@ function stateByLock(claim: Claim, own: Claim): ClaimState {
   return claim.isHeld === true && (isSameKernel || isLocalToBoth) ? 'dead' : 'unknown';
 }
 
-/** Checks whether a lock file's owner is alive by its process id. Needed for version 0.1.0, which took no kernel locks. */
+/** Uses the process id to check whether a lock file's owner is alive. Needed for version 0.1.0, which took no kernel locks. */
 function stateByProcess(claim: Claim, own: Claim): ClaimState {
   if (claim.boot !== '' && claim.boot !== own.boot) return own.isLocal === true ? 'dead' : 'unknown';
   if (isRunning(claim)) return 'alive';
-  // Systems without /proc have no containers that could hide the process, so it must have exited.
+  // The process was not found. It may be hidden in another container, except on systems without /proc, which have no containers.
   return own.boot === '' ? 'dead' : 'unknown';
 }
 

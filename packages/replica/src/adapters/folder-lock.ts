@@ -1,9 +1,9 @@
 /**
  * The lock of a data folder: at most one member uses the folder, across threads, processes, containers and machines.
  *
- * A process first writes its own claim (folder-claim.ts), which has a lock in the kernel, and then checks all other claims. If two processes
- * start at the same time, at least the later one sees the other's claim, and gives up. Any process may remove the claim of a process that has
- * ended, because names of claims are never reused.
+ * A process first takes a kernel lock and writes its own lock file, called a claim (folder-claim.ts). It then checks all other claims. If
+ * two processes start at the same time, at least the later one sees the other's claim, and gives up. Any process may remove the claim of a
+ * process that has ended, because names of claims are never reused.
  *
  * Kernel locks are visible to all processes and containers on one machine, but not to other machines that share the folder. The holder
  * therefore also renews its claim (replica/tenure/tenure.ts). Another machine may revoke the claim only after `stillMs` without a renewal

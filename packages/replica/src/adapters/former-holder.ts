@@ -49,16 +49,16 @@ export class FormerHolders implements ForeignClaims {
   }
 
   /**
-   * Fences off former owners by replacing the log files that they may have open with copies. Their late writes then go to the unlinked
-   * originals. Also completes the fencing if an earlier process revoked the claims and then crashed.
+   * Replaces the newest log files with copies, so that late writes by the folder's former owners go to the unlinked originals. Also
+   * finishes this job for an earlier process that revoked the owners' lock files and then crashed.
    *
    * `confirm` rejects if this process has itself lost the folder meanwhile, so that a stale copy cannot replace the new owner's log.
    */
   async shutOut(confirm: () => Promise<void>): Promise<void> {
     const taken = takenIn(this.#folder);
     if (taken.length === 0) return;
-    // Delete the revoked lock files now, because an NFS client with a cached handle could still renew them after the rename. Leave a
-    // marker file instead, to record that the log files have yet to be replaced.
+    // Delete the revoked lock files now, because an NFS client with a cached handle could renew them even though revoking renamed them.
+    // Leave a marker file instead, to record that the log files have yet to be replaced.
     const mark = `${this.#ownClaim}${TAKEN_SUFFIX}`;
     writeFileSync(join(this.#folder, mark), '');
     for (const name of taken) removeClaim(this.#folder, name);

@@ -1,5 +1,5 @@
 /**
- * Locks that the kernel frees when their process or thread ends, however it ends.
+ * Implements locks that the kernel releases when the owning process or thread ends, even in a crash.
  *
  * Node.js has no file locks. On Linux a listening Unix socket serves as the lock, which is held as long as connecting to the socket file
  * succeeds. This also works across containers that share the folder. On other systems, a flag of open() locks the file.
@@ -118,7 +118,7 @@ function isFileHeld(path: string): boolean {
   }
 }
 
-/** Lets processes of other users connect, to find out whether the lock is taken. */
+/** Lets other users' processes connect to the socket, so that they can check whether the lock is held. */
 function openToAll(path: string): void {
   try {
     chmodSync(path, 0o666);

@@ -34,7 +34,7 @@ export interface CertificateRequest {
 }
 
 const DAY_MS = 86_400_000;
-/** Certificates are backdated by this much to allow for clock skew. */
+/** Milliseconds by which certificates are backdated, to allow for clock skew. */
 const EARLIER_MS = 3_600_000;
 
 const COMMON_NAME = objectId('2.5.4.3');

@@ -12,7 +12,7 @@ export function idsOf(token: string, members: readonly Omit<FoundingMember, 'id'
   const sorted = members
     .map((member) => ({ ...member, id: hash53(['member', token, ...member.peerUrls]) }))
     .toSorted((a, b) => a.id - b.id);
-  // Member names are hashed into the id too, because they appear in the first log entries, which must match on all members.
+  // The first log entries contain the member names and must match on all members, so different names must give a different cluster id.
   const described = sorted.map(({ name, peerUrls }) => [name, ...peerUrls]);
   return { clusterId: hash53(['cluster', token, described]), members: sorted };
 }
@@ -27,7 +27,7 @@ export interface Restored {
 }
 
 /**
- * The token for a restored cluster, which gives it different ids from the original. Members restored from different snapshots or options
+ * Derives a new token, so that a restored cluster's ids differ from the original's. Members restored from different snapshots or options
  * get different cluster ids, so that diverged states can never form one cluster.
  */
 export function restoredToken(token: string, restored: Restored): string {

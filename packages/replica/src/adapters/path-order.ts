@@ -7,7 +7,7 @@ interface Operation {
   readonly followers: Operation[];
 }
 
-/** Maximum number of paths to keep cached when idle. */
+/** Maximum number of paths that stay cached while they have no pending operation. */
 const PATHS_KEPT = 64;
 
 export class PathOrder {

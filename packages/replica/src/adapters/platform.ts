@@ -2,7 +2,7 @@
 import { crc32 } from 'node:zlib';
 import type { Platform } from '../seams/index.js';
 
-/** Strings up to these lengths are converted in a JavaScript loop. For longer strings a native call is faster. */
+/** Maximum lengths of strings that are converted to or from bytes in a JavaScript loop. For longer strings a native call is faster. */
 const LOOP_WRITE_CHARS_MAX = 48;
 const LOOP_READ_CHARS_MAX = 6;
 

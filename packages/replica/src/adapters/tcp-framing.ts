@@ -96,7 +96,7 @@ export class FrameParser {
     if (offset >= 0 && offset < chunk.length) this.#keep(chunk.subarray(offset));
   }
 
-  /** Continues a frame started in an earlier chunk. Returns the next frame's offset, or -1 if this chunk is exhausted. */
+  /** Resumes parsing a frame that began in an earlier chunk. Returns the next frame's offset, or -1 if this chunk is exhausted. */
   #continue(chunk: Uint8Array, deliver: (frame: Uint8Array) => boolean): number {
     let offset = 0;
     if (this.#headerBytes === 0) return offset;

@@ -7,7 +7,7 @@
  * changes, so any two members can find their highest common version. A version 1 member refuses newer hellos; the dialling member then
  * retries with a version 1 hello (tcp-link.ts).
  *
- * A process that has not joined a cluster yet sends a query instead of a hello, and gets a view (tcp-query.ts).
+ * A process that has not joined a cluster yet sends a membership query instead, and gets the peer's view of the cluster (tcp-query.ts).
  *
  * Other clients, such as browsers, port scanners and members of other clusters, are refused after at most a few hundred bytes.
  */
@@ -141,7 +141,7 @@ function readVersions(reader: ByteReader): Versions {
   return { lowest, highest };
 }
 
-/** Rejects trailing bytes, unless the sender has a later protocol version, which may add fields. */
+/** Rejects trailing bytes, unless the sender supports a protocol version above 1: later versions may add fields. */
 function endOf(reader: ByteReader, { highest }: Versions): void {
   if (highest <= FIRST_VERSION.highest) reader.end();
 }

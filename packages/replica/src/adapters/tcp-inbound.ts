@@ -1,5 +1,6 @@
 /**
- * One accepted connection: checks the hello, answers it, and then receives frames. Only the answer and receipts (tcp-link.ts) are sent on it.
+ * One accepted connection: checks the peer's handshake message (the hello), answers it, and then receives frames. This side sends only
+ * that answer and acknowledgements (tcp-link.ts).
  *
  * The hello must arrive within handshakeTimeoutMs, and at most a few hundred bytes are buffered for it. Malformed input closes the
  * connection and has no other effect.
@@ -23,7 +24,7 @@ import { forget, later } from './timers.js';
 
 /** A one-byte acknowledgement that tells the sender its data is arriving. */
 const RECEIPT: Uint8Array = new Uint8Array([0x06]);
-/** Milliseconds that the other side has to read an answer before the connection is closed. */
+/** Milliseconds to wait before closing the connection, so that the other side can read the reply. */
 const LINGER_MS = 1000;
 
 export interface TcpInboundOptions {

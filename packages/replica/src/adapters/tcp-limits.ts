@@ -10,8 +10,8 @@ export interface TcpLimits {
   /** Limits of each peer's send queue, by channel. A full queue drops its oldest frames. */
   readonly queues: Readonly<Record<Channel, QueueLimits>>;
   /**
-   * Once a socket has buffered this many bytes, further frames stay in the queue, where they can still be dropped. The socket's high-water
-   * mark applies instead if it is higher.
+   * Maximum bytes to buffer in a socket; further frames stay in the queue, where they can still be dropped. If the socket's high-water
+   * mark is higher, that mark is the limit.
    */
   readonly handoverBytes: number;
   /** Handshake timeout: from dialling until the answer arrives, or from accepting until the hello arrives. */
@@ -73,9 +73,9 @@ export interface PeerCounters {
   receivedFrames: number;
   /** Number of frames dropped before being written to a socket. */
   droppedFrames: number;
-  /** Attempts to connect that failed or were refused. */
+  /** Number of failed or refused connection attempts. */
   dialFailures: number;
-  /** Established connections that were lost. */
+  /** Number of established connections that were lost. */
   disconnects: number;
 }
 

@@ -137,7 +137,7 @@ export class TcpLink {
     if (this.#state !== 'open' || socket === undefined) return;
     while (this.#queue.length > 0 && socket.writable) {
       const roomBytes = this.#options.limits.handoverBytes - socket.writableLength;
-      // Stop only if a `drain` event will follow. A socket emits one only after reaching its high-water mark, which may exceed
+      // Stop only if a `drain` event will follow. A socket emits `drain` only after reaching its high-water mark, which may exceed
       // handoverBytes.
       if (roomBytes <= 0 && socket.writableNeedDrain) return;
       this.#handOver(socket, roomBytes);
@@ -213,7 +213,9 @@ export class TcpLink {
     this.flush();
   }
 
-  /** Reconnects immediately. Later connections offer all protocol versions again, in case the peer has been upgraded. */
+  /**
+   * Reconnects at once, offering only the protocol versions in `offer`. Later connections offer all versions, in case the peer upgrades.
+   */
   #dialAgain(socket: Socket, offer: Versions): void {
     this.#socket = undefined;
     socket.destroy();
@@ -296,7 +298,7 @@ export class TcpLink {
     counters.sentFrames += frames.length;
     counters.sentBytes += bytes;
     const buffers = frameBatch(platform, frames);
-    // Write without a callback, which would cost a tick for each write.
+    // Pass no callback to write(), because each callback would cost a process.nextTick().
     if (buffers.length === 1) {
       socket.write(buffers[0] as Uint8Array);
       return;

@@ -42,7 +42,7 @@ export interface TcpNetworkOptions {
   /** True for members that were removed from the cluster. Their connections are refused with that reason. */
   readonly isRemoved: (id: number) => boolean;
   readonly platform: Platform;
-  /** Source of jitter for the reconnect backoff (stream `network`). */
+  /** Source of jitter for the reconnect backoff. The random stream named `network` is used. */
   readonly random: Random;
   readonly trace?: Tracer | undefined;
   readonly limits?: Partial<TcpLimits> | undefined;
@@ -61,7 +61,7 @@ export interface PeerStats extends Readonly<PeerCounters> {
 export interface TcpNetworkStats {
   /** Statistics for each configured peer and any other connected member, ordered by id. */
   readonly peers: readonly PeerStats[];
-  /** Open accepted connections. */
+  /** Number of inbound connections that are currently open. */
   readonly inboundConnections: number;
   /** Number of inbound connections closed because of a refused or missing hello, or a corrupt, oversized or malformed frame. */
   readonly badConnections: number;
@@ -89,7 +89,7 @@ export class TcpNetwork implements Network {
   readonly #peers = new Map<number, Peer>();
   readonly #counters = new Map<number, PeerCounters>();
   readonly #inbound = new Set<TcpInbound>();
-  /** Links with frames to flush. */
+  /** Outgoing connections that have frames waiting to be flushed. */
   #dirty: TcpLink[] = [];
   #input: NetworkInput | undefined;
   #address: string;
@@ -186,7 +186,7 @@ export class TcpNetwork implements Network {
     if (!this.#dirty.includes(link)) this.#dirty.push(link);
   }
 
-  /** Immediately sends the frames queued in this turn. */
+  /** Sends the queued frames now, without waiting for the scheduled microtask. */
   flush(): void {
     const dirty = this.#dirty;
     this.#dirty = [];
@@ -247,7 +247,7 @@ export class TcpNetwork implements Network {
       },
       onUnreachable: () => this.#input?.unreachable(id),
       onRefused: (reason, why) => {
-        // Reaching the wrong member means that the intended peer is unreachable, so do not report a refusal.
+        // If a different member answered at this address, the intended peer is merely unreachable and has not refused anything.
         if (reason !== 'other-member') this.#input?.refused(id, reason, why);
       },
       trace: this.#trace,

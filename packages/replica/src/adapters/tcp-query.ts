@@ -66,7 +66,7 @@ export class QueryListener {
   readonly #servers: Server[] = [];
   readonly #sockets = new Set<Socket>();
 
-  /** `onHello` is called when a peer attempts a member handshake, which shows that it considers this process a member. */
+  /** `onHello` is called when a peer attempts a member handshake, which shows that the peer considers this process a member. */
   constructor(
     platform: Platform,
     view: () => Uint8Array,

@@ -33,9 +33,9 @@ export class TlsTransport implements Transport {
   readonly #credentials: TlsCredentials;
   readonly #events: TlsTransportEvents;
   readonly #acceptors: TlsAcceptor[] = [];
-  /** Accepted connections whose handshake is not over. */
+  /** Inbound connections that are still in the handshake. */
   readonly #greeting = new Set<Socket>();
-  /** Addresses to dial without TLS, because a handshake has just failed there. */
+  /** The addresses where a TLS handshake has just failed. They are dialled without TLS next. */
   readonly #plain = new Set<string>();
   readonly #reports = new RareReports(() => performance.now());
 
@@ -55,7 +55,7 @@ export class TlsTransport implements Transport {
     const socket = connect({
       host,
       port,
-      // Send SNI only for host names, because it does not allow IP addresses.
+      // Send SNI only for host names, because SNI does not allow IP addresses.
       ...(isIP(host) === 0 && { servername: host }),
       secureContext: dialling,
       rejectUnauthorized: options.verifyServers ?? true,

@@ -51,7 +51,7 @@ export class TlsAcceptor {
   /** Handshakes in progress, by client address. Each value is a function that releases the handshake's slot. */
   readonly #underWay = new Map<string, () => void>();
   readonly #waiting = new Set<Waiting>();
-  /** Open connections to check again when the revocation list changes. */
+  /** The live connections whose certificates must be checked again when the revocation list changes. */
   readonly #revocable = new Map<TLSSocket, () => boolean>();
   readonly #reports = new RareReports(() => performance.now());
 
@@ -183,7 +183,7 @@ function judge(
 ): Certified | string {
   const ofMembers = members !== undefined && socket.authorized && isIssuedFor(socket, members);
   const isMember = ofMembers && mayServe(certificate) && refusalOf(socket, certificate, members) === undefined;
-  // One CA may issue both member and client certificates, so any certificate from a client CA is treated as a client certificate.
+  // A certificate is foreign if only the peer port trusts its CA. If both ports trust the CA, it counts as a client certificate.
   const isForeign = ofMembers && !isIssuedFor(socket, credentials);
   if (isForeign) return isMember || !credentials.requiresCertificate ? { name: undefined, isMember } : ONLY_CLIENTS;
   return (

@@ -19,7 +19,7 @@ export interface TlsOptions {
   readonly allowedNames?: readonly string[];
   /** Allowed host names. A certificate must be valid for one of them. Default: any host. */
   readonly allowedHosts?: readonly string[];
-  /** Whether a connection's source address must match its certificate's addresses or host names, if it lists any. Default: false. */
+  /** Whether a connection must come from one of the addresses or hosts in its certificate, if any are listed. Default: false. */
   readonly checkSource?: boolean;
   /** Whether to verify the server's certificate on outbound connections. Default: true. */
   readonly verifyServers?: boolean;

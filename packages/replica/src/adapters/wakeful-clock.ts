@@ -2,7 +2,7 @@
 import type { Clock } from '../seams/index.js';
 import { systemClock } from './system.js';
 
-/** Only a wall clock jump of more than this many milliseconds counts as sleep. Smaller ones may be drift or adjustments. */
+/** Threshold above which a wall clock jump means that the machine was suspended. Smaller jumps may be drift or clock adjustments. */
 const LEAP_MS = 1_000;
 const wallMs = Date.now.bind(Date);
 

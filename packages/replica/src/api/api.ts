@@ -82,7 +82,7 @@ export interface RangeResult {
   readonly count: number;
 }
 
-/** Limits for one write. Enforced when the write is applied, so that all members reach the same result. */
+/** Size and key count limits for one write. They are checked when the write is applied, so that all members reach the same result. */
 export interface Limits {
   readonly keyBytesMax: number;
   readonly valueBytesMax: number;
@@ -106,7 +106,7 @@ export interface Kv {
   put(key: Bytes, value: Bytes, options?: WriteOptions): Promise<PutResult>;
   /** Writes the value only if the key does not exist. `created` reports whether the value was written. */
   create(key: Bytes, value: Bytes, options?: WriteOptions): Promise<PutResult>;
-  /** Puts only if the key's modRevision is `expectedModRevision`; 0 means that the key must not exist. */
+  /** Writes the value only if the key's modRevision is `expectedModRevision`; 0 means that the key must not exist. */
   compareAndSet(
     key: Bytes,
     expectedModRevision: number,
@@ -160,8 +160,8 @@ export interface JoinRequest {
   readonly peerAddress: string;
   readonly clientAddress?: string;
   /**
-   * Random id of the joining member's data folder. If a known member joins with a new instance id, it has lost its data,
-   * and gets a new member id in a single configuration change. If omitted, members are matched by name and address.
+   * Random id of the joining member's data folder. A known member that joins with a different `instance` has lost its data, so it gets a
+   * new member id in a single configuration change. Without `instance`, members are matched by name and address.
    */
   readonly instance?: string;
 }
@@ -299,11 +299,11 @@ export interface StateSnapshot {
   release(): void;
 }
 
-/** Callbacks for a put whose caller needs only the revision. Exactly one of them is called, once. */
+/** Callbacks for a put request whose caller needs only the revision. Exactly one callback is called, once. */
 export interface PutWaiter {
   /** The put was applied at this revision. */
   put(revision: number): void;
-  /** Receives the failure or the full response. Called only if put() is not. */
+  /** Receives the failure or the full response. Called only if put() is not called. */
   done(result: Result<StoreResponse>): void;
 }
 
@@ -316,7 +316,7 @@ export interface MemberDoor {
   readonly header: DoorHeader;
   /** Executes any command, including lease and alarm commands. Followers forward it to the leader, which fills in any timestamp. */
   execute(command: Command, done: (result: Result<StoreResponse>) => void): void;
-  /** Like execute(), but takes a put that is already encoded with encodeCommand(). */
+  /** Like execute(), but takes a put command that is already encoded with encodeCommand(). */
   put(command: Uint8Array, waiter: PutWaiter): void;
   /** Calls `done` once store() satisfies the requested consistency. Read the store inside the callback, since it may change afterwards. */
   read(consistency: Consistency, done: (result: Result<undefined>) => void): void;
@@ -390,11 +390,11 @@ export interface MemberMetrics {
   /** Compactions applied since the start, both manual and automatic. */
   readonly compactions: number;
   readonly leasesGranted: number;
-  /** Lease renewals that this member served without a log entry, plus those that it committed as the leader. */
+  /** Number of lease renewals that this member either served without a log entry or committed as the leader. */
   readonly leasesRenewed: number;
   readonly leasesRevoked: number;
   readonly leasesExpired: number;
-  /** Open watchers. */
+  /** Number of active watchers. */
   readonly watchers: number;
   /** Number of watchers that lag behind the store. */
   readonly slowWatchers: number;
@@ -425,7 +425,7 @@ export interface MemberMetrics {
 export interface WorkMetrics {
   /** Commands applied, by kind: `put`, `txn`, `lease-grant` and so on. */
   readonly applied: readonly AppliedMetrics[];
-  /** Commands that took longer than 100 ms. */
+  /** Number of commands that took longer than 100 ms to apply. */
   readonly slowApplies: number;
   /** Seconds spent applying commands, per event loop turn. */
   readonly batchSeconds: HistogramSnapshot;
@@ -435,7 +435,7 @@ export interface WorkMetrics {
   readonly walWriteSeconds: HistogramSnapshot;
   /** Number of read index requests that had to be retried. */
   readonly slowReadIndexes: number;
-  /** Bytes of all put commands. */
+  /** Total size of all put commands, in bytes. */
   readonly putBytes: number;
   readonly leaseSeconds: HistogramSnapshot;
   readonly learnersPromoted: number;

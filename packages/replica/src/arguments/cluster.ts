@@ -104,7 +104,7 @@ function copyOfResult(result: JoinResult): JoinResult {
   return { ...result, members: result.members.map(copyOfMember) };
 }
 
-/** Copies a MemberInfo, including its URL arrays, so that callers cannot modify the member directory. */
+/** Copies a MemberInfo, including its URL arrays, so that callers cannot modify the internal member list. */
 function copyOfMember(member: MemberInfo): MemberInfo {
   return { ...member, peerUrls: [...member.peerUrls], clientUrls: [...member.clientUrls] };
 }

@@ -90,7 +90,7 @@ export function listOf<T>(item: Check<T>, allowed: string): Check<readonly T[]> 
 
 export const urls: Check<readonly string[]> = listOf(text, 'a list of URLs');
 
-/** Validates an object and rejects unknown fields. Errors give the field's path, prefixed with the object's name if not empty. */
+/** Validates an object and rejects unknown fields. Errors name the field by its path, starting with the object's name, if any. */
 export function record<T extends object>(shape: Shape<T>): Check<T> {
   const fields = foreignRecord(shape);
   return (name, value) => {

@@ -20,8 +20,8 @@ const HEAP_RESERVE_BYTES: number = 64 * MiB;
 const HEAP_BYTES_MIN: number = 8 * MiB;
 const HEAP_SHARE = 0.45;
 /**
- * If the store already exceeds the default quota, the quota may grow to this fraction of memory. Exceeding SHARE is a small risk, because
- * a snapshot transfer rarely coincides with heavy fragmentation.
+ * If the store already exceeds the default quota, the quota may grow to this fraction of memory. This leaves less headroom than SHARE,
+ * which is rarely a problem: memory runs short only if a snapshot transfer coincides with heavy fragmentation.
  */
 const GROWN_SHARE = 0.75;
 

@@ -97,7 +97,8 @@ export interface Tuning {
    */
   readonly awaitDisk: 'brief' | 'never';
   /**
-   * Caps the cluster version while this member is in the cluster. Members can be downgraded as long as the cluster version has not risen.
+   * Caps the cluster version while this member is in the cluster. Use it to keep a rollback possible: members can return to an older
+   * release only until the cluster version rises.
    * Default: the highest version that this release supports.
    */
   readonly clusterVersionMax: number;
@@ -139,8 +140,8 @@ export interface OpenOptions extends Partial<Tuning> {
    * Callback that finds a cluster when the data folder is empty. It should call `cluster.join(request)` on an existing member and return
    * the result, or return `{ found }` to create a cluster. Without this callback, a member with an empty folder creates a cluster.
    *
-   * Returning undefined also creates a cluster, after a short wait. open() fails if, during that wait, it is contacted by a cluster
-   * that has already added this member. The callback runs again if a new cluster's members do not reach each other within ten seconds.
+   * Returning undefined also creates a cluster, after a short wait. If a cluster that has already added this member makes contact during
+   * that wait, open() fails. The callback runs again if a new cluster's members do not reach each other within ten seconds.
    */
   readonly join?: (request: JoinRequest) => Promise<JoinResult | NewCluster | undefined>;
   /**
@@ -179,7 +180,7 @@ const DEFAULTS: Omit<Tuning, 'historyBytesMax'> = {
   clusterVersionMax: VERSIONS.highest,
 };
 
-/** Minimum number of ticks per heartbeat. Election timeouts are whole ticks, so finer ticks make simultaneous elections less likely. */
+/** Minimum number of ticks per heartbeat. Shorter ticks allow more distinct election timeouts, so fewer members time out together. */
 const TICKS_PER_HEARTBEAT_MIN = 5;
 
 /** Validated options with defaults filled in, plus the timeouts converted to Raft ticks. */

@@ -130,7 +130,7 @@ export function planRestore(given: RestoreOptions): RestorePlan {
 }
 
 function recordOf({ id: given = randomId(), clientAddress = '', ...rest }: RestoredMember): RecordedMember {
-  // Leave the instance id empty, because the members' data folders do not exist yet.
+  // Leave `instance` empty: it identifies a member's data folder, and those folders do not exist yet.
   return { ...rest, id: given, clientAddress, instance: '', promoteWhenCaughtUp: false };
 }
 

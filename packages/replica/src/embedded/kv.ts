@@ -54,7 +54,7 @@ export class MemberKv extends Kv {
     return this.#within(options, 'rejected', (given) => this.#calls.get(key, given) as Promise<KeyValue | undefined>);
   }
 
-  // The first overload matches Member's: TypeScript can call a method on a union type only if both types share a signature.
+  // The first overload repeats the signature of Member's kv.range(), so that TypeScript can call range() on a union of the two types.
   override range<Given extends MemberSelecting<Given>>(options?: Given): Promise<RangeResult>;
   override range<Given extends Selecting<Given, RangeOptions>>(options?: Given): Promise<RangeResult>;
   override range(options?: RangeOptions): Promise<RangeResult> {

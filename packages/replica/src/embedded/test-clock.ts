@@ -6,7 +6,7 @@ interface Timer {
   readonly callback: () => void;
 }
 
-/** The clock advances automatically to fire timers of up to this many milliseconds. */
+/** Longest timer delay, in milliseconds, for which the clock advances automatically. */
 const SHORT_MS = 100;
 /** Number of consecutive idle event loop iterations after which all pending work is assumed to be done. */
 const QUIET_TURNS = 4;

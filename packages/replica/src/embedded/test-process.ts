@@ -27,7 +27,7 @@ import { MemberBackend } from './backend.js';
 export interface TestNetwork {
   /** Maximum one-way latency of a call, in milliseconds. Default: 0. */
   readonly delayMs?: number;
-  /** Fraction of calls that get no response, from 0 to 1. Half of those are still executed. Default: 0. */
+  /** Fraction of calls that get no response, from 0 to 1. Half of the unanswered calls are still executed. Default: 0. */
   readonly losses?: number;
 }
 

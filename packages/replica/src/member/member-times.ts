@@ -1,4 +1,4 @@
-/** Latency histograms of a running member. Metrics that etcd also has use etcd's buckets. */
+/** Latency histograms of a running member. If etcd has the same metric, the histogram uses etcd's buckets. */
 
 import type { AppliedMetrics, MemberMetrics, WorkMetrics } from '../api/api.js';
 import type { CommandKind, Work, WorkListener } from '../replica/state/work-meter.js';
@@ -7,7 +7,7 @@ import { doubling, Histogram } from './histogram.js';
 /** Buckets from 50 µs to 1.6 s. Under load, one turn of the replica's loop takes a few hundred microseconds. */
 const TURN_BOUNDS_SECONDS = doubling(0.00005, 16);
 const APPLY_BOUNDS_SECONDS = doubling(0.0001, 20);
-/** Commands that take longer count as slow. */
+/** A command counts as slow if applying it takes longer than this. */
 const SLOW_APPLY_MS = 100;
 
 interface AppliedTimes {

@@ -28,7 +28,9 @@ export class PeerFinder {
   readonly #options: PeerFinderOptions;
   #timer: NodeJS.Timeout | undefined;
   #isOver = false;
-  /** True if there was no leader at the previous check. Address lookups start only after two such checks, to skip normal elections. */
+  /**
+   * True if there was no leader at the previous check. Address lookups need two such checks in a row, so a normal election causes none.
+   */
   #isLasting = false;
 
   constructor(driver: Driver, options: PeerFinderOptions) {

@@ -27,8 +27,8 @@ import { RoundTrips } from './round-trips.js';
 /** Minimum milliseconds that shutdown waits for a hung disk. */
 export const DISK_GRACE_MS = 2_000;
 /**
- * The log is written asynchronously if more than this many serializable reads were served since the previous write. These reads need their
- * own limit because they bypass the replica's loop, where load is normally measured.
+ * A log write may block the main thread only if the number of serializable reads since the previous write is within this limit.
+ * Serializable reads are counted separately because they bypass the replica's loop, which measures all other load.
  */
 const READS_BESIDE_WRITE_MAX = 4;
 
@@ -70,7 +70,7 @@ export class RunningMember implements Member, StoreOwner {
   #settleStopped: (reason: Error | undefined) => void = () => {};
   #haltError: QuorateError | undefined;
   #closing: Promise<void> | undefined;
-  /** Wakes close() from waiting for in-flight requests. */
+  /** Ends close()'s wait for in-flight requests. */
   #drained: () => void = () => {};
 
   private constructor(options: RunningOptions, folder: OpenFolder, recovered: RecoveredState, times: MemberTimes) {

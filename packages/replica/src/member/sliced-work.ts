@@ -5,12 +5,12 @@
 import { systemClock } from '../adapters/system.js';
 import { soon } from '../adapters/timers.js';
 
-/** Milliseconds of sliced work per event loop iteration. A client's write takes about three iterations, and this work can delay each. */
+/** Time budget for long-running tasks per event loop iteration. It is small because a client's write spans about three iterations. */
 const PASS_MS = 0.5;
 /** Maximum number of requests per event loop iteration that may run their first slice without queueing. */
 const FIRST_SLICES_MAX = 4;
 
-/** The client key shared by all in-process calls. */
+/** The client id under which all in-process calls are scheduled. */
 const OWN_PROGRAM = 'own program';
 
 /** Runs one slice of work, for at most a millisecond. Returns true if more work is ready. */
@@ -38,7 +38,8 @@ export class SlicedWork {
   }
 
   /**
-   * Calls `task` repeatedly, from the next event loop iteration, until it returns false. `client` is any key that identifies its client.
+   * Calls `task` repeatedly, from the next event loop iteration, until it returns false. `client` is any value that identifies the task's
+   * owner.
    */
   add(task: SlicedTask, client: unknown): void {
     const tasks = this.#tasks.get(client);

@@ -39,7 +39,7 @@ export interface ServedDoor extends MemberDoor {
 
 type Done = (result: Result<Response>) => void;
 
-/** Maximum number of attempts for a command when users or roles change while it is in flight. */
+/** Maximum number of times that a command is proposed. A command is retried if users or roles change while it is in flight. */
 const PROPOSALS_MAX = 5;
 
 function refused(code: AuthErrorCode): ErrorResponse {
@@ -66,8 +66,8 @@ export class UserDoor implements ServedDoor {
   }
 
   /**
-   * Whether the caller logged in before the user's last password change. The regular permission check would miss this for admin calls,
-   * where it accepts outdated tokens as etcd does.
+   * Whether the caller logged in before the user's last password change. Admin calls need this extra test, because their regular
+   * permission check accepts outdated tokens, as in etcd.
    */
   get #predatesPassword(): boolean {
     const caller = this.#caller;
@@ -106,7 +106,7 @@ export class UserDoor implements ServedDoor {
   put(command: Uint8Array, waiter: PutWaiter): void {
     const author = this.#door.rights().auth.isEnabled ? this.#author : undefined;
     if (author === undefined || !this.#plainPut.read(command, 0, command.length)) {
-      // Pass the command on without an author. If authentication is enabled, the store rejects it as anonymous.
+      // Forward the command without a user name. If authentication is enabled, the store rejects it as anonymous.
       this.#door.put(command, waiter);
       return;
     }
@@ -137,7 +137,7 @@ export class UserDoor implements ServedDoor {
       done: (result) => {
         const isOld = result.ok && result.value.kind === 'error' && result.value.code === 'auth-old';
         // A command rejected for a stale auth revision was not applied, so a retry is safe. Retrying cannot help with a JSON Web Token,
-        // because the token fixes the revision.
+        // because every retry would carry the token's stale revision.
         const mayRepeat = this.#caller?.revision === undefined && proposals < PROPOSALS_MAX;
         if (isOld && mayRepeat) this.#propose(command, waiter, proposals + 1);
         else waiter.done(result);

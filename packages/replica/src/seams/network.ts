@@ -27,7 +27,7 @@ export interface Network {
    * dropped; a frame to an unknown member is dropped.
    */
   send(to: number, channel: Channel, chunks: readonly Uint8Array[]): void;
-  /** Sends the frames queued in this turn now; without this call they are sent after the turn. */
+  /** Sends the queued frames immediately. Otherwise they are sent when the current turn of the member's loop ends. */
   flush(): void;
 }
 

@@ -57,7 +57,7 @@ export interface RestoreResult {
 
 const DIGEST_MISSING =
   "the SHA-256 at its end is missing: the file is cut off, or not a backup but a member's own snapshot (requireDigest: false accepts that)";
-/** Files and folders that a restore writes. */
+/** Names of the files and folders that restore() creates. */
 const WRITTEN = [SNAPSHOT_DIRECTORY, WAL_DIRECTORY, IDENTITY_FILE, `${IDENTITY_FILE}.tmp`];
 /** Bytes read or written at a time. */
 const PIECE_BYTES = 1024 * 1024;
@@ -142,7 +142,7 @@ class Output {
     }
   }
 
-  /** Flushes the current chunk to `full`, even if it is only partly filled. */
+  /** Moves the current chunk to the list of finished chunks (`full`), even if the chunk is only partly filled. */
   end(): void {
     this.full.push(this.#piece.subarray(0, this.#usedBytes));
     this.#piece = new Uint8Array(PIECE_BYTES);
