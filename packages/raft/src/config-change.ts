@@ -56,7 +56,10 @@ export function applyConfigChange(config: ConfigState, change: ConfigChange): Co
   }
 }
 
-/** True for an empty `auto` change, which leaves a joint configuration. An empty change with a joint transition enters one instead. */
+/**
+ * True if the change ends a joint configuration, which only an empty `auto` change does. An empty `joint-implicit` or `joint-explicit`
+ * change starts a joint configuration instead.
+ */
 export function leavesJoint(change: ConfigChange): boolean {
   return change.changes.length === 0 && change.transition === 'auto';
 }

@@ -61,7 +61,7 @@ export class Core {
   readonly progress: Map<MemberId, Progress> = new Map();
   /** Leader only: the ids in `progress` except the leader's own, sorted so that messages are always sent in the same order. */
   peers: MemberId[] = [];
-  /** Leader only: members that must be sent an append, even an empty one, for example to probe their log after a heartbeat response. */
+  /** Leader only: members that need an append message even if it has no entries, for example as a probe after a heartbeat response. */
   readonly appendOwed: Set<MemberId> = new Set();
   /** Leader: true if there may be new appends to send. The next Ready batches them per member. */
   appendsDue = false;
@@ -129,7 +129,7 @@ export class Core {
     return this.options.now?.() ?? this.ticks;
   }
 
-  /** Promises the leader to vote for no other member for electionTicks. */
+  /** Records a promise to the leader: this member will not vote for any other member during the next electionTicks ticks. */
   promise(): void {
     this.promisedUntil = this.now() + this.options.electionTicks;
   }
@@ -163,8 +163,8 @@ export class Core {
   }
 
   /**
-   * True if the oldest write has been in flight for longer than electionTicks. Such a member must not lead: its heartbeats would keep the
-   * others from electing a leader that can write.
+   * True if the oldest disk write has been in flight for longer than electionTicks. This member must not lead then, because its
+   * heartbeats would keep the others from electing a leader that can write.
    */
   get diskHangs(): boolean {
     const oldest = this.log.writes.oldest;

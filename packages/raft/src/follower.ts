@@ -45,8 +45,8 @@ export function handleAppend(core: Core, message: AppendMessage): void {
     accept(core, from, lastNewIndex);
     return;
   }
-  // Hint at where the logs may match. Skip local entries with a term above previousTerm, because they cannot be in the leader's log up to
-  // previousIndex.
+  // Tell the leader where the logs may match. The leader's entries up to previousIndex have terms of at most previousTerm, so skip local
+  // entries with a higher term.
   const hint = log.lastPositionAtOrBelowTerm(Math.min(previousIndex, log.lastIndex), previousTerm);
   core.sendAfterPersist({
     type: 'append-response',

@@ -24,8 +24,8 @@ function heardFrom(core: Core, progress: Progress): void {
 }
 
 function rejected(core: Core, progress: Progress, message: AppendResponseMessage): void {
-  // Skip local entries with a term above hintTerm: they cannot match the follower's log up to hintIndex. The follower does the same, so
-  // each round trip skips a whole term [B59].
+  // The follower's entries up to hintIndex have terms of at most hintTerm, so skip local entries with a higher term. The follower skips
+  // entries in the same way, so each round trip skips a whole term [B59].
   const { hintIndex, hintTerm } = message;
   const hint = hintTerm > 0 ? core.log.lastPositionAtOrBelowTerm(hintIndex, hintTerm).index : hintIndex;
   // Ignore a stale rejection [B22].
@@ -37,8 +37,8 @@ function rejected(core: Core, progress: Progress, message: AppendResponseMessage
 
 function accepted(core: Core, progress: Progress, message: AppendResponseMessage): void {
   const { from, index } = message;
-  // Ignore an acknowledgement past the end of the log: a leader's log never shrinks within its term [B21]. This happens only if a disk lost
-  // entries that the follower had committed. The follower detects that and stops (follower.ts).
+  // Ignore an acknowledgement past the end of the log [B21]. A leader's log never shrinks within its term, so a disk must have lost
+  // entries that the follower had committed. The follower detects the loss and stops (follower.ts).
   if (index > core.log.lastIndex) return;
   const news = progress.maybeUpdate(index);
   if (!news && !(progress.match === index && progress.state === 'probe')) return;

@@ -65,8 +65,8 @@ export class RaftLog {
     this.#packed = new PackedEntries(compacted.index);
     this.lastIndex = compacted.index + entries.length;
     this.lastTerm = entries.at(-1)?.term ?? compacted.term;
-    // After a crash, entries that were never acknowledged may be missing, but not applied ones. A gap between state and log must stop the
-    // member [B41] [B65].
+    // A crash may lose unacknowledged entries, but the log must still reach the applied index. A gap between the state machine and the
+    // log must stop the member [B41] [B65].
     assert(
       compacted.index <= applied && applied <= this.lastIndex,
       () => `applied ${applied} is outside of the log (${compacted.index}, ${this.lastIndex}]`,

@@ -74,8 +74,8 @@ export class Progress {
   /** Append messages in flight. Invariant: empty outside `replicate`. */
   readonly inflights: Inflights;
   /**
-   * The commit index last sent to the member. The value drops when that message was rejected or probably lost, and after a heartbeat,
-   * which carries a commit index of at most `match`.
+   * The commit index last sent to the member. It is lowered if the append that carried it was rejected or probably lost. A heartbeat can
+   * lower it too, because heartbeats cap the commit index at `match`.
    */
   #commitSent = 0;
 

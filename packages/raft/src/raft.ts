@@ -133,7 +133,8 @@ export class Raft {
   }
 
   /**
-   * Hands leadership to `to`, or with NO_MEMBER to the best voter. A follower forwards the request to the leader.
+   * Hands leadership to `to`, or to the active voter with the longest log if `to` is NO_MEMBER. A follower forwards the request to
+   * the leader.
    *
    * Returns false if nothing was started: no leader is known, or the target is the leader itself or is not a voter.
    */
@@ -330,7 +331,7 @@ export class Raft {
     const { core } = this;
     switch (message.type) {
       case 'pre-vote':
-        // Ignore the request while a leader is active, unless it is part of a leadership transfer.
+        // Ignore the pre-vote request while a leader is active, except during a leadership transfer.
         return message.transfer || !inLease(core);
       case 'vote':
         if (!message.transfer && inLease(core)) return false;

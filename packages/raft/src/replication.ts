@@ -19,9 +19,9 @@ export function appendOwn(core: Core, type: EntryType, data: Uint8Array): Entry 
 }
 
 /**
- * Raises the commit index to the highest one that a quorum has stored, if that entry is of this leader's term.
+ * Commits up to the last entry that a quorum has stored, provided that this entry is from the leader's current term.
  *
- * Entries of earlier terms are committed only together with a later one (Raft paper 5.4.2, figure 8) [B1].
+ * Entries of earlier terms are committed only together with an entry of the current term (Raft paper 5.4.2, figure 8) [B1].
  */
 export function advanceCommit(core: Core): boolean {
   const { log } = core;
@@ -34,7 +34,7 @@ export function advanceCommit(core: Core): boolean {
   return true;
 }
 
-/** The only way to raise the commit index. */
+/** Raises the commit index. Always call this function instead of calling log.commitTo() directly. */
 export function raiseCommit(core: Core, index: number): void {
   const before = core.log.commit;
   if (!core.log.commitTo(index)) return;

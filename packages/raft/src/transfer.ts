@@ -39,7 +39,10 @@ function bestTransferee(core: Core): MemberId {
   return longestVoter(core, ({ isActive }) => isActive);
 }
 
-/** Starts a transfer at the leader; NO_MEMBER means the best voter. Returns false without any effect if there is no valid target. */
+/**
+ * Starts a leadership transfer to `to`, or to the active voter with the longest log if `to` is NO_MEMBER. Returns false and does nothing
+ * if there is no valid target.
+ */
 export function startTransfer(core: Core, to: MemberId): boolean {
   if (core.isRetiring) return false;
   const target = to === NO_MEMBER ? bestTransferee(core) : to;

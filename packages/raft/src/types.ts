@@ -149,21 +149,21 @@ export interface InstallSnapshotMessage extends MessageBase {
   readonly snapshot: SnapshotMetadata;
 }
 
-/** Leader to the target of a transfer: campaign now (Raft thesis 3.10). */
+/** Sent by the leader to make the target of a leadership transfer campaign immediately (Raft thesis 3.10). */
 export interface TimeoutNowMessage extends MessageBase {
   readonly type: 'timeout-now';
 }
 
 /**
- * From a follower, asks the leader to transfer leadership to `transferee`. From a leader that has stepped down, asks `transferee` to
- * campaign if it is eligible.
+ * A follower sends this message to ask the leader to transfer leadership to `transferee`. A leader that has stepped down sends it to ask
+ * `transferee` to campaign, if eligible.
  */
 export interface TransferLeaderMessage extends MessageBase {
   readonly type: 'transfer-leader';
   readonly transferee: MemberId;
 }
 
-/** Follower to leader: a request for a read index (Raft thesis 6.4). `context` identifies it at the follower. */
+/** A follower's request for a read index (Raft thesis 6.4). The follower uses `context` to match the response to the request. */
 export interface ReadIndexMessage extends MessageBase {
   readonly type: 'read-index';
   readonly context: number;
@@ -283,8 +283,8 @@ export interface InitialState {
 export interface RaftConfig {
   readonly id: MemberId;
   /**
-   * Minimum election timeout in ticks; the actual timeout is random, up to twice this. Must exceed heartbeatTicks. A ratio of ten tolerates
-   * a few lost heartbeats.
+   * Minimum election timeout in ticks; the actual timeout is random, up to twice as long. Must exceed heartbeatTicks; ten times
+   * heartbeatTicks tolerates a few lost heartbeats.
    */
   readonly electionTicks: number;
   /** Ticks between a leader's heartbeats. */

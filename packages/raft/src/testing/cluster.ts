@@ -1,8 +1,8 @@
 /**
- * A test cluster in memory, with its network, which moves one step at a time.
+ * An in-memory cluster and network that a test advances one step at a time.
  *
- * Messages stay in `network` until the test delivers, drops or duplicates them, and writes and applies wait at their members. After every input
- * the cluster checks the member's invariants, and those of the whole cluster (Raft paper, figure 3):
+ * Messages stay in `network` until the test delivers, drops or duplicates them. Each member likewise queues its disk writes and its
+ * committed entries. After every input the cluster checks the invariants of the member and of the whole cluster (Raft paper, figure 3):
  *
  *     C1 election safety        at most one leader in a term
  *     C2 log matching           entries with the same index and term have the same content and predecessor on all members

@@ -1,5 +1,5 @@
 /**
- * A test cluster member: a Raft core whose sends, writes and applies are run step by step. A crash loses unfinished writes. The state
+ * A test cluster member: a Raft core that sends, writes and applies one step at a time. A crash loses unfinished writes. The state
  * machine is simply the list of applied entries.
  */
 import { assert } from '../assert.js';

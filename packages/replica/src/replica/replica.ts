@@ -251,7 +251,7 @@ export class Replica implements NetworkInput {
     if (this.#halted) return;
     this.#peers.lost(peer);
     this.#raft.reportUnreachable(peer);
-    // If this member was removed, fail its forwarded requests: peers would no longer answer its queries about their outcome.
+    // If this member was removed, fail the requests that it forwarded to this peer. The peer would no longer answer queries about them.
     if (this.#state.directory.isRemoved(this.#options.memberId)) this.#requests.giveUp(peer);
     else this.#requests.disconnected(peer);
   }

@@ -62,7 +62,10 @@ export interface Booted {
   readonly recovered: RecoveredState;
 }
 
-/** Milliseconds to wait for a connection, in case a cluster has just added this member. Peers redial within a second (tcp-limits.ts). */
+/**
+ * Milliseconds to wait for an incoming connection from a cluster that may have just added this member. That cluster's members retry their
+ * connections within a second (tcp-limits.ts).
+ */
 const CALLER_MS = 1_500;
 /** Number of random hexadecimal groups in an instance id, which identifies a data folder. */
 const INSTANCE_PARTS = 4;

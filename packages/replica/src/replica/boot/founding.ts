@@ -45,7 +45,7 @@ export function judgeFounding(plan: FoundingPlan, views: readonly PeerView[], is
 export interface JoiningPlan {
   /** This member's peer URLs in sorted order. */
   readonly peerUrls: readonly string[];
-  /** Peer URLs of every member on the list, this one included; each sorted. */
+  /** One sorted array of peer URLs for each listed member, including this member. */
   readonly listed: readonly (readonly string[])[];
 }
 

@@ -16,7 +16,7 @@ export const FORWARD_PART_BYTES_MAX: number = 31 * MiB;
 export const FORWARD_ANSWER_BYTES_MAX: number = 56 * MiB;
 /** Maximum number of pending reads. */
 export const WAITING_READS_MAX: number = 100_000;
-/** Log kept in memory for followers that lag a little. Followers that lag more get a snapshot. */
+/** Bytes of recent log entries to keep in memory for followers that lag a little. Followers that lag more get a snapshot. */
 export const LOG_MEMORY_BYTES: number = 16 * MiB;
 /** Maximum size to which the in-memory log may grow while a follower is catching up. */
 export const LOG_MEMORY_BYTES_MAX: number = 128 * MiB;
@@ -26,13 +26,16 @@ export const LOG_MEMORY_STEP_BYTES: number = 1 * MiB;
 export const SNAPSHOT_WINDOW_CHUNKS: number = 8;
 /** Bytes of a snapshot serialised per turn. */
 export const SNAPSHOT_SLICE_BYTES: number = 256 * KiB;
-/** Maximum snapshot bytes serialised per tick. Limits serialising to about a fifth of a member's time, so that requests barely wait. */
+/**
+ * Maximum snapshot bytes to serialise per tick. Serialising then takes at most about a fifth of a member's time and barely delays
+ * requests.
+ */
 export const SNAPSHOT_BYTES_PER_TICK_MAX: number = 256 * KiB;
-/** Log size below which no snapshot is taken (snapshot-taker.ts). */
+/** Minimum log size in bytes that can trigger a snapshot (snapshot-taker.ts). */
 export const SNAPSHOT_LOG_BYTES_MIN: number = 32 * MiB;
 /** Maximum number of learners that can be added by peer URL. Matches etcd's default. */
 export const LEARNERS_MAX = 1;
-/** Keys examined per tick to free compacted versions. */
+/** Number of keys to scan per tick when freeing the versions that a compaction has discarded. */
 export const SWEEP_KEYS_PER_TICK: number = 2_000;
 /** Maximum number of leases and keys, combined, to expire in one log entry. Applying a full entry takes 1 to 2 ms. */
 export const EXPIRED_AT_ONCE_MAX = 250;
@@ -44,7 +47,7 @@ export const QUOTA_PUT_OVERHEAD_BYTES = 256;
 export const QUOTA_CLEAR = 0.9;
 /** If the store is already too large for its quota, the quota is raised to this multiple of the store's size. */
 export const QUOTA_GROWTH = 1.1;
-/** Limits the catch-up work for lagging watchers: the maximum number of events delivered or keys visited per turn. */
+/** Maximum number of events to deliver, or keys to visit, in one turn while lagging watchers catch up. */
 export const WATCH_SLICE = 2_000;
 
 /** Upper bound of the random initial read context. Leaves room to count upwards without reaching 2^53. */
@@ -52,7 +55,7 @@ export const READ_CONTEXT_BOUND: number = 2 ** 52;
 /** Upper bound of the random initial id of forwarded requests. Leaves room to count upwards without reaching 2^53. */
 export const FORWARD_ID_BOUND: number = 2 ** 52;
 
-/** Limits that a simulation lowers, to make rare cases common. */
+/** The limits that simulations can lower, so that rare cases occur more often. */
 export interface ReplicaLimits {
   /** Maximum bytes of entry data in one append message. A larger entry is sent alone. */
   readonly appendBytesMax: number;

@@ -36,8 +36,9 @@ export interface ReplicaOptions extends HistoryOptions, QuotaOptions {
   /** URLs for clients; default: the URL of `clientAddress`. */
   readonly clientUrls?: readonly string[] | undefined;
   /**
-   * The data folder's instance id, set only if the member id was preassigned (static cluster or `member add`). Publishing it binds the
-   * member id to this folder, unless another folder was first. Such a member never replaces its recorded peer URLs with its own address.
+   * The data folder's instance id, set only if the member id was preassigned (static cluster or `member add`). The member id is bound to
+   * the first folder whose instance id is published. If this option is set, the member never replaces its recorded peer URLs with its own
+   * address.
    */
   readonly folderOfGivenId?: string | undefined;
   /** Default LEARNERS_MAX. */
@@ -51,7 +52,7 @@ export interface ReplicaOptions extends HistoryOptions, QuotaOptions {
   readonly requestTimeoutTicks: number;
   readonly reads: 'safe' | 'lease';
   readonly priority: number;
-  /** Log size below which no snapshot is taken. */
+  /** Minimum log size in bytes that can trigger a snapshot. */
   readonly snapshotLogBytesMin: number;
   readonly snapshotBytesPerSecondMax: number;
   /** Protocol versions that this member supports. Default: VERSIONS. */

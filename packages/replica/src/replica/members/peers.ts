@@ -24,7 +24,7 @@ export class Peers {
   readonly #versions = new Map<MemberId, number>();
   /** Peers that report that this member was removed. */
   readonly #removalReporters = new Set<MemberId>();
-  /** Each member's previous addresses. These are ignored if a handshake reports them. */
+  /** Each member's previous addresses. A handshake that reports a previous address does not update the member's address. */
   readonly #outdated = new Map<MemberId, Set<string>>();
   readonly #graceTicks: number;
   /** Removed members that are still connected, and the tick at which to disconnect each. */

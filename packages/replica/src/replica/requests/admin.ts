@@ -6,7 +6,7 @@ import { areMembers, type DirectoryMember, PUBLICATION, type Publication } from 
 import type { AddRequest, AdmitRequest } from '../members/membership.js';
 import { NEVER } from './taken-requests.js';
 
-/** The lowest revisions that watches still need; undefined if none does. */
+/** The lowest revisions that watches still need. A field is undefined if no watch of that kind needs a revision. */
 export interface NeededRevisions {
   /** Lowest revision needed by watches that are catching up. */
   readonly revision?: number | undefined;

@@ -82,7 +82,7 @@ export function readPosition({ body }: ForwardReply): LogPosition {
   return place;
 }
 
-/** Splits a large reply into equal parts. The channel is chosen by message size, so a small last part could overtake the others. */
+/** Splits a large reply into parts of equal size. A small last part would travel on a different channel and could overtake the others. */
 export function partsOf(body: Uint8Array): readonly Uint8Array[] {
   const count = Math.max(1, Math.ceil(body.length / FORWARD_PART_BYTES_MAX));
   const bytes = Math.ceil(body.length / count);

@@ -307,7 +307,7 @@ export class RequestRouter {
     else this.#owner.requests.delay(index, deadlineTick, answer);
   }
 
-  /** Waits for the entry at `position` to be applied, which determines the request's outcome. */
+  /** Waits until the entry at `position` is applied. That entry determines the request's outcome. */
   #follow(request: CommandRequest, position: LogPosition): void {
     const { index } = position;
     const { requests } = this.#owner;
@@ -407,8 +407,8 @@ export class RequestRouter {
     const body = isCommand
       ? forwardBody('followed', request.data)
       : forwardBody('admin', encodeJson(request.operation));
-    // Only small commands get a reply timeout, which triggers a status query. A large command travels on another connection, so the query
-    // could reach the leader first.
+    // Query the leader about an overdue reply only if the command is small. A large command travels on another connection, so the query
+    // could reach the leader before the command does.
     const isAskedAfter = isCommand && body.length < FORWARD_BULK_BYTES;
     const lostTick = isAskedAfter ? this.#owner.nowTick() + LOST_ELECTIONS * electionTicks : Number.POSITIVE_INFINITY;
     const requestId = requests.forward(request, leader, raft.term, lostTick);

@@ -59,8 +59,8 @@ export interface CommandOwner {
 }
 
 /**
- * A pending command. Uses a single object and no closures, because thousands can be in flight. Errors thrown by the waiter's callback are
- * reported to the owner and do not abort the turn.
+ * A pending command, stored as one object without closures because thousands can be in flight. If the waiter's callback throws, the error
+ * is reported to the owner and the turn continues.
  */
 export class CommandRequest implements RequestBase, Proposed {
   readonly kind = 'command' as const;
@@ -149,7 +149,7 @@ interface Delayed {
 
 /** Maximum number of request ids in one query about lost replies. */
 const LOST_MAX = 1_000;
-/** Maximum number of unanswered status queries. After that, the leader probably runs a release that does not support them. */
+/** Maximum number of queries about one lost reply. A leader that answers none of them probably runs a release without such queries. */
 const QUESTIONS = 4;
 /** Maximum number of entry outcomes cached while recovering from lost replies. */
 const OUTCOMES_MAX = 10_000;
@@ -204,8 +204,8 @@ export class Requests {
 
   propose(index: number, proposed: Proposed): void {
     const former = this.#proposed.get(index);
-    // Keep the earlier proposal for this index: another member may still have its entry, become leader and commit it. The entry eventually
-    // applied at this index determines the outcome of both proposals.
+    // Keep the earlier proposal for this index: a member that still has the earlier entry may become leader and commit it. The entry that
+    // is eventually applied at this index determines the outcome of both proposals.
     if (former !== undefined) this.#displaced.push({ index, proposed: former });
     this.#proposed.set(index, proposed);
   }

@@ -15,7 +15,10 @@ import { WAITING_REQUESTS_MAX } from '../common/limits.js';
 const SLOTS = 32_768;
 /** Request ids at least this far apart are assumed to come from different runs of the sender's process. */
 const LIFE_SPAN: number = 2 ** 32;
-/** Number of ring buffers per sender, one for each of its latest restarts. Frames from earlier runs should no longer be in flight. */
+/**
+ * Number of ring buffers per sender, one for each recent run of the sender's process. Frames from older runs should no longer be in
+ * flight.
+ */
 const LIVES = 3;
 
 /** Sentinel index: the request was received but not yet proposed. */

@@ -89,8 +89,8 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Drops a transfer that can no longer succeed, for example because the sender died. An open transfer blocks local snapshots. A fully
-   * received snapshot is kept, because Raft is about to accept or reject it.
+   * Drops a transfer that can no longer succeed, for example because the sender died; otherwise the transfer would block local snapshots.
+   * Keeps a fully received snapshot, because Raft is about to accept or reject it.
    */
   tick({ term, commit, leader }: Pick<Raft, 'term' | 'commit' | 'leader'>): void {
     const transfer = this.#transfer;
@@ -99,7 +99,7 @@ export class SnapshotReceiver {
     transfer.leaderlessTicks = leader === from ? 0 : transfer.leaderlessTicks + 1;
     // Raft would reject the snapshot if its index is already committed here or its term is stale.
     const isRefused = commit >= begin.metadata.index || term > begin.term;
-    // Keep the transfer as long as its sender is the leader. A gap between chunks proves nothing, because the sender is rate-limited.
+    // Keep the transfer as long as its sender is the leader. Long gaps between chunks are normal, because the sender is rate-limited.
     if (!isRefused && transfer.leaderlessTicks < this.#options.giveUpTicks) return;
     this.#options.trace.event('snapshot-dropped', { from, index: begin.metadata.index, term: begin.term });
     // Any further chunks of the aborted transfer will be rejected.

@@ -44,7 +44,7 @@ interface Running {
 
 export class SnapshotTaker {
   readonly #options: SnapshotTakerOptions;
-  /** Reused for every slice: a new buffer for each would trigger garbage collections. */
+  /** The buffer that all slices share. Allocating a buffer per slice would trigger garbage collections. */
   #slice: Uint8Array | undefined;
   #running: Running | undefined;
   #budgetBytes = SNAPSHOT_BYTES_PER_TICK_MAX;

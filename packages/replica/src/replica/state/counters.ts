@@ -7,7 +7,7 @@ export const LEASE_DOUBLINGS = 24;
 export interface ReplicaCounters {
   leaderChanges: number;
   puts: number;
-  /** Bytes of all commands that contain a put. */
+  /** Total size in bytes of all commands that contain a put request. */
   putBytes: number;
   deletes: number;
   txns: number;

@@ -86,7 +86,8 @@ export class StateMachine {
   /** Applies a normal entry. Returns undefined for a new leader's empty entry, a publication or a version upgrade. */
   apply({ index, term, data }: Entry, work?: WorkMeter): AppliedCommand | undefined {
     this.#advance(index, term, this.#config);
-    // Fast path for plain puts, the most common command: they are applied without decoding and timed in batches.
+    // Fast path for plain put requests, the most common command. They are applied without decoding, and their duration is measured per
+    // batch.
     if (this.store.applyPlainPut(data, 0, data.length)) {
       work?.plainPut();
       const response = { kind: 'put', revision: this.store.revision, previous: undefined } as const;

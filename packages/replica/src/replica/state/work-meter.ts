@@ -1,8 +1,8 @@
 /**
  * Measures the parts of a replica's work, for metrics.
  *
- * Most commands are plain puts, which take 1 to 2 µs. Consecutive puts are timed together, because reading the clock for each put would add
- * about 10% overhead.
+ * Most commands are plain put requests, which take 1 to 2 µs each. Consecutive put requests are measured together, because reading the
+ * clock for each one would add about 10% overhead.
  */
 import type { Clock } from '../../seams/index.js';
 import type { Command } from '../../store/index.js';
@@ -35,7 +35,7 @@ export interface WorkListener {
 
 export const noWorkListener: WorkListener = { took: () => {}, applied: () => {} };
 
-/** Times the entries applied in one turn. */
+/** Measures how long it takes to apply the entries of one turn. */
 export class WorkMeter {
   readonly #clock: Clock;
   readonly #listener: WorkListener;

@@ -6,9 +6,9 @@
  *
  *     now = the state's time after the last stamp applied here + the time since it was applied here
  *
- * A leader does not set its estimate back to its own stamps: they are applied later than they were made, and each commit would
- * delay time. All other members follow each stamp, also backwards. A leader stamps nothing before it has applied an entry of its own
- * term, and so all entries of earlier terms.
+ * A leader does not reset its estimate to its own stamps: a stamp is already old when it is applied, so each commit would set the
+ * clock back. All other members adopt each stamp, even if their estimate goes backwards. A leader stamps nothing until it has applied an
+ * entry of its own term, and therefore all entries of earlier terms.
  *
  * Safety: no lease ends before its time to live has passed since the command that granted it was proposed. For a command X with a
  * time, let p(X) be the moment of its proposal and S(X) the state's time after it. Then for all X, and all Y after X in the log,

@@ -73,8 +73,8 @@ export class HistoryKeeper {
   }
 
   /**
-   * Limits a forced compaction so that watches keep the revisions they need, unless the history exceeds WATCH_BUDGETS times its
-   * budget.
+   * Lowers the target revision of a forced compaction, so that watches keep the revisions they need. Watches lose this protection once
+   * the history exceeds WATCH_BUDGETS times the memory budget.
    */
   #sparing(view: HistoryView, forced: number, needs: NeededRevisions): number | undefined {
     const { revision: needed = Number.POSITIVE_INFINITY, pausedRevision: paused = Number.POSITIVE_INFINITY } = needs;

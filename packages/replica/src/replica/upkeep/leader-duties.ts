@@ -104,8 +104,8 @@ export class LeaderDuties {
         this.#succeed(request, operation.member);
         break;
       case 'places':
-        // This query asks about forwarded requests, and the leader forwards none, so the result is empty. The router answers peers'
-        // queries.
+        // Only the leader's own queries get here, because the router answers those from peers. The result is empty, since the query asks
+        // about forwarded requests and the leader forwards none.
         this.#succeed(request, this.#options.memberId);
         break;
     }
@@ -347,7 +347,7 @@ export class LeaderDuties {
     return found && { match: found.match, lastIndex, active: found.isActive };
   }
 
-  /** A random id, so that none is reused, even after a restore from a backup. */
+  /** Picks a random member id, so that ids are not reused even after a restore from a backup. */
   #newMemberId(): MemberId {
     const { directory } = this.#owner.state();
     for (;;) {

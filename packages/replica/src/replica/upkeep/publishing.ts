@@ -49,8 +49,8 @@ export function publicationOf(publisher: Publisher, directory: Directory): Publi
 }
 
 /**
- * Corrects the scheme (http or https) of this member's peer URL. Published last and separately, because the update is ignored if another
- * member already has the URL.
+ * Returns an update that corrects the scheme (http or https) of this member's peer URL. The update is published last and on its own,
+ * because it is ignored if another member already has the corrected URL.
  */
 function schemePublication(
   { memberId: id, peerAddress, isPeerSecure }: Publisher,

@@ -62,7 +62,7 @@ export class Quota {
     if (!isFull && !isAlarmed) return 'fits';
     if (!adds(decodeCommand(this.#platform, data).operation)) return 'fits';
     if (isAlarmed) return 'refused';
-    // Cap the size, so that a write too large ever to fit cannot keep the alarm active forever.
+    // Cap the recorded size. Otherwise a write that can never fit would keep the alarm active forever.
     this.#lackedBytes = Math.min(addedBytes, this.#bytesMax / 2);
     return 'full';
   }

@@ -8,7 +8,7 @@
  *     waiting --(two calls of sendOld(), round confirmed)--> dropped
  *     waiting --(two calls of sendOld(), round still open)--> sent
  *
- * Under light load no heartbeat is a spare: processors are free then, and the first of two answers comes sooner than a chosen one.
+ * Under light load no heartbeat is a spare: there is enough CPU time, and asking every follower gets the earliest possible answer.
  *
  * This is safe, because to Raft a spare is a late or lost message. Two kinds of heartbeat are never delayed: the first after a tick, which
  * prevents elections, and any that carries a new commit index.

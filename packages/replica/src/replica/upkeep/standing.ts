@@ -57,8 +57,8 @@ export function isOnlyVoter({ voters, votersOutgoing }: ConfigState, id: MemberI
 }
 
 /**
- * Returns a failure if this member's id belongs to a different data folder. Running without that folder's votes could mean
- * voting twice.
+ * Returns a failure if this member's id belongs to a different data folder. The member's earlier votes are stored in that folder, so it
+ * could vote twice in one term.
  */
 export function impostorOf({ memberId, folderOfGivenId }: Self, directory: Directory): Failure | undefined {
   if (folderOfGivenId === undefined) return undefined;
@@ -69,8 +69,8 @@ export function impostorOf({ memberId, folderOfGivenId }: Self, directory: Direc
 }
 
 /**
- * True if `id` is unknown and this member is the only voter. If there were other voters, one of them could have become leader and added
- * `id`.
+ * True if member `id` is unknown and this member is the only voter. With more voters, an unknown id may be legitimate: another voter
+ * could have become leader and added that member.
  */
 export function isStranger(
   id: MemberId,
