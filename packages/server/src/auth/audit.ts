@@ -98,7 +98,7 @@ function partOf(request: unknown): unknown {
   const { ignoreLease } = request as { readonly ignoreLease?: unknown };
   const fields = Object.entries(request)
     .filter(([name]) => ABOUT.has(name))
-    // Omit uninformative fields of a put: `lease` if it is ignored, and `change` if it is the default, SET.
+    // Omit a put request's `lease` field if ignore_lease is set, and its `change` field if that has the default value, SET.
     .filter(([name, value]) => !(name === 'lease' && ignoreLease === true) && !(name === 'change' && value === 'SET'))
     .map(([name, value]): readonly [string, unknown] => [name, partOf(value)])
     .filter(([, value]) => value !== undefined);

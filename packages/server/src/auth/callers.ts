@@ -153,8 +153,8 @@ export class Callers {
       const { auth } = this.#rights();
       if (!auth.isEnabled) return { outcome: 'disabled' };
       const hash = auth.users.get(user)?.passwordHash;
-      // Earlier logins may fail and trigger throttling while this login is queued. If so, skip hashing and do not reveal whether the
-      // password was correct.
+      // While this login is queued, earlier logins may fail and trigger throttling. In that case, skip hashing and do not reveal whether
+      // the password was correct.
       const isDue = (): boolean => !isThrottled() && isWanted?.() !== false;
       const isRight = await isPassword(password, hash, isDue).catch((error: unknown) => {
         if (!isThrottled()) throw error;

@@ -7,7 +7,7 @@
 import type { Callers, Credentials } from './callers.js';
 
 export interface RequestLimitsOptions {
-  /** Requests per second, or undefined for no limit. */
+  /** Maximum number of requests per second, or undefined for no limit. */
   readonly perUser: number | undefined;
   readonly perAddress: number | undefined;
 }

@@ -5,7 +5,7 @@ import { ClientError, type ClientStore, op, StoreError } from '@quorate/client';
 const KEYS_MAX = 100;
 const BYTES_MAX = 512 * 1024;
 const AT_ONCE_MAX = 8;
-/** Concurrent lease grants per transaction. */
+/** Maximum number of leases that are granted concurrently for one transaction. */
 const GRANTS_MAX = 8;
 const ATTEMPTS_MAX = 5;
 
@@ -21,7 +21,7 @@ export interface Entry {
 export class Batches {
   readonly #store: ClientStore;
   readonly #sent = new Set<Promise<void>>();
-  /** Keys that are queued or in flight. A repeated key waits for all pending writes to finish, so that its last value wins. */
+  /** Keys that are queued or in flight. If a key is added again, it waits for all pending writes, so that the last value wins. */
   readonly #keys = new Set<string>();
   #waiting: Entry[] = [];
   #bytes = 0;

@@ -85,7 +85,10 @@ function checkNames({ members, clients }: Names): void {
   }
 }
 
-/** Chooses the certificates to issue. If no names are given, renews all of them. Adding a client does not reissue member certificates. */
+/**
+ * Chooses the certificates to issue. If no names are given, renews the existing ones. Adding a client does not reissue member
+ * certificates.
+ */
 function namesToIssue({ members, clients, hosts }: CertificatesOptions, issued: ReadonlyMap<string, Issued>): Names {
   if (members.length > 0) return { members, clients };
   const known = (kind: Issued['kind']): string[] =>

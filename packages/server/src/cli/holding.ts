@@ -1,4 +1,7 @@
-/** `quorate lock` and `elect`: run a command while this process holds a lock or leads. They use the same queue as etcdctl. */
+/**
+ * `quorate lock` and `quorate elect`: run a command while this process holds a lock or is the leader of an election. Both commands use the
+ * same wait queue as etcdctl.
+ */
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';

@@ -5,7 +5,7 @@ export interface CliIo {
   readonly env: Readonly<Record<string, string | undefined>>;
   out(text: string): void;
   err(text: string): void;
-  /** Writes bytes that may not be text to standard output. Resolves when they are written, rejects if that fails. */
+  /** Writes raw bytes to standard output. Resolves once the bytes are written, and rejects if the write fails. */
   readonly outBytes?: (bytes: Uint8Array) => Promise<void>;
   /** Standard input, or undefined if it is not redirected. */
   input?(): AsyncIterable<Uint8Array> | undefined;

@@ -21,7 +21,7 @@ export async function list(io: CliIo, prefix: string, options: ClientOptions): P
   });
 }
 
-/** Prints all keys with the prefix and their values. */
+/** Prints the key and value of every key that starts with the prefix. */
 export async function getAll(
   io: CliIo,
   prefix: string,
@@ -58,7 +58,7 @@ export async function watch(io: CliIo, name: string, options: WatchCommandOption
   });
 }
 
-/** Prints one JSON object for each key with the prefix, all at one revision. */
+/** Prints one JSON object for each key that starts with the prefix. All keys are read at the same revision. */
 export async function exportKeys(io: CliIo, prefix: string, options: ClientOptions): Promise<void> {
   await withStore(io, options, async (store) => {
     const found = store.kv.scan({ prefix: bytesOfArgument(prefix) });

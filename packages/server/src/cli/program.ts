@@ -108,13 +108,13 @@ function addHelp(program: Command): void {
     });
 }
 
-/** Makes each command's usage errors point to its --help. */
+/** Adds a hint about --help to each command's usage errors. */
 function pointToHelp(command: Command, path: string): void {
   command.showHelpAfterError(`(see ${path} --help)`);
   for (const one of command.commands) pointToHelp(one, `${path} ${one.name()}`);
 }
 
-/** The simulator parses its own arguments and prints its own help. Only this command loads it. */
+/** Adds `quorate simulate`, which loads the simulator on demand. The simulator parses its own arguments and prints its own help. */
 function addSimulate(program: Command, io: CliIo, exit: (code: number) => void): void {
   program
     .command('simulate')

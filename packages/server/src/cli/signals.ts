@@ -5,14 +5,14 @@ const SIGNAL_NUMBERS = { SIGINT: 2, SIGTERM: 15, SIGHUP: 1 } as const;
 export type StopSignal = keyof typeof SIGNAL_NUMBERS;
 
 /**
- * Signals within this time count as one. A terminal sends Ctrl-C to every process of its group, and npm or a shell passes the signal on
- * once more.
+ * Signals that arrive within this interval count as one. A single Ctrl-C can arrive twice: once from the terminal, and once forwarded by
+ * npm or a shell.
  */
 export const SAME_REQUEST_MS = 1_000;
 
 /**
- * Calls `stop` at the first of `signals`. A later signal exits with 128 + its number, as shells report it. Returns a function that removes
- * the handlers.
+ * Calls `stop` when any of `signals` first arrives. A second signal ends the process with exit code 128 + the signal number. Returns a
+ * function that removes the handlers.
  */
 export function onStopSignals(signals: readonly StopSignal[], stop: (signal: StopSignal) => void): () => void {
   let askedAtMs: number | undefined;

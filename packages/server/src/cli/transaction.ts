@@ -33,7 +33,7 @@ export function conditionOf(text: string): Condition {
 const OPERATIONS =
   '"put key value", "get key", "del key", "increment key", "increment key by", "append key value" or "merge key json"';
 
-/** Reads one of OPERATIONS. The value is everything after the key. */
+/** Parses an operation in one of the forms listed in OPERATIONS. The value is all the text after the key. */
 export function operationOf(text: string): Operation {
   const [, name, key = '', value] = /^(put|get|del|increment|append|merge) (\S+)(?: ([^]*))?$/.exec(text) ?? [];
   if (name === 'increment' && /^(-?\d{1,15})?$/.test(value ?? '')) return op.increment(key, Number(value ?? 1));

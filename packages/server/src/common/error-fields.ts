@@ -8,7 +8,7 @@ function isFault(error: unknown): boolean {
   if (!(error instanceof Error)) return true;
   const isOwn = [TypeError, RangeError, ReferenceError, SyntaxError].some((kind) => error instanceof kind);
   if (isOwn || error.message.startsWith('assertion failed:')) return true;
-  // Treat a member that stopped itself as a bug, because only unexpected errors cause that.
+  // A member stops itself only after an unexpected error, so treat `stopped` as a bug.
   if ('code' in error && error.code === 'stopped') return true;
   return error.cause !== undefined && isFault(error.cause);
 }

@@ -66,7 +66,7 @@ interface Found {
 
 /** Followers must tolerate a few late or lost heartbeats before they start an election. */
 export const HEARTBEATS_PER_ELECTION_MIN = 5;
-/** Bytes of a JSON body besides key and value: braces, quotes, field names, spaces. */
+/** Bytes that a JSON body needs in addition to the key and value, for braces, quotes, field names and spaces. */
 const BODY_OVERHEAD_BYTES = 64;
 
 export function parseConfig(sources: ConfigSources): ConfigResult {
@@ -94,7 +94,7 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
       secret: setting.secret,
     });
   }
-  // Report missing settings only if the env file had no errors: a malformed line may contain the setting.
+  // Report missing settings only if the env file had no errors, because a setting that seems missing may be on a malformed line.
   if (isFileWhole) for (const key of settingKeys) requirePresence(key, values, errors);
   const derived = derive(values, entries, errors, warnings);
   checkRelations(derived, errors, warnings);

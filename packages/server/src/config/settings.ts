@@ -21,7 +21,8 @@ const FOLDER = /^(?!(["'`]).*\1$)(?!\s|.*\s(?:#|$))\P{Cc}+$/u;
 const NAME = /^(?!(["'`]).*\1$)[^\s,\p{Cc}]{1,128}$/u;
 
 /**
- * Upper bounds of the key and value size settings. The largest key and value fit in one request at the highest QUORATE_HTTP_BODY_MAX_BYTES.
+ * Upper bounds of the key size and value size settings. A key and value of these sizes still fit in one request if
+ * QUORATE_HTTP_BODY_MAX_BYTES is at its maximum.
  */
 export const KEY_BYTES_CEILING: number = 64 * 1024;
 export const VALUE_BYTES_CEILING: number = 8 * MEBIBYTE;

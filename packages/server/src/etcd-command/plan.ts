@@ -1,6 +1,4 @@
-/**
- * Turns the values of etcd's flags into the configuration of a server. All errors are reported together, with etcd's text where it has one.
- */
+/** Builds a server configuration from etcd's flags. Reports all errors together, and uses etcd's error messages where they exist. */
 
 import type { OpenOptions } from '@quorate/replica';
 import { printable } from '../common/printable.js';
@@ -272,7 +270,7 @@ type Retention = Pick<
   'historyMode' | 'historyRetentionMs' | 'historyRetentionRevisions' | 'historyBytesMax'
 >;
 
-/** Lifts the size limit on history, so that only the retention flags and the quota bound it, as in etcd. */
+/** Removes the size limit on history. As in etcd, history is then limited only by the retention flags and the quota. */
 const WITHIN_QUOTA = { historyBytesMax: Number.MAX_SAFE_INTEGER } as const;
 
 function readRetention(reader: Reader): Retention {

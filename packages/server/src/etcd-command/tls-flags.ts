@@ -47,7 +47,7 @@ export function readTls(reader: Reader, { clients, metrics, peers }: SecureUrls)
       ...common,
       allowedHosts: listOf(reader, 'client-cert-allowed-hostname'),
       namesUsers: reader.boolean('client-cert-auth'),
-      // Only a default: `offers` decides for each address whether plaintext is allowed.
+      // This value is only a default. `offers` decides for each address whether plaintext is allowed.
       plain: 'refused',
     },
     members: forPeers && {

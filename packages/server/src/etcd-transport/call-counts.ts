@@ -1,4 +1,4 @@
-/** Counts calls by method and outcome, over both transports, for metrics. Counting costs a few additions and a reading of the clock. */
+/** Counts gRPC and JSON gateway calls by method and outcome, for metrics. The cost per call is a few additions and a clock read. */
 import { GRPC_CODES, type MethodKind } from '@quorate/proto';
 import { CallTimes } from '../etcd/call-times.js';
 import type { WatchTimes } from '../etcd/owner.js';
@@ -17,7 +17,7 @@ export class CallCount {
   /** Durations of successful and failed calls, respectively. */
   readonly succeeded: CallTimes = new CallTimes();
   readonly failed: CallTimes = new CallTimes();
-  /** Message counts, kept only for streaming calls. */
+  /** Numbers of messages received and sent. Only streaming calls update these counters. */
   streamedIn = 0;
   streamedOut = 0;
 

@@ -18,7 +18,10 @@ import { CallCounts, CLIENT_VERSION_HEADER, type CountedMethod } from './call-co
 import { Gateway, type GatewayOptions } from './gateway.js';
 import { grpcServer } from './grpc-binding.js';
 
-/** Headroom added to etcd's request size limit to get gRPC's limit, so that an oversized request hits etcd's limit first [E15]. */
+/**
+ * gRPC's message size limit exceeds etcd's request size limit by this many bytes, so a slightly oversized request gets etcd's error rather
+ * than gRPC's [E15].
+ */
 const RECEIVE_SLACK_BYTES = 512 * 1024;
 
 export interface EtcdEndpointOptions
@@ -41,7 +44,7 @@ function healthMethod(name: HealthMethod, kind: MethodKind): CountedMethod {
   return { path: `/${service}/${name}`, service, name, kind };
 }
 
-/** Includes calls to the gRPC health service in the call metrics. */
+/** Returns an observer that adds gRPC health checks to the call metrics. */
 function healthCounts(counts: CallCounts): HealthObserver {
   for (const method of Object.values(HEALTH_METHODS)) counts.of(method);
   return (name, call) => {

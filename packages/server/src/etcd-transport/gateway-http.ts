@@ -82,8 +82,8 @@ export class HttpCall implements CallContext {
   }
 
   /**
-   * Handles a half-close, after which the client may be waiting or gone. Cancels the call only if its handler registered onCancel(), as
-   * handlers that can block indefinitely do.
+   * Handles a half-close, which does not reveal whether the client is still waiting. Cancels the call only if its handler registered
+   * onCancel(). Handlers that can block indefinitely always register it.
    */
   #halfClosed(socket: Socket): void {
     this.#isHalfClosed = true;

@@ -182,8 +182,8 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   }
 
   /**
-   * Handles invalid data in the request body. As in etcd's gateway, this is an error only in the first message; after that, it just ends
-   * the body.
+   * Handles an invalid message in the request body. As in etcd's gateway, an invalid first message is an error, but any later invalid
+   * message is treated as the end of the body.
    */
   #refuseBody(result: CutResult): void {
     const message = result === 'too-large' ? 'a message is too large' : 'a message is not a JSON object';

@@ -203,7 +203,8 @@ export class Gateway {
       }
       const message = decoded(codec, body, reply);
       if (message === undefined) return;
-      // Protobuf is never longer than the JSON, so only a long body must be encoded to check its size.
+      // The size limits apply to the protobuf encoding, which is never longer than the JSON. So encode the message to measure it only if
+      // the JSON body exceeds the limit.
       const isLong = body.length > this.#options.requestBytesMax;
       call.requestBytes = isLong ? codec.encode(message).length : body.length;
       if (call.requestBytes > this.#options.messageBytesMax) {

@@ -128,8 +128,8 @@ function endOf({ cancelReason }: UnaryCall | StreamCall): GrpcStatus | undefined
 }
 
 /**
- * All replies share one buffer, because gRPC copies them. A buffer that has grown beyond this limit is dropped. Replies with large values
- * are sent in parts.
+ * Maximum size of the buffer that all replies share. If the buffer grows larger, it is replaced. Sharing is safe because gRPC copies each
+ * reply.
  */
 const WRITER_BYTES_KEPT = 1024 * 1024;
 const newWriter = (): Writer => new Writer(undefined, REFERENCED_BYTES_MIN);

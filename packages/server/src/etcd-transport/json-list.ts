@@ -13,7 +13,10 @@ import type { JsonSender } from './json-sender.js';
 
 type KeyValues = RangeResponse['kvs'];
 
-/** Streams a range response, starting with the results in `first`. Calls `ended` once, when all is queued or the client disconnects. */
+/**
+ * Streams a range response, starting with the results in `first`. Calls `ended` once, when the whole response is queued or the client
+ * disconnects.
+ */
 export function sendJsonList(
   { header, walks, succeeded, ended: releaseMemory }: List,
   first: KeyValues,

@@ -22,7 +22,7 @@ export class UnreadAnswers {
   readonly limits: UnreadLimits;
   /** Bytes of buffered text, excluding values referenced in the store. */
   #bytes = 0;
-  /** Senders with buffered data, the longest stalled first. */
+  /** Senders that have buffered data. The sender that has been stalled the longest comes first. */
   readonly #senders = new Set<JsonSender>();
   /** Callbacks waiting for buffer space. */
   readonly #asking: (() => void)[] = [];
@@ -79,7 +79,7 @@ export class UnreadAnswers {
 }
 
 export class JsonSender {
-  /** Last time the client read data or had none pending. Used to detect stalled clients. */
+  /** Last time at which the client read data or had nothing left to read. Used to detect stalled clients. */
   movedAtMs: number = performance.now();
   readonly #outgoing: ServerResponse;
   readonly #unread: UnreadAnswers;

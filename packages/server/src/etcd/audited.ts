@@ -1,4 +1,4 @@
-/** Records writes and denied calls of the etcd API in the audit log. */
+/** Adds an audit log entry for each etcd API call that writes data or is denied. */
 import { GRPC_CODES, type TxnRequest, type TxnResponse, type WatchRequest, type WatchResponse } from '@quorate/proto';
 import { type Audit, type AuditEntry, aboutOf, whoOf } from '../auth/audit.js';
 import type { Callers } from '../auth/callers.js';
@@ -114,9 +114,10 @@ function changes({ success, failure }: TxnRequest): boolean {
   );
 }
 
-/** Wraps a stream to audit denied streams, rejected watches and the start of each backup. */
+/** Wraps a stream so that permission errors, rejected watches and the start of a backup are written to the audit log. */
 function watched(duplex: Duplex<unknown, unknown>, name: string, report: Recorder): Duplex<unknown, unknown> {
-  // Audit fields of the latest request. One variable suffices, because each watch request is answered before the next is read.
+  // The latest request's fields for the audit log. One variable is enough, because each watch request is answered before the next request
+  // is read.
   let about: object | undefined;
   const watches = new Map<number, object | undefined>();
   const follow = ({ watchId, created, canceled, cancelReason }: WatchResponse): void => {

@@ -31,7 +31,7 @@ const STORE_ERRORS: Readonly<Record<Exclude<StoreErrorCode, UpdateRefusal>, Etcd
   'key-too-long': 'RequestTooLarge',
   'value-too-long': 'RequestTooLarge',
   'too-many-keys': 'NoSpace',
-  // An unknown command, which only a member running a different version can have proposed.
+  // The command is unknown, so it must have been proposed by a member that runs a different version.
   'no-command': 'NotCapable',
   'user-empty': 'UserEmpty',
   'role-empty': 'RoleEmpty',

@@ -23,7 +23,7 @@ export class Headers {
     return this.#memberId;
   }
 
-  /** Encodes a header-only response, which is all that most puts return. The bytes are valid until the next call. */
+  /** Encodes a response that contains only a header, as most put responses do. The bytes are valid until the next call. */
   answer(revision: number): Uint8Array {
     const { raftTerm } = this.#door.header;
     const revisionAt = 2 + this.#identities.length;

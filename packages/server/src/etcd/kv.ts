@@ -150,7 +150,7 @@ export class KvService {
     this.#execute({ operation, limits: undefined }, 'txn', call, reply, txnMessage);
   }
 
-  /** Runs a read-only transaction without a log entry. Contacts no other member if all ranges are serializable [E14]. */
+  /** Runs a read-only transaction without a log entry. If all its ranges are serializable, no other member is contacted [E14]. */
   #readTransaction(request: TxnRequest, operation: TxnOperation, reply: Reply<TxnResponse>): void {
     const ranges = [...request.success, ...request.failure];
     const isSerializable = ranges.every(({ requestRange }) => requestRange?.serializable === true);

@@ -1,4 +1,4 @@
-/** Finds transactions that read many keys, so that their ranges can be answered in slices. */
+/** Detects transactions that read many keys, so that their results can be sent in slices. */
 
 import type { ServedStore } from '@quorate/replica';
 import { type Operation, type RangeWalk, SLICE_STEPS, type TxnOperation } from '@quorate/replica/internal';

@@ -7,9 +7,9 @@ import type { RpcFailure } from './service.js';
 import type { EtcdSettings } from './settings.js';
 import type { SortedLists } from './sorted-lists.js';
 
-/** Durations of sending watch messages that carry no events. */
+/** Time spent sending watch messages that carry no events. */
 export interface WatchTimes {
-  /** Send durations of the responses to watch requests. */
+  /** Time spent sending responses to watch requests. */
   readonly control: CallTimes;
   readonly progress: CallTimes;
 }

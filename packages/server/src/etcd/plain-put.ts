@@ -1,6 +1,6 @@
 /**
- * Fast path for the most common put: just a key and a value. Converts the encoded request directly to a log command and encodes the
- * response by hand, without creating message objects.
+ * Fast path for the most common put request: just a key and a value. Converts the encoded request directly to a log command and encodes
+ * the response by hand, without creating message objects.
  *
  * Requests fall back to the ordinary path if they have a lease, a flag, an empty key, unknown or reordered fields, non-minimal varints or
  * malformed bytes. Tests compare both paths.
@@ -20,7 +20,7 @@ import type { DirectCall } from './service.js';
 
 const KEY_TAG = 0x0a;
 const VALUE_TAG = 0x12;
-/** Bytes by which the log command exceeds the request: a four-byte header replaces two one-byte tags. */
+/** The log command is this many bytes longer than the request, because a four-byte header replaces two one-byte tags. */
 const MORE_BYTES = 2;
 
 /**
@@ -48,7 +48,7 @@ export function plainPutCommand(request: Uint8Array): Uint8Array | undefined {
   return command;
 }
 
-/** A put in flight. */
+/** A put request that is waiting for its result. */
 export class PlainPut implements PutWaiter {
   readonly #call: DirectCall;
   readonly #headers: Headers;

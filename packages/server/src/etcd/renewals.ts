@@ -51,8 +51,8 @@ interface Logged {
 export class Renewals {
   readonly #owner: RenewalsOwner;
   /**
-   * The last logged renewal of each lease, split between a current and an older map. The older map is dropped once all its entries have
-   * expired.
+   * Each lease's last renewal that went through the Raft log. The entries are split between a current map and an older map, which is
+   * dropped once all its entries have expired.
    */
   #latest = new Map<LeaseId, Logged>();
   #former = new Map<LeaseId, Logged>();
@@ -105,7 +105,7 @@ export class Renewals {
   #log(lease: LeaseId, askedAt: Moment, done: Done): void {
     // The leader fills in `timeMs` when it proposes the command.
     const operation = { kind: 'lease-renew', lease, timeMs: 0 } as const;
-    // Check the cluster version before proposing. It never decreases, so it is still high enough when the renewal is applied.
+    // Check the cluster version before proposing. The version never decreases, so the result still holds when the renewal is applied.
     const hasSlack = this.#hasSlack();
     this.#owner.door.execute({ operation, limits: undefined }, (result) => {
       if (hasSlack && result.ok && result.value.kind === 'lease')

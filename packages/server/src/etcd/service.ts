@@ -1,7 +1,7 @@
 /**
  * Interfaces between the implementations of etcd's RPCs and their two transports: gRPC (grpc-binding.ts) and the JSON gateway (gateway.ts).
  *
- * They use callbacks instead of promises, so that a put takes no additional turns of the event loop.
+ * They use callbacks instead of promises, so that a put request takes no additional turns of the event loop.
  */
 import { GRPC_CODES, type Method, type ResponseHeader } from '@quorate/proto';
 import type { RangeWalk } from '@quorate/replica/internal';

@@ -172,7 +172,7 @@ export class ServicesByCaller {
           const { served } = path === WATCH || path === OBSERVE ? this.#boundToPassword(services, call) : services;
           (served.get(path) as Stream).handler(duplex, call);
         } else if (path === WATCH) {
-          // Report the error in a watch response: etcd clients then log in again, which they do not do for a stream error.
+          // Send the error in a watch response, which makes etcd clients log in again. A stream error would not trigger a new login.
           const refusing = this.#make({ ...this.#owner, refusalOf: () => services });
           (refusing.find((one) => one.method.path === path) as Stream).handler(duplex, call);
         } else duplex.end(services);
@@ -209,7 +209,10 @@ export function authorizationOf(call: Pick<CallContext, 'metadata'>): string | u
   return call.metadata('token') ?? call.metadata('authorization');
 }
 
-/** Wraps `reply` to check permissions at response time. Services read and respond in the same turn, so the check sees the same state. */
+/**
+ * Wraps `reply` to check permissions at response time. A service reads and responds in one event loop turn, so the check sees the state
+ * that the service read.
+ */
 function judged(
   reply: Reply<unknown>,
   { door }: Services,

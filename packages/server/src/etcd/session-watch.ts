@@ -150,8 +150,8 @@ export class SessionWatch implements WatchSink {
       before !== undefined &&
       (before.bytes + bytes > GATHERED_BYTES_MAX || before.revisions + revisions > GATHERED_REVISIONS_MAX)
     ) {
-      // Put the batch's last revision in the header, whereas etcd puts the store's current revision there. Some clients resume from the
-      // header's revision and would otherwise miss events.
+      // Put the batch's last revision in the header. etcd uses the store's current revision instead, but then a client that resumes from
+      // the header's revision can miss events.
       this.#sendGathered(before.through);
     }
     this.#gathered ??= { batches: [], revisions: 0, bytes: 0, through: 0 };
@@ -171,7 +171,7 @@ export class SessionWatch implements WatchSink {
     try {
       this.#send(batches.flat(), encodedBatches(batches, this.#wantsPrevious), revision);
     } catch (error) {
-      // Ends the stream, so that the client knows that it missed events.
+      // End the stream, so that the client does not miss events silently.
       encodingFailed(error, this.#owner);
     }
   }

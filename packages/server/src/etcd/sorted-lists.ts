@@ -1,14 +1,14 @@
 /**
- * Limits the memory of long sorted lists. Sorting takes about 30 bytes for each result, until the client has read the list. A sorted list
- * is queued while the total would exceed KEYS_MAX. Lists in key order need no sorting and never wait.
+ * Limits the memory used for sorting range results. Each result takes about 30 bytes until the client has read the response. A request
+ * waits if it would raise the total number of results above KEYS_MAX. Requests for ascending key order need no sorting and never wait.
  */
 
 import type { ServedStore } from '@quorate/replica';
 import type { Operation } from '@quorate/replica/internal';
 
-/** Sorted lists with at most this many results bypass the queue. */
+/** A request that sorts at most this number of results bypasses the queue. */
 const SHORT_KEYS_MAX = 10_000;
-/** Maximum number of results across all large sorted lists in progress. A list that exceeds this limit by itself runs alone. */
+/** Maximum number of sorted results that large requests may hold in total. A request that exceeds this limit by itself runs alone. */
 const KEYS_MAX = 4_000_000;
 
 interface Waiting {

@@ -62,8 +62,8 @@ export function rangeEndOf(bytes: Uint8Array): Key | undefined {
 }
 
 /**
- * Limits a client's int64 to safe integers, which the store uses. Revisions, versions and counts never get near the limit, so comparisons
- * have the same result.
+ * Clamps a client's int64 to the safe integer range, which the store uses. Comparisons are unaffected, because real revisions, versions
+ * and counts never get near that limit.
  */
 export function safeInteger(int64: number): number {
   return Math.min(Math.max(int64, Number.MIN_SAFE_INTEGER), Number.MAX_SAFE_INTEGER);
@@ -108,12 +108,12 @@ export function putOperation(request: PutRequest): PutOperation {
   };
 }
 
-/** Translates a put that uses a Quorate extension (`change` or `ttl_ms`). */
+/** Translates a put request that uses a Quorate extension (`change` or `ttl_ms`). */
 function updatingPut(request: PutRequest): PutOperation {
   const { key, value, prevKv: returnPrevious, change, ttlMs, ignoreValue, lease, ignoreLease } = request;
   if (ignoreValue) throw new Refused(invalidArgument('ignore_value excludes change and ttl_ms'));
-  // Accept a lease if ignore_lease is also set. Clients send this invalid pair on purpose, so that a real etcd rejects the put instead of
-  // ignoring the extension.
+  // Accept a lease if ignore_lease is also set. Clients send this invalid pair on purpose, so that a real etcd rejects the request
+  // instead of ignoring the extension.
   if (lease !== 0n && !ignoreLease) throw new Refused(invalidArgument('lease excludes change and ttl_ms'));
   if (ttlMs < 0) throw new Refused(invalidArgument(`ttl_ms is ${ttlMs}; allowed: milliseconds from 0`));
   const update = updateOf({ change, ttlMs: safeInteger(ttlMs) });

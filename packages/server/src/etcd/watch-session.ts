@@ -25,7 +25,10 @@ const NEGATIVE_START = 'etcdserver: mvcc: required revision has been compacted';
 const TOO_MANY = 'etcdserver: too many requests';
 /** Maximum number of ids reserved for compacted watches. The oldest id is released first. */
 const ENDED_IDS_MAX = 10_000;
-/** Maximum watches resumed per turn. Any of them may fill the stream again, so waking all would waste work. */
+/**
+ * Maximum number of watches resumed per event loop turn. Any one watch may fill the send buffer again, so waking all of them would waste
+ * work.
+ */
 const RESUMED_MAX = 64;
 
 export class WatchSession implements WatchOwner {
@@ -36,7 +39,7 @@ export class WatchSession implements WatchOwner {
   /** Ids of watches that were ended by compaction. As in etcd, an id stays reserved until the client cancels that watch. */
   readonly #ended = new Set<number>();
   #nextId = 0;
-  /** Watches blocked by a full stream, in the order in which they resume. */
+  /** Watches that are waiting for space in the stream's send buffer, in the order in which they will resume. */
   readonly #waiting = new Set<SessionWatch>();
   #resuming: NodeJS.Immediate | undefined;
   #progressTimer: NodeJS.Timeout | undefined;

@@ -85,7 +85,7 @@ export class HttpApi implements RequestHandler {
     if (member !== undefined) this.attach(member);
   }
 
-  /** host:port and URLs at which clients reach the members of the cluster. */
+  /** Returns the members' client addresses, as host:port pairs or URLs. */
   advertisedAddresses(): readonly string[] {
     const members = this.#member?.cluster.status().members ?? [];
     return members.flatMap(({ clientAddress, clientUrls }) => [clientAddress, ...clientUrls]);

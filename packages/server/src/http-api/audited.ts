@@ -1,4 +1,4 @@
-/** Records writes and denied requests of the HTTP API in the audit log. */
+/** Adds an audit log entry for each HTTP API request that writes data or is denied. */
 import { type Audit, aboutOf, whoOf } from '../auth/audit.js';
 import type { Callers } from '../auth/callers.js';
 import type { HttpRequest, HttpResponse } from '../listen/types.js';

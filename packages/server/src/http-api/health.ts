@@ -12,7 +12,7 @@ import type { Member, ReadOptions } from '@quorate/replica';
 import { text, textError } from '../listen/responses.js';
 import { type HttpResponse, JSON_TYPE } from '../listen/types.js';
 
-/** Resolves with the reason of a failure, or undefined. */
+/** A health check. Resolves with the failure reason, or with undefined if the check passes. */
 type Check = (member: Member) => Promise<string | undefined>;
 
 /** The key need not exist: the check succeeds if the read is answered. */
@@ -160,7 +160,7 @@ async function healthReason(life: Life, serializable: boolean, excluded: readonl
   if (before !== undefined) return before;
   if (!serializable && life.member.cluster.status().leaderId === 0) return 'RAFT NO LEADER';
   const failure = await (serializable ? serializableRead : linearizableRead)(life.member);
-  // After the linearizable read, this member knows every alarm that was raised before the request.
+  // Check the alarms again: after a linearizable read, this member knows about every alarm that was raised before the request.
   return alarmReason(life.member, excluded) ?? (failure === undefined ? '' : `RANGE ERROR:${failure}`);
 }
 

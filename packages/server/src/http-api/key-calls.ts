@@ -116,7 +116,7 @@ export class KeyCalls {
     }
   }
 
-  /** Skips the key length check, so that longer keys written through another API can still be deleted. */
+  /** Deletes a key without checking its length, because another API may have written keys that exceed this API's limit. */
   async delete(segment: string): Promise<HttpResponse> {
     const key = decodeKeySegment(segment);
     if (key === undefined) return answers.BAD_KEY_ENCODING;

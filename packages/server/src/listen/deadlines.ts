@@ -48,7 +48,7 @@ export class Deadlines {
     this.#timer = undefined;
   }
 
-  /** The timer is not cleared when the list becomes empty, which avoids creating a new timer for every request. */
+  /** Starts the timer. It keeps running even if the list becomes empty, so that each request does not need a new timer. */
   #arm(delayMs: number): NodeJS.Timeout {
     return setTimeout(() => this.#run(), delayMs).unref();
   }

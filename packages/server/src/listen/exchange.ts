@@ -163,7 +163,7 @@ export class NodeExchange implements Exchange {
     if (incoming.complete || incoming.destroyed) end();
   }
 
-  /** Limits the time for a body that is still arriving after the answer. */
+  /** Closes the connection if the request body is still arriving `requestTimeoutMs` after the response. */
   #limitRest(): void {
     const incoming = this.#incoming;
     const timer = setTimeout(() => incoming.socket.destroy(), this.#owner.requestTimeoutMs).unref();

@@ -21,7 +21,7 @@ interface Pipeline {
 export class Pipelines {
   readonly #bySocket = new WeakMap<Socket, Pipeline>();
 
-  /** Calls `begin` after all earlier requests of the connection are answered, or `refuse` if too many wait. */
+  /** Calls `begin` once all earlier requests on the connection are answered. Calls `refuse` instead if too many requests are queued. */
   enter({ socket }: IncomingMessage, outgoing: ServerResponse, begin: () => void, refuse: () => void): void {
     const pipeline = this.#of(socket);
     if (!pipeline.isBusy) this.#run(socket, pipeline, { outgoing, begin });
@@ -43,7 +43,7 @@ export class Pipelines {
     outgoing.once('close', () => {
       pipeline.isBusy = false;
       const next = pipeline.waiting.shift();
-      // Waiting requests of a closed connection are dropped.
+      // Drop the queued requests if the connection has closed.
       if (next !== undefined && !socket.destroyed) this.#run(socket, pipeline, next);
     });
     begin();

@@ -102,7 +102,7 @@ export class HttpServer implements ConnectionsOwner {
   #requestsUnderWay = 0;
   /** Listening sockets in addition to the node:http server's own. */
   readonly #furtherListeners: NetServer[] = [];
-  /** Rules of the connections that are restricted to certain paths. */
+  /** Access rules for each connection that is restricted to certain paths. */
   readonly #entrances: WeakMap<Socket, Entrance> = new WeakMap();
   /** Rules for connections to the first listener, which node:http owns. */
   #firstEntrance: Entrance | undefined;

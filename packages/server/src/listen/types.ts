@@ -24,7 +24,7 @@ export interface RequestHandler {
   handle(request: HttpRequest): Promise<HttpResponse> | HttpResponse;
   /** Whether the handler needs the request's body. Other bodies are discarded. */
   readsBody(method: string, path: string): boolean;
-  /** host:port or URL of every address at which clients reach the cluster. */
+  /** Returns the cluster's client addresses, as host:port pairs or URLs. */
   advertisedAddresses(): readonly string[];
 }
 

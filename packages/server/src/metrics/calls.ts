@@ -196,7 +196,10 @@ function callLabels(count: CallCount): CallLabels {
   return labels;
 }
 
-/** Also exports zero counts, as etcd does, because alerts need a zero sample before a code first occurs. */
+/**
+ * Returns the call count for each gRPC code. Like etcd, includes zero counts, because an alert could otherwise miss the first occurrence
+ * of a code.
+ */
 function handled(count: CallCount): readonly Sample[] {
   const { byCode } = callLabels(count);
   return count.ended.flatMap((value, code) => {

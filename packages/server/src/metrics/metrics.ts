@@ -16,7 +16,7 @@ import { ProcessReader, RUNTIME_ROWS } from './runtime.js';
 import { type Metric, type MetricRow, metricsOf } from './scraped.js';
 import { PEER_ROWS, WORK_ROWS } from './work.js';
 
-/** Longest time that a scrape runs before other work gets a turn. */
+/** Longest time that a scrape runs before it yields to the event loop. */
 const SLICE_MS = 2;
 
 /** Time to wait for the first samples of event loop lag, which is measured every 10 ms. */

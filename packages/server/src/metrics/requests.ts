@@ -27,9 +27,9 @@ class Cell {
   readonly route: string;
   readonly method: string;
   readonly labels: Labels;
-  /** Request counts by HTTP status. Status 0 means that the client disconnected before the response. */
+  /** Number of requests for each HTTP status. Status 0 means that the client disconnected before the response. */
   readonly counts: Map<number, number> = new Map();
-  /** Request counts per histogram bucket, not cumulative. The last bucket is +Inf. */
+  /** Number of requests in each histogram bucket, not cumulative. The last bucket is +Inf. */
   readonly buckets: number[] = Array.from({ length: BOUNDS.length + 1 }, () => 0);
   sum = 0;
 

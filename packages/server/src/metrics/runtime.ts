@@ -1,6 +1,6 @@
 /**
- * Process metrics under the names of Go's runtime, for etcd dashboards. Each reports V8's closest equivalent, or 0 if there is none.
- * Metrics of etcd features that Quorate lacks are also 0: the proxy, the v2 store and the phases of a database commit.
+ * Exports process metrics under the names that Go's runtime uses, for etcd dashboards. Each metric reports V8's closest equivalent, or 0
+ * if there is none. Metrics are also 0 for etcd features that Quorate lacks: the proxy, the v2 store and the phases of a database commit.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';

@@ -1,5 +1,5 @@
 /**
- * Computes the deletes and puts that turn the target into a copy of the source.
+ * Computes which keys must be deleted or written to turn the target into a copy of the source.
  *
  * The oldest leased key under a prefix wins a lock or election, so leased keys must be created in source order. A target key can be missing
  * or out of order if its lease was lost or the source recreated it. That key and all newer leased keys are then recreated.
@@ -67,7 +67,10 @@ export class Difference {
   }
 }
 
-/** Whether the key was created after `last` in the target. The two may share a creation revision only if they also do in the source. */
+/**
+ * Whether, in the target, `key` was created after the key `last`. Equal creation revisions are accepted only if the two keys also have
+ * equal creation revisions in the source.
+ */
 function follows(
   key: SourceKey,
   found: TargetKey,

@@ -2,7 +2,7 @@
  * Mirrors the source's leases to the target, preserving their ids.
  *
  * A mirrored lease starts with a full TTL and is renewed as needed, so it never expires before the original. The mirror may outlive the
- * original by one polling interval. A lease that is never renewed instead gains the time that had already elapsed before the copy.
+ * original by one polling interval. If the original is never renewed, the mirror outlives it by the original's age when it was copied.
  *
  * When a lease expires in the source, the migration replays the deletion of its keys. The target's lease is left to expire.
  */

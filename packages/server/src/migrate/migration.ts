@@ -70,7 +70,7 @@ export interface MigrationResult extends Contents {
 
 const VALUES_AT_ONCE = 100;
 const LOOK_MS = 500;
-/** Added when raising the target's revision, because clients may have seen slightly newer revisions of the source. */
+/** Safety margin for raising the target's revision, because clients may have seen slightly newer revisions of the source. */
 const REVISION_MARGIN = 1_000;
 /** Maximum number of restarts in a row without progress, after compactions or lost leases. */
 const RESTARTS_MAX = 20;
@@ -167,7 +167,7 @@ export class Migration {
     await batch.flush();
   }
 
-  /** Reports progress, checks leases when due, and keeps to `keysPerSecond`. */
+  /** Reports progress, limits the copy rate to `keysPerSecond`, and polls the leases periodically. */
   async #paced(pace: Pace, copied: number): Promise<void> {
     pace.copied += copied;
     pace.left -= copied;

@@ -98,8 +98,8 @@ export class Target {
   }
 
   /**
-   * Puts a value too large to share a transaction with the progress marker. Writing the marker before and after detects a concurrent
-   * migration. If a delayed attempt overwrites newer data, the final verification fails.
+   * Writes a value that is too large to share a transaction with the progress marker. The marker is written before and after the value, to
+   * detect a concurrent migration. If a delayed attempt overwrites newer data, the final verification fails.
    */
   async applyAlone(put: MessageInit<PutRequest>): Promise<void> {
     await this.apply([], this.#revision);
@@ -113,7 +113,7 @@ export class Target {
   }
 }
 
-/** Retries idempotent work after transient errors for about 30 s or more, to outlast elections and restarts. */
+/** Retries idempotent work after transient errors. Keeps trying for about 30 s or more, long enough for an election or a restart. */
 export async function persistently<T>(work: () => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt += 1) {
     try {

@@ -26,7 +26,7 @@ export async function copyUsers(
   keep: (user: string, password: string) => void,
 ): Promise<CopiedUsers> {
   const isEnabled = await asksForUsers(source);
-  // Only etcd reveals passwordless users through trial logins. On Quorate, those logins would just trigger throttling.
+  // Use trial logins to find passwordless users only if the source is etcd. On Quorate, such logins reveal nothing and trigger throttling.
   const mayProbe = isEnabled && !(await isQuorate(source));
   const roles = await source.auth.roles();
   for (const role of roles) {
@@ -60,7 +60,7 @@ async function asksForUsers(source: Client): Promise<boolean> {
   }
 }
 
-/** Sends an invalid put, which both etcd and Quorate reject. Only Quorate's error mentions its extension `ttl_ms`. */
+/** Detects Quorate by sending an invalid put request. etcd rejects the request too, but only Quorate's error mentions `ttl_ms`. */
 async function isQuorate(source: Client): Promise<boolean> {
   const request = { key: Buffer.from('quorate/probe'), lease: 1n, ignoreLease: true, ignoreValue: true, ttlMs: 1 };
   try {

@@ -47,7 +47,7 @@ export class ExpectedMembers {
     this.#self = self;
   }
 
-  /** Processes one round of responses, ordered like the join addresses. Returns the founder list once it is complete. */
+  /** Processes one round of responses, given in the order of the join addresses. Returns the founder list once the list is complete. */
   learn(answers: readonly FounderAnswer[]): readonly Founder[] | undefined {
     const { instance } = this.#self;
     const written = answers.find(({ founders }) => founders?.some((founder) => founder.instance === instance));
@@ -61,7 +61,8 @@ export class ExpectedMembers {
     const others = answers.length - (isListed ? 1 : 0);
     const isWholeList = others < this.#expected;
     const positions = answers.map((_, position) => position).slice(0, isWholeList ? undefined : this.#expected);
-    // Do not create a cluster if a non-founder already belongs to one. The existing cluster is just waiting for its founders to return.
+    // If a member that is not a founder already belongs to a cluster, do not create a second cluster. The existing cluster is just waiting
+    // for its founders to return.
     if (answers.slice(positions.length).some(({ isMember }) => isMember === true)) return undefined;
     const listed = positions.map((position) => this.#known.get(position));
     const founders = isWholeList && !isListed ? [this.#self, ...listed] : listed;

@@ -164,8 +164,8 @@ async function ask(address: string, request: JoinRequest, options: JoinOptions, 
 }
 
 /**
- * Errors that are not worth retrying. `member-exists` is retried: for a member that lost its folder, the error clears once the old instance
- * has been silent for an election timeout.
+ * Errors that are not worth retrying. `member-exists` is not listed because it can be temporary: after a member loses its folder, the
+ * error lasts until the old instance has been silent for an election timeout.
  */
 const FINAL_CODES: ReadonlySet<string> = new Set(['invalid-argument', 'join-refused']);
 

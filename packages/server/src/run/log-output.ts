@@ -62,7 +62,7 @@ export class LineOutput {
   /** Writes the waiting lines before the process ends. Gives up after LAST_LINES_MS. */
   writeLast(): void {
     const deadlineMs = performance.now() + LAST_LINES_MS;
-    // Another thread is writing. Give it a moment, so that its lines come first in the file.
+    // A write is still running on the thread pool. Wait briefly, so that the lines stay in order in the file.
     if (this.#isBusy && this.#target.blocks) {
       pause();
       this.#takeResult(null, this.#next().length);

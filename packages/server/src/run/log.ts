@@ -1,4 +1,4 @@
-/** Structured logs by pino, one line per event: JSON for machines, short text for people. Requests are not logged. */
+/** Structured logging with pino. Each event is one line: JSON for machines, or short text for people. Requests are not logged. */
 import { type Logger, pino, stdTimeFunctions } from 'pino';
 import { memberIdText } from '../common/member-id.js';
 import { printable } from '../common/printable.js';
@@ -33,7 +33,7 @@ export function createLog(options: LogOptions): Log {
 /** Fields that contain the id of a member or cluster. */
 const IDS: ReadonlySet<string> = new Set(['clusterId', 'id', 'leader', 'leaderId', 'memberId', 'peer', 'replaces']);
 
-/** Writes ids in hexadecimal, like commands and metrics. */
+/** Formats ids in hexadecimal, to match the CLI output and the metrics. */
 function withIds(fields: Record<string, unknown>): Record<string, unknown> {
   const entries = Object.entries(fields);
   if (!entries.some(([name, value]) => typeof value === 'number' && IDS.has(name))) return fields;
@@ -47,7 +47,7 @@ const LOST =
 
 let output: LineOutput | undefined;
 
-/** Lines that could not be written since the process started. */
+/** Returns the number of log lines lost since the process started. */
 export function logLinesLost(): number {
   return output?.linesLost ?? 0;
 }

@@ -37,7 +37,7 @@ export interface WatchOptions {
   readonly ask?: (address: string) => Promise<MemberStatus | undefined>;
 }
 
-/** Counter values sampled during one check. */
+/** The counter values that were sampled during one check. */
 interface Sight {
   readonly atMs: number;
   readonly received: Readonly<Record<number, number>>;

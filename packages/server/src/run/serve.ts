@@ -74,8 +74,7 @@ export interface RunningServer {
   readonly address: string;
   readonly member: Member;
   /**
-   * Resolves when the server has stopped: with undefined after close(), or with the error for which the member stopped itself. Never
-   * rejects.
+   * Resolves once the server has stopped, and never rejects. The value is the error that stopped the member, or undefined after close().
    */
   readonly stopped: Promise<Error | undefined>;
   /** Can be called more than once. */
@@ -90,7 +89,7 @@ export function accessOf(server: RunningServer): MemberAccess {
   return accesses.get(server) ?? {};
 }
 
-/** A reference to the member for components that start before it. Empty until the member is open. */
+/** Gives access to the member for components that start earlier than the member does. Empty until the member is open. */
 interface Opened {
   member?: Member;
 }

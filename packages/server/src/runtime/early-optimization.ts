@@ -17,7 +17,7 @@ const BY_BYTES: readonly string[] = [
   '--max-inlined-bytecode-size=200',
   '--max-inlined-bytecode-size-cumulative=500',
 ];
-/** Optimization threshold in Node.js 22 and later, in calls before TurboFan compiles a function. V8's default is 3,000. */
+/** In Node.js 22 and later, sets how often a function must be called before TurboFan compiles it. V8's default is 3,000 calls. */
 const BY_CALLS: readonly string[] = ['--invocation-count-for-turbofan=1000'];
 const V8_THAT_COUNTS_CALLS = 12;
 

@@ -6,7 +6,7 @@ import type { Config } from '../config/settings.js';
 export interface ClientPort extends Omit<TlsOptions, 'plain'> {
   /** Whether a client certificate's common name is used as the user name. */
   readonly namesUsers: boolean;
-  /** Access for clients without TLS: none, only probes and metrics, or full. */
+  /** Access level for clients without TLS: no access, access to health probes and metrics only, or full access. */
   readonly plain: 'refused' | 'probes' | 'allowed';
 }
 

@@ -27,7 +27,7 @@ export interface ServerTlsOptions {
   readonly onRefused: TlsAcceptorOptions['onRefused'];
 }
 
-/** Maximum number of concurrent client handshakes. That many handshakes take about 60 ms on the main thread. */
+/** Maximum number of concurrent client handshakes. At this limit, the handshakes take about 60 ms of main-thread time in total. */
 const HANDSHAKES_MAX = 32;
 
 export class ServerTls {
