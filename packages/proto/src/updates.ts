@@ -1,6 +1,6 @@
 /**
- * Computes the new value for increment, append and merge puts. Every member runs this code, and so does the client if the server lacks
- * these operations. This file is a separate entry point, so that the store need not load the message codecs.
+ * Computes a key's new value after an increment, append or merge operation. Every member runs this code, and so does the client if the
+ * server lacks these operations. This file is a separate entry point, so that the store need not load the message codecs.
  */
 import { mergePatch, PATCH_DEPTH_MAX } from './json/merge-patch.js';
 

@@ -40,7 +40,7 @@ class WorkingClock {
   #lookedMs = performance.now();
   #seconds = 0;
 
-  /** Returns the seconds so far. Call it every LOOK_MS: a much longer gap counts as a pause. */
+  /** Returns the elapsed seconds. Call this method every LOOK_MS, because a much longer gap between calls counts as a suspension. */
   look(): number {
     const nowMs = performance.now();
     this.#seconds += Math.min(nowMs - this.#lookedMs, 4 * LOOK_MS) / 1000;

@@ -39,7 +39,7 @@ const QUICK = { runs: '60', otherRuns: '20', seconds: '30' };
 
 interface Values {
   readonly wanted: readonly Mutant[];
-  /** Search limits for mutants that break safety. All other mutants use `otherRuns` instead of `runsMax`. */
+  /** Limits on the search for each mutant. `runsMax` applies only to mutants that break safety; the others use `otherRuns`. */
   readonly limits: Limits;
   readonly otherRuns: number;
   readonly jobs: number;
@@ -48,7 +48,7 @@ interface Values {
   readonly help: boolean;
 }
 
-/** Returns the exit code: 0, 1 if a mutant was not detected, 2 for wrong arguments. */
+/** Returns the exit code: 0 on success, 1 if a mutant was not detected, 2 for invalid arguments. */
 export async function main(args: readonly string[]): Promise<number> {
   let values: Values;
   try {

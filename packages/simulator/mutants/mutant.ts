@@ -14,7 +14,7 @@ export interface Edit {
 type BugId = `B${number}`;
 
 export interface Mutant {
-  /** Id in docs/known-bugs.md; `own` for a bug that Quorate had or could have. */
+  /** The bug's id in docs/known-bugs.md, or `own` for an actual or potential bug in Quorate itself. */
   readonly bug: BugId | 'own';
   /** A short, unique name for the mutant. */
   readonly name: string;

@@ -158,7 +158,8 @@ export const replication: readonly Mutant[] = [
       "follower: the leader's commit index is taken over for entries that the message does not vouch for; and leaders find the place where logs agree by beginning anew",
     kind: 'safety',
     edits: [
-      // Without this edit, the first accepted append would replace all conflicting entries and hide the bug.
+      // This mutant also changes how the leader backtracks. Otherwise the first accepted append would replace all conflicting entries, and
+      // the wrong commit index would do no harm.
       inRaft(
         'leader',
         'const hint = hintTerm > 0 ? core.log.lastPositionAtOrBelowTerm(hintIndex, hintTerm).index : hintIndex;',

@@ -121,7 +121,8 @@ export const requests: readonly Mutant[] = [
       'store: a loaded snapshot has the revision of the newest version that is left; and compaction drops the delete at the very revision that is still readable',
     kind: 'safety',
     edits: [
-      // Without this edit, compaction would always keep the latest change, even a delete, and hide the bug.
+      // This mutant also makes compaction drop the latest delete. Otherwise the latest change would always survive, and the revision
+      // computed from a snapshot would still be correct.
       inReplica(
         'store/compaction',
         'versions.modRevision(head) < pass.trimRevision',

@@ -11,7 +11,8 @@ export const snapshots: readonly Mutant[] = [
       'follower: a snapshot replaces the log also where the log holds it and goes on after it; and a new leader sends one to whomever it does not know',
     kind: 'safety',
     edits: [
-      // Without this edit, the bug would stay hidden: the leader sends snapshots only to members that need compacted entries.
+      // This mutant also makes the leader send unnecessary snapshots. Normally, a follower whose log already covers a snapshot is not sent
+      // one.
       inRaft(
         'replication',
         'if (previousTerm === undefined) {',

@@ -178,7 +178,7 @@ export const storage: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica('wal/log', 'this.#syncUnsynced((error) => {', '((next) => next(undefined))((error) => {'),
-      // Without this edit, the bug would stay hidden: a member normally skips the sync only when it shuts down.
+      // This mutant also writes commit indexes without a sync. Normally, a member leaves unsynced data in its log only when it shuts down.
       inReplica(
         'replica/persistence',
         'this.#lazyHardState = ready.hardState ?? this.#lazyHardState;',

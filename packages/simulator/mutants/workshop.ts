@@ -51,7 +51,7 @@ export class Workshop {
     }
   }
 
-  /** Plants a mutant, after removing the previous one. */
+  /** Reverts the previous mutant's edits and applies the given mutant's edits. */
   plant(mutant: Mutant): void {
     this.revert();
     for (const [file, text] of changedFiles(this.folder, mutant)) {

@@ -1,4 +1,4 @@
-/** Tests clusters that all members bootstrap together, including the case where one of them later loses its disk. */
+/** Tests bootstrapping a cluster from all of its members at once, including the case where a member later loses its disk. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type RunResult, run } from '../src/index.js';

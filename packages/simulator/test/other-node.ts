@@ -11,7 +11,9 @@ import { installerEnvironment } from '@quorate/replica/testing';
 
 const MODULES = fileURLToPath(new URL('../../../../node_modules', import.meta.url));
 const INSTALL_MS_MAX = 300_000;
-/** A recent Node.js major version and the oldest supported one. The test uses the first of the two that is not the running version. */
+/**
+ * A recent Node.js major version and the oldest supported version. The test picks the first entry that differs from the running version.
+ */
 const MAJORS = [24, 20];
 
 const PLATFORMS: Readonly<Record<string, string>> = { linux: 'linux', darwin: 'darwin', win32: 'win' };

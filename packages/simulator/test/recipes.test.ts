@@ -13,7 +13,8 @@ for (const name of RECIPE_NAMES) {
 }
 
 /**
- * A seed known to expose the unfenced lock's bug. The test tries later seeds too, in case a simulator change hides the bug at this one.
+ * A seed at which the lock without fencing is known to fail. The test also tries later seeds, in case a simulator change makes this seed
+ * pass.
  */
 const FIRST_UNFENCED_SEED = 10;
 

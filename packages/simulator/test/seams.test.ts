@@ -1,4 +1,7 @@
-/** Runs the contract tests on the virtual clock and random source. The virtual disk and network are tested with the real adapters. */
+/**
+ * Runs the contract tests on the virtual clock and random source. The tests for the virtual disk and network live alongside those for the
+ * real adapters.
+ */
 import { clockContract, randomContract } from '@quorate/replica/testing';
 import { SeededRandom } from '../src/world/random.js';
 import { Schedule } from '../src/world/schedule.js';

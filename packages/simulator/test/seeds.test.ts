@@ -12,7 +12,7 @@ import { otherNode } from './other-node.js';
 
 const BIN = fileURLToPath(new URL('../src/bin.js', import.meta.url));
 const SEEDS = 8;
-/** Seeds with short runs. The test repeats them with the timeline enabled. */
+/** Seeds whose runs are short. The test runs each seed again with the timeline enabled. */
 const REPEATED = [2, 5];
 /** Number of seeds that are rerun in a child process, to compare the results. */
 const ELSEWHERE = 2;

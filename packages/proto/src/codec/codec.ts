@@ -31,11 +31,14 @@ export interface Codec<T> {
   toJson(message: MessageInit<T>, lengthMax?: number): JsonObject;
   /** Serializes the message to JSON in parts. Long byte fields are not copied, so do not modify them until the parts are sent. */
   toJsonParts(message: MessageInit<T>): readonly JsonPart[];
-  /** Reads the message from the result of parseJson(). Throws ProtoError that names the field and its allowed values. */
+  /**
+   * Reads the message from the result of parseJson(). If a field is invalid, throws a ProtoError that names the field and its allowed
+   * values.
+   */
   fromJson(json: unknown): T;
 }
 
-/** Small encoded messages share a slab, because allocating a buffer costs more than encoding the message. */
+/** Size of the buffer that small encoded messages share. Allocating a buffer per message would cost more than the encoding itself. */
 const SLAB_BYTES = 16 * 1024;
 const IN_SLAB_BYTES_MAX = SLAB_BYTES / 8;
 

@@ -18,10 +18,10 @@ export interface FieldDescriptor {
   readonly oneof?: string;
 }
 
-/** Fields by their proto names, in the order of their numbers. */
+/** A message's fields, keyed by proto name and ordered by field number. */
 export type MessageDescriptor = Readonly<Record<string, FieldDescriptor>>;
 
-/** Enum values by name. The first value is 0. */
+/** An enum's numeric values, keyed by name. The first value is 0. */
 export type EnumDescriptor = Readonly<Record<string, number>>;
 
 /** Returns a field's type name with its `bigint` or `exact` suffix, for use as a lookup key. */

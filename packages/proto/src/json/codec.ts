@@ -34,10 +34,10 @@ interface JsonField {
 const MESSAGE_TABLE: Readonly<Record<string, MessageDescriptor>> = MESSAGES;
 const ENUM_TABLE: Readonly<Record<string, EnumDescriptor>> = ENUMS;
 
-/** Characters around a field's name and value: two quotation marks, a colon, and a comma or a brace. */
+/** Number of punctuation characters per JSON field: two quotation marks, a colon, and a comma or a brace. */
 const NAME_CHARACTERS = 4;
 
-/** Adds up the length of the JSON output without building it, and throws above the limit. */
+/** Computes the length of the JSON output without building the output. Throws if the length exceeds the limit. */
 class TextLength {
   readonly #max: number;
   #length = 0;
@@ -60,7 +60,7 @@ const MESSAGE_JSONS = new Map<string, MessageJson>();
 export class MessageJson {
   readonly #create: () => unknown;
   readonly #fields: readonly JsonField[];
-  /** Fields by proto name and by camelCase name. */
+  /** The message's fields, keyed by both proto name and camelCase name. */
   readonly #byName = new Map<string, JsonField>();
 
   constructor(name: string, create: () => unknown) {

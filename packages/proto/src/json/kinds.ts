@@ -58,7 +58,10 @@ function exactKind(kind: JsonKind): JsonKind {
   };
 }
 
-/** Formats an integer without exponent notation. Caps it at `most`, because the maximum 64-bit value rounds up as a double. */
+/**
+ * Formats an integer without exponent notation, capped at `most`. The cap is needed because the largest 64-bit integer goes out of range
+ * when it is rounded to a double.
+ */
 function text(value: bigint | number, most: bigint): string {
   if (Number.isSafeInteger(value)) return String(value);
   const whole = BigInt(value);

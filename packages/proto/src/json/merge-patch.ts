@@ -91,7 +91,10 @@ function jsonIn(bytes: Uint8Array): JsonPlace | undefined {
   }
 }
 
-/** Finds the matching close of each opening bracket. Returns undefined for excessive nesting, which could stall JSON.parse for seconds. */
+/**
+ * Finds the closing bracket for each opening bracket. Returns undefined if the nesting is too deep, since JSON.parse could then stall for
+ * seconds.
+ */
 function endsOf(text: string): Int32Array | undefined {
   const ends = new Int32Array(text.length);
   const open: number[] = [];

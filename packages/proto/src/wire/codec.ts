@@ -38,7 +38,7 @@ export function readMessage<T>(reader: Reader, codec: WireCodec<T>, existing: T 
   return message;
 }
 
-/** Writes a nested message of about `hintBytes`. */
+/** Writes a nested message. `hintBytes` is an estimate of the message's size. */
 export function writeMessage<T>(
   writer: Writer,
   tag: number,

@@ -183,7 +183,7 @@ export class Reader {
     this.position += count;
   }
 
-  /** Reads 1 to 10 bytes of 7 bits each, the lowest first, into #low and #high. */
+  /** Reads a varint into #low and #high. A varint has 1 to 10 bytes with 7 data bits each, least significant first. */
   #varint(): void {
     const bytes = this.#bytes;
     const { end } = this;

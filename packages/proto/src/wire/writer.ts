@@ -131,7 +131,7 @@ export class Writer {
     return this.#position;
   }
 
-  /** Writes gRPC's prefix for the uncompressed message from `start` on. */
+  /** Fills in the gRPC prefix of the uncompressed message that begins at `start`. */
   endFrame(start: number): void {
     const memory = this.#memory;
     const length = this.#position - start;
@@ -246,7 +246,7 @@ export class Writer {
     this.#fillRoom(start, value.length);
   }
 
-  /** Starts a nested message of about `hintBytes`. Pass the result and the hint to close(). */
+  /** Starts a nested message whose estimated size is `hintBytes`. Pass the return value and the same estimate to close(). */
   open(tag: number, hintBytes: number): number {
     this.#depth += 1;
     if (this.#depth > MAX_DEPTH) throw new RangeError(`messages are nested deeper than ${MAX_DEPTH}`);

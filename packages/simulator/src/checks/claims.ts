@@ -55,7 +55,7 @@ export class Claims {
   readonly #committed: number[] = [];
   #highestCommit = 0;
   readonly #writes = new Map<string, number>();
-  /** For each member that has acknowledged a leader's removal or demotion as durable, the log index of that change. */
+  /** Log index of a leader's removal or demotion, keyed by each member that has acknowledged persisting that entry. */
   readonly #farewells = new Map<MemberId, number>();
   /** Called when a leader has committed entries. */
   onCommit: (leader: MemberId, term: number) => void = () => {};

@@ -65,9 +65,14 @@ interface Watched {
   config: ConfigState;
 }
 
-/** Budget for checkState(), in log entries per step. That check reads every entry in memory, so it runs less often on long logs. */
+/**
+ * Average number of log entries that checkState() may read per step. It reads every entry in memory, so it runs less often on long logs.
+ */
 const FULL_CHECK_ENTRIES = 8;
-/** To detect duplicates, a command is identified by its length, its checksum and this many leading bytes. */
+/**
+ * Number of leading bytes in a command's fingerprint. The fingerprint also holds the length and checksum, and is used to detect
+ * duplicates.
+ */
 const FINGERPRINT_BYTES = 40;
 
 export class ClusterRules {
@@ -193,7 +198,7 @@ export class ClusterRules {
     watched.before = after;
   }
 
-  /** Checks that messages sent without waiting for the disk depend only on state that is already durable. */
+  /** Checks that a message depends only on durable state if the member sends it without waiting for a disk write. */
   #checkPromises(id: MemberId, { core }: Raft): void {
     const { messages } = core;
     if (messages.length === 0) return;

@@ -17,11 +17,11 @@ export interface Operation {
   endedMs: number;
   outcome: OperationOutcome | 'pending';
   /**
-   * The value that a get returned, or the previous value for a put, delete or swap. Undefined if the response omits the value, which puts,
-   * deletes and successful swaps may do.
+   * The value that a get returned, or the previous value for a put, delete or swap. Undefined if the response omits the value, as is
+   * allowed for a put, a delete or a successful swap.
    */
   found: string | null | undefined;
-  /** Whether the key existed. Set for puts and deletes whose response omits the previous value. */
+  /** Whether the key existed. Present only if the response to a put or delete request omits the previous value. */
   readonly existed?: boolean | undefined;
   /** Whether the compare-and-swap succeeded. */
   swapped: boolean;

@@ -14,7 +14,7 @@ import { require } from './violation.js';
 
 /** Rounding tolerance, since timestamps are whole milliseconds. */
 const ROUNDING_MS = 1;
-/** Missed heartbeats after which a member counts as paused: see lessor.ts of @quorate/replica. */
+/** Number of heartbeat intervals that a member must miss to count as paused (see lessor.ts in @quorate/replica). */
 const STANDSTILL_HEARTBEATS = 3;
 const MS = 1000;
 
@@ -47,8 +47,8 @@ export class LeaseRules {
   /** Leases that have expired. */
   readonly #expired = new Map<LeaseId, Extended>();
   /**
-   * The lowest value of (command timestamp - request time * #rateMax) so far, in ms. If a later command exceeds it, cluster time has run
-   * too fast.
+   * The smallest lead of cluster time over the fastest clock so far, in milliseconds, measured when each command was requested. If the
+   * lead is larger when a later command is applied, cluster time has run too fast.
    */
   #leastLead = Number.POSITIVE_INFINITY;
 

@@ -29,7 +29,7 @@ export type KeyVerdict =
 
 /** The search maps values to numbers. This number means that the key does not exist. */
 const ABSENT = 0;
-/** Value of Step.leaves for an operation that does not change the key. */
+/** Sentinel for the `leaves` field of a Step, meaning that the operation does not change the key. */
 const KEEPS = -1;
 /** Sentinel that matches no value, so that a self-contradictory response fails the check. */
 const NOTHING = -2;
@@ -203,7 +203,7 @@ class Search {
 
 /** A set of configurations that drops any configuration subsumed by another (see canDoAll()). */
 class Antichains {
-  /** Configurations by a hash of their value and known steps. */
+  /** The configurations, grouped by a hash of their value and their steps of known outcome. */
   readonly #byHash = new Map<number, Configuration[]>();
   added = 0;
 
@@ -319,7 +319,8 @@ function neededUntil(steps: readonly Step[]): (step: Step) => number {
     if (finds !== undefined) byValue.set(finds, Math.max(operation.endedMs, untilMs(finds)));
     else if (findsNot !== undefined) anyMs = Math.max(anyMs, operation.endedMs);
   }
-  // A swap of unknown outcome depends on its expected value, so that value is needed for as long as the swap's new value is.
+  // A swap of unknown outcome can take effect only if the key has the expected value. So keep the write of that expected value for as long
+  // as the swap's new value may still be observed.
   const swaps = steps.filter(({ isKnown, finds }) => !isKnown && finds !== undefined);
   for (let isNew = true; isNew; ) {
     isNew = false;

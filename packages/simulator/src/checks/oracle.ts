@@ -64,7 +64,7 @@ export class Oracle {
   readonly #leases: LeaseRules;
   /** All events in order. */
   readonly #events: ModelEvent[] = [];
-  /** State summaries by log index, starting at 1. */
+  /** Summaries of the model's state, keyed by log index (starting at 1). */
   readonly #marks: (Mark | undefined)[] = [];
   readonly #waiting = new Map<number, Entry>();
   readonly #reads: RangeRead[] = [];

@@ -18,11 +18,11 @@ interface View {
   readonly modRevision: number;
 }
 
-/** The writes and read results observed for one key. */
+/** The observed history of one key: its writes and the results of its reads. */
 interface Known {
   /** Written values, by modification revision. */
   readonly changes: Map<number, string>;
-  /** Read results, by the revision that was read. */
+  /** Results of reads, keyed by the requested revision. */
   readonly views: Map<number, View>;
 }
 

@@ -1,9 +1,9 @@
 /**
  * Records the requests of StoreClients and matches them to log entries. Each command may appear in the log only once.
  *
- * Puts, deletes, transactions and compactions carry a request number, encoded as a write limit too large to have any effect. Lease
- * operations have no such field, so they are matched in order to the requests of the same kind that were not refused. This works because
- * one client sends all requests for a lease, one at a time, and abandons the lease after an unknown outcome.
+ * Each put, delete, transaction or compaction request carries a request number in its `keysMax` limit, which is too large to have any
+ * effect. Lease operations have no such field, so they are matched in order to the requests of the same kind that were not refused. This
+ * works because one client sends all requests for a lease, one at a time, and abandons the lease after an unknown outcome.
  */
 import type { Command, LeaseId, WriteLimits } from '@quorate/replica/internal';
 import { Violation } from './violation.js';
@@ -38,14 +38,14 @@ export interface Arrival {
   resumedMs: number | undefined;
 }
 
-/** Larger than any key, value or store in a run. */
+/** A limit that no key, value or store reaches during a run. */
 const NO_LIMIT = 2 ** 30;
 
 type Timed = Extract<Command['operation'], { readonly lease: LeaseId; readonly kind: `lease-${string}` }>;
 
 export class Questions {
   readonly #byNumber = new Map<number, Question>();
-  /** Requests that have not been found in the log, by kind and lease. */
+  /** Lease requests that are not yet matched to a log entry, grouped by request kind and lease id. */
   readonly #byLease = new Map<string, Question[]>();
   readonly all: Question[] = [];
 

@@ -48,7 +48,9 @@ export class WatchRecord {
     return this.#through + 1;
   }
 
-  /** Records events for a later check(). This runs during a member's step, when the oracle may still lag. */
+  /**
+   * Stores events for check() to verify later. They cannot be verified yet, because the reference model may lag during a member's step.
+   */
   told(via: string, events: readonly StoreEvent[], revision: number, compactRevision: number): void {
     const shown = events.map((event) => ({ revision: event.keyValue.modRevision, text: showEvent(event) }));
     this.#told.push({ events: shown, revision, compactRevision, via });

@@ -71,7 +71,7 @@ const MINUTE_MS = 60_000;
 const PROGRESS_MS = 5_000;
 const PROGRESS_SHARE = 1 / 30;
 
-/** Resolves with the exit code: 0, 1 if a run failed, 2 for wrong arguments. */
+/** Resolves with the exit code: 0 on success, 1 if a run failed, 2 for invalid arguments. */
 export async function main(args: readonly string[], io: SimulateIo): Promise<number> {
   let values: ReturnType<typeof parse>;
   try {
@@ -122,7 +122,7 @@ async function simulate(values: Values, io: SimulateIo): Promise<number> {
   return totals.failures === 0 ? 0 : 1;
 }
 
-/** Runs one seed with the given recipe, or with only the simulator's built-in clients if there is none. */
+/** Runs one seed with the given recipe. Without a recipe, only the simulator's built-in clients run. */
 function runOne(recipe: RecipeName | undefined, options: RunOptions): RunResult | Promise<RunResult> {
   return recipe === undefined ? run(options) : runRecipe(recipe, options);
 }

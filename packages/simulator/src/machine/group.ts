@@ -1,6 +1,6 @@
 /**
- * Simulates the members that replicate a user's state machine, and their network, in virtual time. Reuses the Raft core's test harness for
- * the cores, disks and safety checks (Raft paper, figure 3).
+ * Simulates a group of members that replicate a user's state machine over a virtual network. The Raft cores, disks and safety checks (Raft
+ * paper, figure 3) come from the Raft package's test harness.
  */
 import { describeMessage } from '@quorate/raft';
 import { Cluster, type Envelope, type MachineState } from '@quorate/raft/testing';
@@ -22,7 +22,7 @@ export class Group implements HostOwner {
   readonly cluster: Cluster;
   readonly hosts: readonly Host[];
   readonly calls: Call[] = [];
-  /** Directed links ("from>to") that drop all frames. */
+  /** The one-way network links that currently drop all frames, each written as "from>to". */
   readonly cuts: Set<string> = new Set<string>();
   /** Additional latency of frames in milliseconds. */
   slowMs = 0;

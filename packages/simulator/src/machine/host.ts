@@ -148,7 +148,7 @@ export class Host {
         done({ kind: 'refused', leader: this.member.raft.leader });
         return;
       }
-      // Refuse any earlier proposal at this index. It cannot have been committed, or this leader would have had it in its log.
+      // Refuse any earlier proposal at this index. Had that proposal been committed, this leader's log would already contain it.
       this.#refuse(result.index);
       this.#pending.set(result.index, { term: result.term, done });
     });

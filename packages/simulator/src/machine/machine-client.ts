@@ -1,10 +1,10 @@
-/** A client of the user's machine. It sends the calls of the workload to the leader, one at a time, and records the answers. */
+/** A client of the user's state machine. It sends the workload's commands to the leader, one at a time, and records the responses. */
 import type { Stream } from '../world/random.js';
 import { type Group, show } from './group.js';
 import type { Answer, Host } from './host.js';
 import type { Call, Caller } from './machine.js';
 
-/** Ticks between retries of a refused call. Retries stop when the call times out. */
+/** Delay in ticks before a refused call is retried. The client stops retrying when the call times out. */
 const RETRY_TICKS = 2;
 
 export class MachineClient {

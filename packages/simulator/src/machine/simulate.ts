@@ -11,7 +11,7 @@ export interface SimulateOptions<M extends Machine = Machine> extends MachineUnd
   readonly runs?: number;
   /** Overrides for the scenarios generated from the seeds. */
   readonly change?: Partial<MachineScenario>;
-  /** Lines of the timeline in the report; default 60. */
+  /** Maximum number of timeline lines in the report; default 60. */
   readonly linesMax?: number;
 }
 

@@ -28,7 +28,7 @@ import { RoamingWatcher } from './roaming-watcher.js';
 const LOOK_MS = 50;
 /** Longest wait for an answer, in milliseconds. */
 const PATIENCE_MS = 5_000;
-/** Larger than any key, value or store in a run. */
+/** A limit that no key, value or store reaches during a run. */
 const NO_LIMIT = 2 ** 30;
 /** Probability that a call switches to a different member. */
 const MOVE_CHANCE = 0.02;
@@ -44,7 +44,7 @@ export interface ConnectionOwner {
   readonly name: string;
   /** Called whenever a response or watch event arrives. */
   woken(): void;
-  /** Returns a write number that is unique across all processes. */
+  /** Returns a number that identifies one write and is unique across all processes. */
   nextNumber(): number;
   /** Number of calls by outcome. */
   readonly counts: { ok: number; rejected: number; unknown: number };

@@ -1,6 +1,6 @@
 /**
- * Client processes that run the same program against the simulated cluster, each with its own Store. The simulator pauses them until their
- * leases expire, or kills and replaces them, while also injecting faults into the cluster.
+ * A group of client processes that run the same program against the simulated cluster, each with its own Store. The simulator pauses
+ * processes long enough for their leases to expire, or kills and replaces them. It also injects faults into the cluster.
  */
 
 import { type Store, StoreError } from '@quorate/recipes';
@@ -21,7 +21,9 @@ export interface Setting {
   nowMs(): number;
   /** Sleeps on the clock of the process that owns `store`. Pausing the process extends the sleep. */
   sleep(store: Store, delayMs: number): Promise<void>;
-  /** Fails the run with this error. Use it instead of throwing, because queues and schedules swallow exceptions from their callbacks. */
+  /**
+   * Fails the run with this error. Call it instead of throwing, because the queue and schedule recipes swallow exceptions from callbacks.
+   */
   readonly fail: (error: unknown) => void;
   /** Whether fault injection has ended and the program should finish. */
   readonly isOver: boolean;
@@ -61,7 +63,7 @@ export class Processes implements Guests {
   #writes = 0;
   #problem: { readonly error: unknown } | undefined;
   isAwake = false;
-  /** Calls of all processes by outcome. */
+  /** Number of calls by outcome, summed over all processes. */
   readonly counts = { ok: 0, rejected: 0, unknown: 0 };
 
   constructor(world: World, makeCrew: (setting: Setting) => Crew) {

@@ -111,7 +111,7 @@ export function rateLimit(setting: Setting): Crew {
   };
 }
 
-/** Checks that after current(), a cache contains every write acknowledged before the call. */
+/** Checks that once current() returns, the cache contains every write that was acknowledged before current() was called. */
 export function cache(setting: Setting): Crew {
   let runs = 0;
   return {

@@ -65,7 +65,10 @@ export function recipeScenarioOf(seed: number): Scenario {
   };
 }
 
-/** Yields to the event loop until the programs can only wait for the next simulated event. A large read takes several loop iterations. */
+/**
+ * Yields to the event loop until every program is waiting for a simulated event. One yield may not be enough, because a large read is
+ * spread over several loop iterations.
+ */
 async function rest(): Promise<void> {
   do await new Promise((resolve) => void setImmediate(resolve));
   while (!slicedWork.isIdle);

@@ -6,7 +6,7 @@ import { entriesOf, Holders } from './judges.js';
 
 const TTL_MS = 3_000;
 
-/** Writes made while holding a lock. Each write creates a new key, so the final state shows the order of all writes. */
+/** Tracks the writes that processes make while holding a lock. Each write creates a new key, so the final state shows their order. */
 class LockedWrites {
   readonly #setting: Setting;
   readonly #holders: Holders;

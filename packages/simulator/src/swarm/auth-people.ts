@@ -23,8 +23,8 @@ const TYPES = ['read', 'write', 'readwrite'] as const;
 const ENDS = [undefined, ...AUTH_KEYS.slice(1), '\0'] as const;
 
 /**
- * Probability of proposing a request that fails the local permission check. The request may still succeed, if the log holds a grant that
- * this member has not yet applied.
+ * Probability that a member proposes a request even though its local permission check fails. The request may still succeed if the log
+ * holds a permission grant that the member has not yet applied.
  */
 const UNJUDGED_CHANCE = 0.3;
 /** Probability that an auth change is made as the root user, instead of internally by the member. */
@@ -56,7 +56,7 @@ abstract class Person {
     this.random = world.random.stream(name);
   }
 
-  /** Returns the next command, or undefined to skip this turn. */
+  /** Returns the next command, or undefined to send nothing for now. */
   protected abstract next(store: Store): Command | undefined;
   /** Called with the outcome of the command from next(). */
   protected answered(_isDone: boolean): void {}
@@ -140,7 +140,7 @@ export class Administrator extends Person {
   }
 }
 
-/** Writes as a random user. As in production, the member checks permissions before it proposes the command. */
+/** A client that writes as a random user. As in production, the member checks permissions before it proposes the command. */
 export class Writer extends Person {
   readonly #number: number;
   #writes = 0;

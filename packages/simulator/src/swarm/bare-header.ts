@@ -10,7 +10,7 @@ export function* bareHeader(stage: Stage): Plan {
   const before = yield* stage.scene(2);
   if (before === undefined) return;
   const { world, random } = stage;
-  // Force an election, because the victim has not voted yet. It needs a persisted vote that a bug could lose.
+  // Force an election so that the victim casts its first vote. The plan then checks that this vote survives the crashes.
   const [victim, next] = before.others as [Member, Member];
   before.leader.administer({ kind: 'transfer', target: next.memberId }, () => {});
   yield* stage.until(() => stage.isSucceeded(before.term), 2);

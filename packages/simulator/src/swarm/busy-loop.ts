@@ -7,8 +7,8 @@ import { linksBetween } from './cuts.js';
 import type { Plan, Stage } from './stage.js';
 
 /**
- * Probability that a follower campaigns, each time the plan checks for a new leader. It can win only after the others have timed out on
- * the old leader.
+ * Probability that the plan makes a follower campaign whenever it checks for a new leader. The follower can win only after the other
+ * voters have stopped waiting for the old leader.
  */
 const CAMPAIGN_CHANCE = 0.5;
 

@@ -17,15 +17,15 @@ import { TimeLimit } from './time-limit.js';
 const CALL_MS_MAX = 2;
 const SWITCH_CHANCE = 0.2;
 /**
- * Some puts also read their key at a random revision. That revision is drawn from this many, the highest being the last known revision +
- * 3.
+ * Number of revisions to choose from when a put request also reads its key at a random revision. The range ends 3 revisions after the last
+ * one that the client has seen.
  */
 const LOOK_BACK = 9;
 /** Probability that a client picks a member that considers itself the leader, even if it has been deposed. */
 const LEADER_CHANCE = 0.4;
 /**
- * Probability that a client is read-only; the first client never is. Read-only clients catch stale reads at an isolated leader, where a
- * writing client would be stuck.
+ * Probability that a client other than the first is read-only. Such clients can catch stale reads at an isolated leader, whereas a writing
+ * client would get stuck waiting for its write.
  */
 const READER_CHANCE = 0.4;
 
@@ -87,7 +87,10 @@ export class Client {
     this.#stopped = true;
   }
 
-  /** Fails the pending operation if its member has restarted, as a broken connection would, instead of waiting for a long timeout. */
+  /**
+   * Fails the pending operation at once if its member has restarted. This mimics a broken connection and avoids waiting for a long
+   * timeout.
+   */
   look(): void {
     if (!this.isIdle && this.#member.life !== this.#life) this.#end('unknown');
   }
@@ -203,7 +206,10 @@ export class Client {
     );
   }
 
-  /** Checks a put combined with a historical read. Returns false if the transaction failed because the revision was unavailable. */
+  /**
+   * Checks a transaction that writes a key and reads it at another revision. Returns false if it failed because that revision was
+   * unavailable.
+   */
   #seesPast({ key, via }: Operation, at: number, response: Response): boolean {
     if (response.kind === 'error' && (response.code === 'compacted' || response.code === 'future-revision'))
       return false;
@@ -214,7 +220,7 @@ export class Client {
         `a put that reads ${key} at ${at} was answered by ${response.kind}, ${inner?.kind}`,
       );
     }
-    // The response carries the revision that the transaction created. Its reads ran against the previous revision.
+    // The response carries the revision that the transaction created, but the transaction's reads ran one revision earlier.
     const store = { revision: response.revision - 1, compactRevision: 0 };
     this.#past.view(`${via}, within a put,`, key, at, store, inner);
     return true;

@@ -14,7 +14,9 @@ const KEPT_SECONDS = 60;
 /** Client number under which this check sends its lease requests. */
 const NUMBER = 200;
 const TRANSFERS = 3;
-/** Election timeouts allowed per leader change, to cover leader discovery, the new leader's grace period and pending requests. */
+/**
+ * Time allowed per leader change, in election timeouts. It covers leader discovery, the new leader's grace period and pending requests.
+ */
 const ELECTIONS_PER_TRANSFER = 4;
 /** Margin in milliseconds for late timestamps, the leader's expiry delay, and replicating the expiry to all members. */
 const SLACK_MS = 600;

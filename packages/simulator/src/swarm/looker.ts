@@ -24,7 +24,10 @@ export class Looker {
     this.#random = random;
   }
 
-  /** May read `key` and may request a compaction, each at random. `revision` is the highest revision that the client has seen. */
+  /**
+   * Randomly decides whether to read `key` and whether to request a compaction. `revision` is the highest revision that the client has
+   * seen.
+   */
   act(member: Member, key: string, revision: number): void {
     const { looks, compactions } = this.#world.scenario;
     if (this.#random.chance(looks)) this.#look(member, key);

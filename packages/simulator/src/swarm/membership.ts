@@ -175,8 +175,8 @@ export class Membership {
   }
 
   /**
-   * Whether every voter's log records that the member has started; founding members write this record after the cluster forms. Before
-   * that, peers can tell a wiped member from a late starter only until they restart (docs/decisions/0010).
+   * Whether every voter has persisted the log entry that marks this member as started. Without that entry, a restarted peer cannot tell
+   * whether the member lost its disk or has never run (docs/decisions/0010).
    */
   #isKnownToBeStarted({ memberId }: Member, voters: readonly number[]): boolean {
     const replicas = this.#world.members.filter((member) => voters.includes(member.memberId));
@@ -188,8 +188,8 @@ export class Membership {
   }
 
   /**
-   * Whether every voter has persisted that the latest configuration is committed. A member adopts a configuration only once it knows of the
-   * commit. If the only member that knew lost its disk, the others would keep asking that member for its vote.
+   * Whether every voter has persisted a commit index that covers the latest configuration. Until then, wiping a member is unsafe: the
+   * other voters might keep using the old configuration, and wait forever for the wiped member's vote.
    */
   #isKnown(voters: readonly number[]): boolean {
     const { rules, members } = this.#world;

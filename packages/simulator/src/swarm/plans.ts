@@ -67,7 +67,7 @@ function* lonelyLeader(stage: Stage): Plan {
   yield* stage.sleep(stage.random.between(0, stage.electionMs));
 }
 
-/** The new leader overwrites an isolated leader's uncommitted entries, leaving it with a shorter log. The old leader then crashes. */
+/** An isolated leader's log gets shorter when a new leader overwrites its uncommitted entries. The old leader then crashes. */
 function* cutTail(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -130,8 +130,8 @@ function* frozenLeader(stage: Stage): Plan {
 }
 
 /**
- * Tests lease reads: some voters restart right after acknowledging the leader, and so forget its lease, just as others are about to
- * campaign. All voters are given the same log, so that the candidates can win.
+ * Tests lease-based reads. Some voters acknowledge the leader and then restart, forgetting its lease just as the other voters are about to
+ * campaign. The plan first waits until all logs are equal, so that any candidate can win.
  */
 function* votersRestart(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
@@ -221,7 +221,7 @@ function* hastyCampaign(stage: Stage): Plan {
   yield* stage.sleep(stage.random.between(0, 2 * stage.electionMs));
 }
 
-/** Several voters change at once, again and again, while members restart and the leader is cut off from some of them. */
+/** Repeatedly promotes and demotes several members at once, while members restart and the leader is partly cut off. */
 function* jointChanges(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -295,8 +295,8 @@ function* retiringLeader(stage: Stage): Plan {
 }
 
 /**
- * A founding member loses its disk just after the cluster has committed the record that the member started. The other members restart
- * before they persist that commit index. The wiped member must not bootstrap the cluster again.
+ * A founding member loses its disk just after the entry that marks it as started is committed. The other members restart before they
+ * persist the new commit index. The wiped member must not bootstrap the cluster again.
  */
 function* forgottenFounder(stage: Stage): Plan {
   stage.quiet();

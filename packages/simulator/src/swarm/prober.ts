@@ -1,6 +1,6 @@
 /**
- * Sends reads to the members most likely to return stale data, which ordinary clients reach only by chance. These members have just learnt
- * of a leader, or have missed a commit in a later term. claims.ts checks the answers; a member may also refuse or not answer.
+ * Sends reads to the members most likely to return stale data: those that have just learnt of a leader, or have missed a commit in a later
+ * term. Ordinary clients reach such members only by chance. claims.ts checks the answers; a member may also refuse or not answer.
  */
 import type { Member } from '../world/member.js';
 import type { World } from '../world/world.js';

@@ -47,7 +47,7 @@ export interface RunResult {
 
 /** Time limit for recovery after faults stop, in election timeouts. */
 const RECOVERY_ELECTIONS = 200;
-/** Number of snapshot transfer attempts per member included in the recovery time limit. */
+/** The recovery time limit allows for this number of snapshot transfer attempts per member. */
 const SNAPSHOTS_EACH = 4;
 /** Number of operations that each member must serve after faults stop. */
 const SERVED_MIN = 4;
@@ -57,8 +57,8 @@ const EVENTS_MAX = 20_000_000;
 const GUESTS_LEAVE_MS = 600_000;
 
 /**
- * Keeps recent runs reachable. V8 discards a function's optimised code when its last closure is collected, and most closures die with their
- * run. Without this list, V8 would recompile the same code after every full GC.
+ * Protects the most recent runs from garbage collection. V8 discards a function's optimised code when its last closure is collected, so
+ * without this list it would recompile the same code after every full GC.
  */
 const lastRuns: Run[] = [];
 const LAST_RUNS_MAX = 3;
@@ -88,7 +88,7 @@ export function scenarioOf(seed: number): Scenario {
   return drawScenario(new SeededRandom(seed).stream('scenario'));
 }
 
-/** Returns `change` extended to disable the faults named in `without`. The rest of the seed's scenario is unchanged. */
+/** Returns the overrides in `change`, plus overrides that disable the faults named in `without`. The rest of the scenario is unchanged. */
 export function withoutFaults(seed: number, without: readonly string[], change: Partial<Scenario>): Partial<Scenario> {
   return withoutFaultsOf(scenarioOf(seed), without, change);
 }

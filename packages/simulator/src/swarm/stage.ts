@@ -8,7 +8,7 @@ import type { Membership } from './membership.js';
 
 /** A scripted fault sequence. After each yield, the generator is resumed half a tick later on average. */
 export type Plan = Generator<void, void>;
-/** A waiting step in a fault plan. Returns whether the awaited condition became true. */
+/** A part of a fault plan that waits for a condition. Returns whether the condition became true. */
 export type Wait = Generator<void, boolean>;
 
 /** A leader and the other voters that are up. */
@@ -147,7 +147,7 @@ export class Stage {
     this.undoLater(() => member.resume());
   }
 
-  /** Makes clients send only reads until loud() is called. */
+  /** Restricts clients to read requests until loud() is called. */
   quiet(): void {
     this.world.isQuiet = true;
     this.undoLater(() => this.loud());

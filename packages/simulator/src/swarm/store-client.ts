@@ -1,6 +1,6 @@
 /**
- * A client that exercises the full store API, one request at a time: puts with leases, range deletes, transactions, leases, compactions and
- * linearizable range reads. The reference model (checks/oracle.ts) verifies the responses.
+ * A client that exercises the full store API, one request at a time. It writes leased keys, deletes ranges, runs transactions, manages
+ * leases, requests compactions and reads ranges linearizably. The reference model (checks/oracle.ts) verifies the responses.
  */
 import { comparable, encodeCommand, type Response, type Result } from '@quorate/replica/internal';
 import type { Oracle } from '../checks/oracle.js';

@@ -1,4 +1,4 @@
-/** Generates random requests for StoreClients: arbitrary transactions, range deletes, historical reads and puts with leases. */
+/** Generates random requests for StoreClients, such as transactions, range deletions, historical reads and writes of leased keys. */
 import {
   type Compare,
   type Key,
@@ -24,7 +24,7 @@ const NESTING_MAX = 2;
 
 /** Longest time to live of a key, in milliseconds. */
 const TTL_MS_MAX = 3_000;
-/** Id range for the leases created by puts with a TTL. A drawn id may already be in use. */
+/** Range of lease ids for put requests that have a TTL. An id picked from this range may already be in use. */
 const FIRST_OWN_LEASE = 1_000_000_000_000n;
 const OWN_LEASES = 1_000;
 
@@ -36,7 +36,7 @@ export interface Known {
   readonly keys: number;
   /** Highest revision seen in a response. */
   readonly revision: number;
-  /** Lease ids to use in requests, deliberately including some that no longer exist. */
+  /** The lease ids that requests may use. The list deliberately includes leases that no longer exist. */
   readonly leases: readonly LeaseId[];
   /** Returns a value that no client has written. */
   fresh(): string;

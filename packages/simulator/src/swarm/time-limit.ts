@@ -1,6 +1,6 @@
 /**
- * A client's request timeout. All its requests share one timer event: most finish in time, so per-request timers would only fill the event
- * queue.
+ * A client's request timeout. One timer event serves all of the client's requests. Most requests finish in time, so a timer per request
+ * would only clutter the event queue.
  */
 import type { Schedule } from '../world/schedule.js';
 

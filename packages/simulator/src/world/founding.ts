@@ -60,8 +60,8 @@ const ANSWER_LOST_CHANCE = 0.1;
 /** Timeout of a status query, in milliseconds. */
 const ASK_TIMEOUT_MS = 50;
 /**
- * Milliseconds before an operator steps in to add a founding member that cannot bootstrap because too many of its peers have left. The
- * operator acts only if the cluster has a leader, since otherwise the member may be needed for a quorum.
+ * Milliseconds that a founding member may stay stuck, because too many of its peers have left, before an operator adds it to the cluster.
+ * The operator acts only if the cluster has a leader, since otherwise the member may be needed for a quorum.
  */
 const OPERATOR_MS = 2_000;
 /** Bootstrap delays, shorter than in production because simulated runs are short. */
@@ -73,7 +73,7 @@ export class CommonFounding implements Founding {
   protected readonly list: FoundingList;
   readonly #random: Stream;
   readonly #listed = new Map<Resident, FoundingMember>();
-  /** Starting members that are querying their peers, with each member's own status and start time. */
+  /** The members that are querying their peers during startup, each with its own status and start time. */
   readonly #asking = new Map<Life, { readonly own: PeerView; readonly begunMs: number }>();
 
   constructor(world: FoundingWorld, members: readonly Resident[]) {

@@ -16,7 +16,7 @@ export class Life {
   closing = false;
   /** True while the process is paused. */
   isPaused = false;
-  /** Inputs that arrived while the process was paused. */
+  /** The inputs that arrived while the process was paused. */
   backlog: (() => void)[] = [];
   /** Timers that expired while the process was paused. */
   dueTimers: (() => void)[] = [];

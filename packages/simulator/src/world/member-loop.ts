@@ -20,7 +20,7 @@ export interface LoopOwner {
 export class MemberLoop implements EventLoop {
   readonly #schedule: Schedule;
   readonly #owner: LoopOwner;
-  /** Virtual milliseconds in one millisecond of the member's clock. */
+  /** Virtual milliseconds that pass per millisecond on the member's clock. */
   readonly #rate: number;
 
   constructor(schedule: Schedule, owner: LoopOwner, rate: number) {

@@ -46,7 +46,7 @@ import { findMoved } from './whereabouts.js';
 const START_MS = 5;
 /** Probability of a crash at each trace event. These events are rare and mark error-prone transitions. */
 const TRACE_CRASH_CHANCE = 0.03;
-/** Timeout in ticks for a graceful stop, after which the member is killed. */
+/** Ticks that a graceful stop may take before the member is killed. */
 const STOP_TICKS = 100;
 
 export type TraceListener = (name: TraceEventName, data: Readonly<Record<string, unknown>>) => void;

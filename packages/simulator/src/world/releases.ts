@@ -1,7 +1,7 @@
 /** Tracks which release each simulated member runs. A change takes effect at the member's next start. */
 import { FIRST_VERSION, VERSIONS, type Versions } from '@quorate/replica/internal';
 
-/** Version ranges supported by release 0.1.0, the current release and a hypothetical future release. */
+/** The version ranges that three releases support: 0.1.0, the current release and a hypothetical future release. */
 const RELEASES = [FIRST_VERSION, VERSIONS, { lowest: VERSIONS.highest, highest: VERSIONS.highest + 1 }] as const;
 const PRESENT = 1;
 export const NEWEST_RELEASE: number = RELEASES.length - 1;

@@ -42,7 +42,7 @@ export type Consultation = Extract<WaitingStep, { readonly kind: 'consult' }>;
 
 /** A strategy for bootstrapping the cluster. */
 export interface Founding {
-  /** Whether the initial cluster list fixes this member's id and address. */
+  /** Whether this member's id and address come from the initial member list. */
   lists(member: Resident): boolean;
   /** Returns how a member with an empty data folder should start. `isAgain` is true if it will bootstrap a cluster that already exists. */
   begin(member: Resident): { readonly beginning: Beginning; readonly isAgain?: boolean };
@@ -50,7 +50,7 @@ export interface Founding {
   mayFound(member: Resident): boolean;
   /** Queries the other members' status. Reports `give up` if an operator decides to add the member to the running cluster instead. */
   consult(member: Resident, life: Life, step: Consultation, done: (answer: BootAnswer | 'give up') => void): void;
-  /** Stops answering other founders' status queries on behalf of this starting process. */
+  /** Stops this starting process from answering the other founders' status queries. */
   leave(life: Life): void;
 }
 

@@ -171,7 +171,7 @@ export interface Scenario {
   readonly thinkMs: number;
   readonly clientTimeoutMs: number;
   readonly valueBytesMax: number;
-  /** Relative frequencies of gets, puts, deletes and swaps. */
+  /** Relative frequencies of get, put, delete and swap requests. */
   readonly gets: number;
   readonly puts: number;
   readonly deletes: number;
@@ -210,11 +210,11 @@ const FORGETFUL_CHANCE = 0.04;
 
 /** Share of runs that simulate operator actions, such as a rolling upgrade. */
 const OPERATORS_CHANCE = 0.1;
-/** Share of the remaining runs that follow the plan `torn-write`. These runs need multi-frame writes and are slow. */
+/** Probability that a run without operator actions follows the plan `torn-write`. Such runs are slow, as they need multi-frame writes. */
 const TORN_CHANCE = 0.05;
-/** Share of the remaining runs in which machines share data folders. */
+/** Probability that machines share data folders, in a run without operator actions or the plan `torn-write`. */
 const SHARED_CHANCE = 0.04;
-/** Share of the remaining runs whose cluster is restored from a saved state. */
+/** Probability that the cluster of an otherwise ordinary run is restored from a backup. */
 const RESTORED_CHANCE = 0.04;
 
 const KiB = 1024;
@@ -392,7 +392,7 @@ export function withPlan(random: Stream, scenario: Scenario, plan: PlanName = ra
     ...(needsTrimming ? { thinkMs: electionMs / 64, puts: 4, valueBytesMax: 64 } : {}),
     limits: needsTrimming ? { ...scenario.limits, logMemoryStepBytes: 16 } : scenario.limits,
     snapshotLogBytesMin: needsTrimming ? 1024 : scenario.snapshotLogBytesMin,
-    // The first write to a segment must be longer than the sector that holds the segment's header, and a snapshot must be due soon.
+    // The plan `bare-header` needs writes that extend past a segment's header sector. It also needs a snapshot to become due soon.
     ...(plan === 'bare-header' ? { segmentBytes: 4 * KiB, valueBytesMax: KiB, historyBytesMax: KiB } : {}),
   };
 }

@@ -14,7 +14,7 @@ import {
 import type { Scenario } from './scenario.js';
 import type { Schedule } from './schedule.js';
 
-/** Another process may take over the folder once its lock has not been renewed for this many election timeouts. */
+/** Number of election timeouts without a lock renewal after which another process may take over the folder. */
 const STILL_ELECTIONS = 3;
 /** Number of times a waiting process checks whether the folder's owner is still alive, within STILL_ELECTIONS election timeouts. */
 const LOOKS = 40;

@@ -19,7 +19,7 @@ import type { Life } from './life.js';
 import type { SeededRandom } from './random.js';
 import type { Resident, Surroundings } from './resident.js';
 
-/** Ticks before a member retries an unanswered join request. */
+/** Delay in ticks before a member retries an unanswered join request. */
 const JOIN_RETRY_TICKS = 20;
 
 export interface StartOwner {

@@ -102,7 +102,7 @@ export class World implements Surroundings {
     return oracle;
   }
 
-  /** Starts the members; members of a restored cluster start when their folder is ready. */
+  /** Starts the members. In a restored cluster, each member waits until its data folder is ready. */
   begin(): void {
     if (this.scenario.founding === 'restored')
       restoreMembers(this.scenario, this.random.stream('restore'), this.members);
@@ -265,7 +265,7 @@ export class World implements Surroundings {
     return `<- ${sender} ${message.kind} ${message.requestId}`;
   }
 
-  /** Replaces member ids in a text by names. */
+  /** Replaces each member id in the text with the member's name. */
   shortIds(text: string): string {
     let result = text;
     for (const { name, memberId } of this.members) {
