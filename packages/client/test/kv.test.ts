@@ -1,4 +1,4 @@
-/** Keys, ranges and transactions, against etcd and Quorate alike. */
+/** Tests keys, ranges and transactions against both etcd and Quorate. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { SERVICES } from '@quorate/proto';

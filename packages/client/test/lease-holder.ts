@@ -1,4 +1,4 @@
-/** A process that is stopped while it holds a lease, and then tries to write: see lease-terms.test.ts. */
+/** A process that is suspended while it holds a lease, and tries to write after it resumes. Used by lease-terms.test.ts. */
 import { Client } from '../src/index.js';
 
 const client = new Client({ endpoints: process.argv.slice(2) });

@@ -48,7 +48,7 @@ export class Link {
     return new Link(server, target);
   }
 
-  /** Connections that are open now. */
+  /** Number of open connections. */
   get connections(): number {
     return this.#sockets.size / 2;
   }

@@ -43,7 +43,7 @@ describe('connections', () => {
     const rejected: string[] = [];
     for (let round = 0; round < 60; round += 1) {
       const client = new Client({ endpoints: [link.endpoint] });
-      // Cover both write paths: a client with a lease holds its data back for a last check before writing to the socket.
+      // Cover both write paths: a client that has a lease buffers its requests, and checks them once more before writing to the socket.
       if (round % 4 > 0) await client.leases.grant(100, { keepAlive: false });
       await client.kv.get('a');
       const stop = new AbortController();

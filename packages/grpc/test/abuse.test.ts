@@ -39,7 +39,7 @@ async function flood(one: RawClient, bytes: Uint8Array, times: number): Promise<
 
 const HANDSHAKE_MS = 5000;
 
-/** Budgets that a test can use up in a moment. */
+/** Abuse limits that are low enough for a test to reach quickly. */
 const SMALL_BUDGETS: GrpcServerOptions = {
   cancelBurst: 1000,
   cancelsPerSecond: 200,
@@ -52,7 +52,7 @@ describe('abuse', () => {
   let clock: TestClock;
   const clients: RawClient[] = [];
 
-  // Budgets refill with time. The clock stands still here, so that a slow machine sees the same limits.
+  // The server's rate limits refill over time. Freeze the clock, so that the results do not depend on the machine's speed.
   beforeEach(() => {
     clock = new TestClock({ mock });
   });

@@ -5,7 +5,7 @@ import type { ServerCall } from '../src/grpc/call.js';
 import { CallQueue } from '../src/http2/call-queue.js';
 import { CallTable } from '../src/http2/call-table.js';
 
-/** Returns a stub call with only the fields that the table and the queue need. */
+/** Returns a stub call. It has only the fields that the call table and the queue of ready calls use. */
 function callOf(id: number): ServerCall {
   return { id, isReady: false, readyPrevious: undefined, readyNext: undefined } as ServerCall;
 }

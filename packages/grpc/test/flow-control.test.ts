@@ -1,4 +1,4 @@
-/** Flow control of what the server sends: windows, their changes, fairness, backpressure. */
+/** Tests flow control of the server's responses: window sizes, window changes, fairness and backpressure. */
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { FrameType } from '../src/common/protocol.js';

@@ -1,4 +1,4 @@
-/** The server as Node's own HTTP/2 client, nghttp, h2load and etcdctl see it; over TLS too. */
+/** Tests the server with Node's HTTP/2 client, nghttp, h2load and etcdctl, with and without TLS. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';

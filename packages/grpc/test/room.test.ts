@@ -7,7 +7,7 @@ import { type EchoServer, startEchoServer } from './support/echo-server.js';
 import { data, headers, message, RawClient, requestFields, unaryCall, windowUpdate } from './support/raw-client.js';
 import { until } from './support/until.js';
 
-/** Ticks come every 10 ms. */
+/** Options that make the server's timer tick every 10 ms. */
 const QUICK: GrpcServerOptions = { lingerMs: 40, queueBytesMax: 100_000 };
 const NO_WINDOW = [4, 0] as const;
 const WIDE = 100_000_000;

@@ -1,4 +1,4 @@
-/** The generated sources, by their paths. */
+/** Maps the path of each generated file to its source text. */
 import { fileURLToPath } from 'node:url';
 import { writeMessages } from './messages.js';
 import { readSchema } from './schema.js';

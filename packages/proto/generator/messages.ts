@@ -13,7 +13,7 @@ const WIRE_BYTES = 2;
 interface Kind {
   readonly type: string;
   readonly zero: string;
-  /** Name of the methods of Reader and Writer. */
+  /** Name of the Reader and Writer methods for this type. */
   readonly method: string;
   readonly wireType: number;
 }

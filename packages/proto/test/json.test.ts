@@ -232,7 +232,7 @@ test('parseJson does not change digits in strings, fractions and exponents', () 
   for (const json of cases) assert.deepEqual(parseJson(json), JSON.parse(json));
   fc.assert(
     fc.property(fc.json(), (json) => {
-      // One long integer makes parseJson look at the whole text.
+      // Add a long run of digits, which makes parseJson scan the whole text for large integers.
       const long = `["1234567890123456",${json}]`;
       const unquoted = JSON.stringify(parseJson(long), (_, value: unknown) =>
         typeof value === 'string' && value.startsWith(QUOTED_INTEGER)
@@ -283,7 +283,7 @@ test('JSON that is nested too deep is refused before it is parsed', (t) => {
     refused(() => parseJson(text), reason);
   }
   assert.equal(parse.mock.callCount(), 0);
-  // Only open brackets outside of strings count.
+  // The nesting limit counts only unclosed brackets, and ignores brackets inside strings.
   const wide = Array.from({ length: 10_001 }, () => ['[', '{\\', '"[']);
   assert.deepEqual(parseJson(JSON.stringify(wide)), wide);
 });

@@ -57,7 +57,7 @@ test('the tables have every message, enumeration and method of the published fil
         const ours = METHODS_BY_PATH.get(`/${name}/${method.name}`);
         assert.equal(ours?.request.name, method.resolvedRequestType?.fullName.slice(1), method.fullName);
         assert.equal(ours?.response.name, method.resolvedResponseType?.fullName.slice(1), method.fullName);
-        // HashKV had the path of Hash in older versions of etcd.
+        // In older versions of etcd, the HashKV method had the same HTTP path as the Hash method.
         const httpPath =
           method.name === 'HashKV' ? '/v3/maintenance/hashkv' : method.options?.['(google.api.http).post'];
         assert.equal(ours?.httpPaths[0], httpPath, method.fullName);

@@ -1,4 +1,4 @@
-/** Tests how a put with a `change` computes the new value. */
+/** Tests how the new value is computed for a put request that has a `change` field. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';

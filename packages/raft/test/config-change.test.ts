@@ -78,7 +78,7 @@ function attempt(step: () => ConfigState): ConfigState | undefined {
   }
 }
 
-/** The role of each member after all changes, computed one by one. */
+/** Applies the changes one by one, and returns the resulting voters and learners. */
 function targetOf(config: ConfigState, list: readonly SingleChange[]): ConfigState {
   const roles = new Map<MemberId, 'voter' | 'learner'>();
   for (const member of config.voters) roles.set(member, 'voter');

@@ -6,7 +6,7 @@ import { Cluster } from '../src/testing/index.js';
 
 const ELECTION_TICKS = 10;
 
-/** Three members with one clock. The first one leads with a lease. */
+/** Creates three members that share a clock. Member 1 is the leader and holds a read lease. */
 function leaseHolder(): {
   cluster: Cluster;
   clock: { ticks: number };

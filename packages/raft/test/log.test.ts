@@ -166,7 +166,7 @@ class Model {
     this.#write(this.entries);
   }
 
-  /** Restarts with an older state machine and only the durable entries. */
+  /** Simulates a restart: only the durable entries survive, and the applied index may move back. */
   #restart(part: number): void {
     const { persistedIndex } = this.log;
     if (persistedIndex < this.compacted) return;

@@ -1,4 +1,4 @@
-/** Cases of PackedEntries that log.test.ts does not reach. */
+/** Tests the PackedEntries cases that log.test.ts does not cover. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PackedEntries } from '../src/packed-entries.js';

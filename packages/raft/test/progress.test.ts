@@ -288,7 +288,7 @@ const event: fc.Arbitrary<Event> = fc.oneof(
   },
 );
 
-/** Handles an event like a leader. Answers are for any index sent so far, and may be late, doubled or out of order. */
+/** Handles an event as a leader would. A response may refer to any index sent so far, and may be late, duplicated or out of order. */
 function apply(progress: Progress, event: Event, sentMax: number): void {
   switch (event.kind) {
     case 'send':

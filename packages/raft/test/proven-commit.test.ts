@@ -1,4 +1,4 @@
-/** Restarts with configuration changes in the log that the stored commit index does not cover. */
+/** Tests restarting a member whose log has configuration changes beyond the stored commit index. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type ConfigChange, type Entry, encodeConfigChange, type InitialState, Raft } from '../src/index.js';

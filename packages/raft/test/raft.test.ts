@@ -101,7 +101,7 @@ test('a follower commits only up to the last entry of the message (Raft paper, f
   const raft = new Raft(configOf(), initialOf([1, 2, 3]));
   const old = [2, 3].map((index) => ({ index, term: 1, type: 'normal', data: NO_DATA }) as const);
   raft.step({ type: 'append', from: 2, to: 1, term: 1, previousIndex: 1, previousTerm: 1, entries: old, commit: 1 });
-  // The leader of term 2 has committed other entries from 3 on. This message shows only that entry 2 matches.
+  // The leader of term 2 has committed different entries from index 3 on. Its message proves only that the logs match up to index 2.
   raft.step({ type: 'append', from: 3, to: 1, term: 2, previousIndex: 2, previousTerm: 1, entries: [], commit: 9 });
   assert.equal(raft.commit, 2);
 });
@@ -115,7 +115,7 @@ test('a heartbeat with a commit index after the end of the log shows that entrie
 });
 
 test('a member stops if its leader lacks an entry that it has committed, and the leader goes on', () => {
-  // Members 1 and 2 have committed entry 3 in term 1. Then member 2 lost it with its disk and voted for member 3.
+  // Members 1 and 2 committed entry 3 in term 1. Member 2 then lost its disk, including that entry, and voted for member 3.
   const ahead = new Raft(configOf(), initialOf([1, 2, 3]));
   const entries = entriesOf(2, 3, 1);
   ahead.step({ type: 'append', from: 2, to: 1, term: 1, previousIndex: 1, previousTerm: 1, entries, commit: 3 });

@@ -199,7 +199,7 @@ class Run {
       this.cluster.heal();
       return;
     }
-    // Most safety rules are about a leader that is cut off and does not know it.
+    // Often isolate the leader, because most safety rules concern a leader that is unaware of being cut off.
     const leader = this.cluster.up.find(({ raft }) => raft.role === 'leader');
     if (leader !== undefined && random.chance(50)) this.cluster.isolate(leader.id);
     else this.cluster.cut(1 + random.below(MEMBERS_MAX), 1 + random.below(MEMBERS_MAX));

@@ -1,4 +1,4 @@
-/** Deadlines, expiry, repeats and closing, on every kind of store. */
+/** Tests call deadlines, expiring counters, repeated requests and closing a store. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { op, StoreError } from '@quorate/recipes';

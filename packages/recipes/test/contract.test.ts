@@ -20,12 +20,12 @@ function names(keyValues: readonly { readonly key: Buffer }[]): string {
   return keyValues.map(({ key }) => key.toString().slice(2)).join('');
 }
 
-/** Whether only the test moves the store's time. */
+/** Returns true if the store has a fake clock that the test advances. */
 function isMovable(clock: object): clock is MovableClock {
   return 'advance' in clock;
 }
 
-/** Replaces a value if it is the expected one. */
+/** Replaces the stored value only if it equals `expected`. */
 function replace(store: Store, expected: string): Promise<TxnResult> {
   return store
     .txn()

@@ -11,7 +11,7 @@ import { userFolder } from './user-folder.js';
 
 const EXAMPLE = fileURLToPath(new URL('../../../../examples/together.mjs', import.meta.url));
 
-/** Processes of the example, and what they print. */
+/** Runs several processes of the example program and collects their output. */
 class Together {
   readonly #folder = userFolder();
   readonly #env: Readonly<Record<string, string>>;

@@ -11,7 +11,7 @@ import { freePorts, waitUntil } from '@quorate/replica/testing';
 import { userFolder } from './user-folder.js';
 
 const GUIDE = readFileSync(fileURLToPath(new URL('../../../../docs/guide.md', import.meta.url)), 'utf8');
-/** Requests that test the guide's HTTP server examples. */
+/** HTTP requests to send to the guide's example servers. */
 const REQUESTS: Readonly<Record<string, (address: string) => Promise<void>>> = {
   'Counts and limits': async (address) => {
     const answers = [];

@@ -1,4 +1,4 @@
-/** The stores that the common interface is tested on: a member in this process, clients of Quorate and etcd, and the store for tests. */
+/** Stores for testing the common interface: an embedded member, clients of Quorate and etcd, and the in-memory test store. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';

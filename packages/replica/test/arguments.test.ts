@@ -33,7 +33,7 @@ function folder(): string {
   return made;
 }
 
-/** Any value as any type. */
+/** Casts any value to any type. */
 // oxlint-disable-next-line typescript/no-unnecessary-type-parameters
 function as<T>(value: unknown): T {
   return value as T;

@@ -1,4 +1,4 @@
-/** Declarations that open({ auth }) rejects. */
+/** Tests how open() fails when its `auth` option cannot be applied. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -41,7 +41,7 @@ function put(door: MemberDoor, key: string, value: string, lease = 0n): Promise<
   return execute(door, putOf(key, Buffer.from(value), { lease }));
 }
 
-/** A transaction with this many operations. */
+/** Returns a transaction with `count` put operations. */
 function puts(count: number): Command['operation'] {
   const success = Array.from({ length: count }, (_, index) => putOf(`key ${index}`, Buffer.alloc(0)));
   return { kind: 'txn', compares: [], success, failure: [] };

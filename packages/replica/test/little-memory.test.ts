@@ -13,7 +13,7 @@ const KEY_BYTES = 20_000;
 /** Number of keys, which is more than the heap has room for. */
 const KEYS = 2_500;
 
-/** Puts long keys until one is refused. Prints the number of keys before and after, the reason, and whether the alarm is active. */
+/** A script that writes long keys until a write fails. It prints the key counts before and after, the error code and the alarm state. */
 const FILLER = `
   import { open } from ${JSON.stringify(new URL('../src/index.js', import.meta.url).href)};
   const member = await open({ dir: process.argv[1] });

@@ -398,7 +398,7 @@ describe('a cluster in one process', () => {
     await withCluster(1, async (members) => {
       const [first] = members as [Member];
       const value = Buffer.alloc(100_000, 7);
-      // Write more than the log in memory keeps.
+      // Write more entries than the in-memory log retains.
       for (let i = 0; i < 250; i++) await first.kv.put(`key${i}`, value);
       assert.ok(first.cluster.status().firstIndex > 10, 'the beginning of the log is gone from memory');
       const late = await open({

@@ -1,4 +1,4 @@
-/** Members that connect over TLS: who is let in, and certificates, CAs and revocation lists that change while they run. */
+/** Tests TLS between members: which peers are accepted, and replacing certificates, CAs and revocation lists at runtime. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';

@@ -24,7 +24,7 @@ after(() => {
   for (const made of folders) rmSync(made, { recursive: true, force: true });
 });
 
-/** The whole stream, in pieces. */
+/** Takes a snapshot of the member and returns all its chunks. */
 function save(member: Member): Uint8Array[] {
   const snapshot = member.door.snapshot();
   const pieces: Uint8Array[] = [];

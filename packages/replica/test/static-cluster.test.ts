@@ -1,4 +1,4 @@
-/** Clusters whose members start with a list of all members, as in etcd: founding, joining, lost folders, and a single survivor. */
+/** Tests clusters configured with a static member list, as in etcd. Covers bootstrap, joining, lost data folders and a sole survivor. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

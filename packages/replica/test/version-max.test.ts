@@ -18,7 +18,7 @@ test('a cluster does not pass the version that one of its members allows', async
     member = await open({ dir });
     await waitUntil(() => member.cluster.status().clusterVersion === VERSIONS.highest, 'the version rises');
     await member.close();
-    // The cluster has passed this version already, so the option has no effect.
+    // The cluster version is already higher than this cap, so the option has no effect.
     member = await open({ dir, clusterVersionMax: 1 });
     await member.kv.put('key', 'other');
     assert.equal(member.cluster.status().clusterVersion, VERSIONS.highest);

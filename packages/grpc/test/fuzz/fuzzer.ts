@@ -18,7 +18,7 @@ import { cut, Dice, framesOf, mutate } from './mutation.js';
 export interface FuzzResult {
   readonly streams: number;
   readonly frames: number;
-  /** Streams that ended in GOAWAY with an error. */
+  /** Number of fuzzed inputs that the server answered with GOAWAY and an error code. */
   readonly connectionErrors: number;
   readonly streamResets: number;
   readonly replies: number;

@@ -76,7 +76,7 @@ export function data(streamId: number, payload: Uint8Array, flags: number = Flag
   return frame(FrameType.data, flags, streamId, payload);
 }
 
-/** A whole unary call. */
+/** Builds all frames of a unary request. */
 export function unaryCall(streamId: number, text = 'hi', method = 'Unary'): Buffer {
   return Buffer.concat([headers(streamId, requestFields(method)), data(streamId, message(text))]);
 }
@@ -110,7 +110,7 @@ export class RawClient {
     return client;
   }
 
-  /** Connects and sends the preface and these settings. */
+  /** Connects, then sends the HTTP/2 preface and the given settings. */
   static async connect(
     port: number,
     ...entries: readonly (readonly [id: number, value: number])[]

@@ -10,7 +10,7 @@ const CUT_BYTES_MAX: number = BLOCK_BYTES / 4;
 /** Maximum number of blocks kept for reuse. */
 const FREE_BLOCKS_MAX = 64;
 const freeBlocks: ArrayBuffer[] = [];
-/** Keeps arrays aligned, so that they can be viewed as numbers. */
+/** Alignment of each array, so that typed arrays such as Float64Array can view its memory. */
 const ALIGNMENT_BYTES = 8;
 
 export class Arena {

@@ -3,10 +3,10 @@
 import { Buffer } from 'node:buffer';
 import { nodePlatform } from '../adapters/platform.js';
 
-/** Up to this size, a loop over bytes is faster than a call or a view. */
+/** Up to this size, a byte-by-byte loop is faster than calling a native function or creating a view. */
 const LOOP_BYTES_MAX = 48;
 
-/** Returns memory of this size with unspecified content. */
+/** Allocates `bytes` bytes of uninitialized memory. */
 export type Allocate = (bytes: number) => Uint8Array;
 
 export const allocate: Allocate = (bytes) => nodePlatform.allocate(bytes);

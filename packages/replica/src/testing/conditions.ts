@@ -16,7 +16,7 @@ export class ConditionTimeout extends Error {
 
 export interface ConditionOptions {
   readonly timeoutMs?: number;
-  /** Text that helps to explain a timeout; called only after one. */
+  /** Returns diagnostic text for the error message. Called only on a timeout. */
   readonly evidence?: () => Promise<string> | string;
 }
 

@@ -292,7 +292,7 @@ export class MemoryDisk implements Disk {
     });
   }
 
-  /** Runs `act` some time after the call, and `done` some time after that, so that a crash can come at any point. */
+  /** Runs `act` after one delay and `done` after a second delay, so that a crash can happen before, between or after the two. */
   #run(
     operation: DiskOperation,
     paths: readonly string[],

@@ -92,7 +92,7 @@ interface Change {
   readonly sizeBytes: number | undefined;
 }
 
-/** Durable writes are merged into the image once their total size exceeds the file size by this many bytes. */
+/** Durable writes are merged into the file's image once their total size exceeds the file size plus this margin. */
 const UNMERGED_BYTES_MAX = 64 * 1024;
 
 export class MemoryFile {

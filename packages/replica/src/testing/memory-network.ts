@@ -21,7 +21,7 @@ export interface MemoryNetworkOptions {
   /** Calls `run` once after `delayMs` of simulated time, never synchronously. */
   readonly schedule: (delayMs: number, run: () => void) => void;
   readonly random: RandomStream;
-  /** Limit of the frames in flight to one member on one channel. */
+  /** Limits on the frames in flight, per receiver and channel. */
   readonly queue?: QueueLimits;
 }
 
@@ -149,7 +149,7 @@ export class MemoryNetwork {
     this.#options.schedule(this.#latencyMs(), () => this.#connect(from, to));
   }
 
-  /** Returns the input handler of `to` if `from` can connect. Otherwise notifies `from` that the peer is unreachable or has refused. */
+  /** Connects member `from` to member `to`, and returns the receiver's input handler. On failure, notifies the sender instead. */
   #connect(from: MemoryEndpoint, to: number): NetworkInput | undefined {
     if (!from.started) return undefined;
     const target = this.#endpoints.get(to);
@@ -348,7 +348,7 @@ export class MemoryEndpoint implements Network {
   }
 }
 
-/** Whether a member that supports `own` accepts a hello offering `offer`. The first release requires an exact version match. */
+/** Whether a member with the versions `own` accepts a handshake that offers `offer`. The first release requires an exact match. */
 function reads(own: Versions, offer: Versions): boolean {
   const isFirst = own.highest === FIRST_VERSION.highest;
   return isFirst ? offer.highest === FIRST_VERSION.highest : commonVersion(own, offer) !== undefined;

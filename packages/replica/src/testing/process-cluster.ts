@@ -26,7 +26,7 @@ export interface ProcessClusterOptions {
   readonly command: () => readonly string[];
   /** Folder for env files and data folders. Default: a temporary one that stop() removes. */
   readonly folder?: string;
-  /** Settings of all members, which override those of the harness. */
+  /** Environment variables for all members. They override the harness's defaults. */
   readonly env?: Readonly<Record<string, string>>;
   /** First HTTP port and first Raft port; further members use the next ones. Default: free ports. */
   readonly basePorts?: { readonly http: number; readonly peer: number };

@@ -46,7 +46,7 @@ export class ProcessMember {
   #lines: string[] = [];
   /** Number of lines dropped from the start of #lines. */
   #linesDropped = 0;
-  /** Position in the log at the last start. */
+  /** The value of logPosition when the process was last started. */
   #startPosition = 0;
 
   constructor(options: ProcessMemberOptions) {
@@ -186,7 +186,7 @@ export class ProcessMember {
     return this.#lines.slice(Math.max(0, sincePosition - this.#linesDropped));
   }
 
-  /** Resolves with the first matching line since a position in the log; default: since the last start. */
+  /** Resolves with the first matching log line from `sincePosition` on. By default, searches the output since the last start. */
   waitLog(pattern: RegExp, sincePosition: number = this.#startPosition): Promise<string> {
     return waitUntil(
       () => this.logLines(sincePosition).find((line) => pattern.test(line)),

@@ -1,4 +1,4 @@
-/** The programs that tests start as members: Quorate's and etcd. */
+/** Commands that tests use to start Quorate and etcd members. */
 import { spawnSync } from 'node:child_process';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';

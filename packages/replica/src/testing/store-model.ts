@@ -461,7 +461,7 @@ class Run {
   readonly events: ModelEvent[] = [];
   /** Leases that the command has granted or renewed. */
   readonly leases: Map<LeaseId, LeaseInfo> = new Map();
-  /** Leases that lost a key to a put or a single-key delete. */
+  /** Leases from which a put request or a single-key delete has detached a key. */
   readonly left: Set<LeaseId> = new Set();
   readonly #model: StoreModel;
   readonly #limits: WriteLimits | undefined;

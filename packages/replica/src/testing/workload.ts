@@ -42,7 +42,7 @@ const DELETE_CHANCE = 0.1;
 const CREATE_CHANCE = 0.3;
 const READS_AT_ONCE = 8;
 const VIOLATIONS_SHOWN_MAX = 10;
-/** Client number of the final reads. */
+/** Client number under which the final verification reads are recorded. */
 const VERIFIER = -1;
 
 /** Checks a history (one operation per line) for linearizability, and describes each violation in a sentence. */

@@ -1,4 +1,4 @@
-/** The contract of Disk, for the real and the simulated disk, and cases that only the real one has. */
+/** Runs the Disk contract tests on the real and the simulated disk, plus extra tests for the real disk. */
 import assert from 'node:assert/strict';
 import { closeSync, fstatSync, mkdtempSync, openSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -30,7 +30,7 @@ const CONTAINER = ['unshare', '--kill-child=KILL', '-pf', '--mount-proc'];
 const containerSkip =
   spawnSync(CONTAINER[0] as string, [...CONTAINER.slice(1), 'true']).status === 0 ? false : 'no namespaces here';
 const linuxSkip = fs.existsSync('/proc/self/stat') ? false : 'there is no /proc';
-/** Milliseconds without a renewal after which these tests take over a lock whose holder may still be alive. */
+/** Milliseconds that a lock must go unrenewed before these tests take it from a process that may still be alive. */
 const STILL_MS = 1_500;
 /** Options for locks that must be taken over immediately. If the code waited for a renewal instead, the test would time out. */
 const AT_ONCE = { stillMs: 600_000 };

@@ -1,4 +1,4 @@
-/** Tests the queries that a process sends before it is a member. Members and other new processes answer; other targets fail cleanly. */
+/** Tests the queries that a process sends before it joins. Members and starting processes answer; querying anything else fails cleanly. */
 import assert from 'node:assert/strict';
 import { createServer, type Server } from 'node:net';
 import { afterEach, describe, it } from 'node:test';

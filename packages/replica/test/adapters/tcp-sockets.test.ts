@@ -1,4 +1,4 @@
-/** Sockets between members: connections to themselves, and names with several addresses. */
+/** Tests two edge cases of peer sockets: a socket that connects to itself, and a host name with several addresses. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { lookup } from 'node:dns/promises';

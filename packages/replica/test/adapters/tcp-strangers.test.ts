@@ -50,7 +50,7 @@ async function closesBecause(reason: string | RegExp): Promise<void> {
   await waitUntil(() => member.log.events.some(matches), `a connection is closed: ${reason}`);
 }
 
-/** Waits until this many connections were closed because of what they sent. */
+/** Waits until the member has closed the given number of connections for sending invalid data. */
 async function countsBad(connections: number): Promise<void> {
   await waitUntil(
     () => member.network.stats().badConnections === connections,

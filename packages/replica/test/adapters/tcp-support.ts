@@ -75,7 +75,7 @@ export class MemberLog {
   readonly received: { readonly from: number; readonly channel: Channel; readonly text: string }[] = [];
   readonly unreachable: number[] = [];
   readonly introduced: PeerAddress[] = [];
-  /** Highest versions of the introduced members, in the same order. */
+  /** The highest protocol version of each member in `introduced`, at the same index. */
   readonly versions: number[] = [];
   readonly refused: Refusal[] = [];
   readonly events: Readonly<Record<string, unknown>>[] = [];

@@ -19,7 +19,7 @@ async function member(...[id, options]: Parameters<typeof TestMember.start>): Pr
   return started;
 }
 
-/** An answer as release 0.1.0 encodes it. */
+/** Encodes a handshake response in the format of release 0.1.0. */
 function answerOfFirstRelease(id: number, outcome: number): Buffer {
   const body = Buffer.from([1, id, outcome]);
   const bytes = Buffer.alloc(12 + body.length);

@@ -46,7 +46,7 @@ class Follower {
     this.#ask(this.#cluster.theLeader);
   }
 
-  /** Renews the lease, or grants another one when it has ended. */
+  /** Renews the lease, or grants a new lease if the old one has ended. */
   #ask(member: VirtualMember): void {
     if (member.replica === undefined) return;
     const isOver = [...this.#holders].some(({ state }) => state.store.lease(this.#lease) === undefined);

@@ -6,7 +6,7 @@ import { ClusterTime } from '../../src/replica/upkeep/cluster-time.js';
 
 const MEMBERS = 3;
 
-/** The next event: time passes, a member applies its next command, the leader stamps one, or another member leads. */
+/** An event in the model: time passes, the leader timestamps a command, or a member applies a command, restarts or becomes leader. */
 type Event =
   | { readonly kind: 'pass'; readonly ms: number }
   | { readonly kind: 'apply' | 'lead' | 'restart'; readonly member: number }

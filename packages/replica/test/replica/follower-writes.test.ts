@@ -7,7 +7,7 @@ import { VirtualCluster, type VirtualMember } from './virtual-cluster.js';
 
 type Answer = { readonly result?: Result<Response> };
 
-/** A cluster without an election in its first two seconds. */
+/** Returns a cluster in which every member has caught up, along with its leader and one follower. */
 function setUp(size = 3): { cluster: VirtualCluster; leader: VirtualMember; follower: VirtualMember } {
   const cluster = new VirtualCluster(size);
   cluster.catchUp();
@@ -22,7 +22,7 @@ function names(prefix: string, count: number): readonly string[] {
   return Array.from({ length: count }, (_, at) => `${prefix}${at}`);
 }
 
-/** Each write succeeded, and its key was written once. */
+/** Asserts that every write succeeded, and that each key was written exactly once. */
 function assertWrittenOnce(cluster: VirtualCluster, keys: readonly string[], answers: readonly Answer[]): void {
   cluster.until(() => answers.every(({ result }) => result !== undefined));
   for (const { result } of answers) assert.ok(result?.ok, JSON.stringify(result));

@@ -30,7 +30,7 @@ const newcomer: AdminOperation = {
   request: { name: 'n4', peerAddress: 'n4:1', clientAddress: '', instance: 'y', promoteWhenCaughtUp: false },
 };
 
-/** One request of each kind that waits at a leader. */
+/** Sends the leader one admin request for each way in which a request can be left waiting. */
 function askAll(leader: VirtualMember, follower: VirtualMember): { answer?: string }[] {
   const proposed = ask(leader, newcomer);
   const waiting = ask(leader, { kind: 'remove', id: follower.id });

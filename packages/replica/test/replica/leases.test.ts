@@ -15,7 +15,7 @@ function isThere(member: VirtualMember): boolean {
   return member.store.lease(LEASE) !== undefined;
 }
 
-/** Renews until a renewal succeeds, at any leader. */
+/** Renews the lease at the current leader, and asserts that the renewal succeeds. */
 function renew(cluster: VirtualCluster): void {
   assert.equal(cluster.theLeader.ask({ kind: 'lease-renew', lease: LEASE, timeMs: 0 }).kind, 'lease');
 }

@@ -30,7 +30,7 @@ class Leader {
     });
   }
 
-  /** Runs a tick after each interval until the time has passed. */
+  /** Advances the clock by `forMs`, and ticks the lessor once per tick interval. */
   run(forMs: number): void {
     for (const untilMs = this.nowMs + forMs; this.nowMs < untilMs; ) {
       this.nowMs += OPTIONS.tickMs;

@@ -22,7 +22,7 @@ function cluster(
     active?: number[];
     unreachable?: number[];
     self?: number;
-    /** Members with an id and no name yet. */
+    /** Members that were added but have not started yet, so they have an id but no name. */
     unstarted?: number[];
     /** Learners that become voters when they have caught up. */
     toVote?: number[];

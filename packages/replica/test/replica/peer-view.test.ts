@@ -1,4 +1,4 @@
-/** A member's answers about the members that it knows. */
+/** Tests what a member reports when it is asked which members it knows. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { EMPTY_CONFIG, type Entry, type EntryType } from '@quorate/raft';
@@ -24,7 +24,7 @@ function directoryOf(...ids: readonly number[]): Directory {
   return directory;
 }
 
-/** A member with these entries in its log, applied up to `applied`. */
+/** Returns a stub member whose log holds `contents`, and whose applied index is `applied`. */
 function traced(vote: number, applied: number, contents: readonly Uint8Array[], type: EntryType = 'normal'): Traced {
   const entry = (index: number): Entry => ({ index, term: 1, type, data: contents[index - 1] as Uint8Array });
   return { core: { vote, log: { applied, entry, lastIndex: contents.length } } };

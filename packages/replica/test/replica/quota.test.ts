@@ -17,7 +17,7 @@ function put(store: Store, key: string, valueBytes: number): void {
   store.apply({ operation: putOf(key, Buffer.alloc(valueBytes)), limits: undefined });
 }
 
-/** Keys of 1,000 bytes with short values, or short keys with long ones. */
+/** Returns a store with either 1,000-byte keys and empty values, or short keys and 1,000-byte values. */
 function filled(keys: number, isLongKeyed: boolean): Store {
   const store = new Store(nodePlatform);
   for (let n = 0; n < keys; n++) put(store, `${n}`.padStart(isLongKeyed ? 1_000 : 8, 'k'), isLongKeyed ? 0 : 1_000);

@@ -1,4 +1,4 @@
-/** Requests from other members at the leader, and their answers. */
+/** Tests how the leader handles and answers requests that other members forward to it. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { nodePlatform } from '../../src/adapters/platform.js';

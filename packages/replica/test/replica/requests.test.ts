@@ -1,4 +1,4 @@
-/** The states of a request, and how it ends in each of them. */
+/** Tests the states of a request, and the outcome of a request that ends in each state. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { outcomeUnknown } from '../../src/replica/common/failure.js';
@@ -59,7 +59,7 @@ describe('TakenRequests', () => {
     for (const first of lives) {
       for (let id = first; id < first + 2 * WAITING_REQUESTS_MAX; id++) assert.equal(taken.take(2, id), true);
     }
-    // Requests from before the restart, which the former connection may still deliver.
+    // The old connection may still deliver requests from before the restart. They must be refused.
     assert.equal(taken.take(2, 1 + WAITING_REQUESTS_MAX), false);
     assert.equal(taken.take(2, 2 ** 49 + WAITING_REQUESTS_MAX), false);
   });

@@ -1,4 +1,4 @@
-/** Limits on the time and the disk writes that a snapshot of a member's own state takes. */
+/** Tests the limits on time and disk writes that apply while a member takes a snapshot. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { EMPTY_CONFIG } from '@quorate/raft';
@@ -12,7 +12,7 @@ import { World } from '../wal/support.js';
 
 const SLICE_BYTES = SNAPSHOT_BYTES_PER_TICK_MAX / 4;
 
-/** A state whose stream consists of this many slices of zeros. */
+/** Returns a stub state whose snapshot consists of the given number of zero-filled slices. */
 function stateOf(slices: number): FrozenState {
   let left = slices;
   const next = (): Uint8Array | undefined => (left-- > 0 ? new Uint8Array(SLICE_BYTES) : undefined);

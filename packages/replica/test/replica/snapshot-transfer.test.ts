@@ -1,4 +1,4 @@
-/** Snapshots sent from one member to another: complete, resumed after losses, refused after restarts, limited in rate. */
+/** Tests sending snapshots between members, including lost messages, restarts and rate limits. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { NO_MEMBER } from '@quorate/raft';

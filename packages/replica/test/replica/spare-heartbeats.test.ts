@@ -21,7 +21,7 @@ function read(cluster: VirtualCluster, together = 2): number {
   return cluster.until(() => done === together);
 }
 
-/** Number of frames that each follower gets for this many rounds of reads. */
+/** Runs `reads` rounds of reads, and returns the number of frames that each follower received. */
 function framesOf(t: TestContext, cluster: VirtualCluster, reads: number): number[] {
   const spies = cluster.followers.map(({ replica }) => t.mock.method(replica ?? assert.fail(), 'frame'));
   for (let left = reads; left > 0; left--) read(cluster);

@@ -53,7 +53,7 @@ test('a follower flushes its acknowledgement as soon as the log write ends', (t)
   const replica = cluster.followers[0]?.replica ?? assert.fail();
   const flush = t.mock.method(MemoryEndpoint.prototype, 'flush');
   const append = replica.wal.append.bind(replica.wal);
-  /** Number of flushes within the callback of each write. */
+  /** For each log write, the number of flush() calls made during its completion callback. */
   const flushes: number[] = [];
   replica.wal.append = (batch, done) =>
     append(batch, (error) => {

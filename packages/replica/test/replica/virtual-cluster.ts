@@ -44,7 +44,7 @@ export class VirtualCluster {
   readonly network: MemoryNetwork;
   readonly random: Random;
   nowMs = 0;
-  /** Gets the errors that callbacks throw. */
+  /** Receives any error that a callback throws. */
   faulted: (error: unknown) => void = (error) => {
     throw error;
   };
@@ -122,7 +122,7 @@ export class VirtualMember {
   readonly id: number;
   readonly #cluster: VirtualCluster;
   readonly #ids: readonly number[];
-  /** Options for its next start. */
+  /** Options for the member's next start. */
   settings: Settings;
   readonly #clock: Clock;
   #disk: MemoryDisk;
@@ -132,9 +132,9 @@ export class VirtualMember {
   #backlog: (() => void)[] = [];
   #dueTimers: (() => void)[] = [];
   isInitialised = false;
-  /** Milliseconds between requesting a turn and running it. */
+  /** Milliseconds between requesting a turn (one iteration of the member's main loop) and running that turn. */
   turnDelayMs = 0;
-  /** Number of turns taken. */
+  /** Number of main loop iterations so far. */
   turns = 0;
   halted: (reason: HaltReason) => void = (reason) => assert.fail(`member ${this.id} halts: ${reason.message}`);
   driver: Driver | undefined;

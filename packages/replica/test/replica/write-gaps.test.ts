@@ -1,4 +1,4 @@
-/** How long writes stop when the leader is lost, with an election timeout of a second as in etcd. */
+/** Measures how long writes are unavailable after the leader fails. The election timeout is one second, as in etcd. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { putOf } from '../../src/store/index.js';

@@ -46,14 +46,14 @@ export const anyRange: fc.Arbitrary<KeyRange> = record({ key: anyKey, rangeEnd: 
 
 const rarely = (weight: number): fc.Arbitrary<boolean> => fc.integer({ min: 0, max: weight }).map((draw) => draw === 0);
 
-/** Revisions that a short run reaches, and invalid ones. */
+/** Generates mostly revisions that a short test run reaches, and occasionally invalid revisions. */
 const anyRevision = fc.oneof(
   { weight: 4, arbitrary: fc.constant(0) },
   { weight: 8, arbitrary: fc.integer({ min: 1, max: 40 }) },
   { weight: 1, arbitrary: fc.constantFrom(-1, 2 ** 40, Number.MAX_SAFE_INTEGER) },
 );
 
-/** TTL options for puts. They draw from only a few lease ids, so that puts often reuse an id. */
+/** Generates TTL options for put requests. There are only a few lease ids, so that requests often reuse an id. */
 const anyUpdate = fc.oneof(
   { weight: 3, arbitrary: fc.constant({ ttlMs: 0 }) },
   {

@@ -1,4 +1,4 @@
-/** History names the user who made each change, also after a snapshot, and costs nothing without users. */
+/** The history records which user made each change. This survives a snapshot, and takes no space if there are no users. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Authors } from '../../src/store/auth/authors.js';

@@ -1,4 +1,4 @@
-/** The history that watchers catch up from: order, slices, compaction. */
+/** Tests the history scan that lagging watchers use: event order, reading in slices, and compaction. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
@@ -10,7 +10,7 @@ import { ALL, apply, del, load, platform, put, serialise, sweepAll, txn } from '
 
 const compact = (revision: number) => ({ kind: 'compact', revision }) as const;
 
-/** Puts k0 to k9 again and again. The first put makes revision 2. */
+/** Returns a store in which the keys k0 to k9 were written repeatedly. The first write creates revision 2. */
 function filled(puts: number): Store {
   const store = new Store(platform);
   for (let index = 0; index < puts; index++) apply(store, put(`k${index % 10}`, `v${index}`));

@@ -7,7 +7,7 @@ import { rounds } from '../../src/testing/rounds.js';
 import { comparable, showEvent } from '../../src/testing/store-model.js';
 import { ALL, apply, bytes, del, hashOf, load, platform, put, range, serialise, sweepAll, txn } from './support.js';
 
-/** Enough for a tree of three levels with many leaves. */
+/** Enough keys for a three-level tree with many leaves. */
 const KEYS = 6000;
 const LEASES = [1n, 2n, 3n];
 

@@ -1,4 +1,4 @@
-/** Store.applyPlainPut() accepts only puts without options, and never anything that the decoder would reject. */
+/** Store.applyPlainPut() accepts only put commands that have no options, and never accepts bytes that the decoder would reject. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { type Command, decodeCommand, encodeCommand, Store } from '../../src/store/index.js';

@@ -1,4 +1,4 @@
-/** Ends large leases whose keys are interleaved with other keys, and compares the store with the reference model. */
+/** Tests ending large leases whose keys are interleaved with other keys. The store must match the reference model. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';

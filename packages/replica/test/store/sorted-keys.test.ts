@@ -12,7 +12,7 @@ function name(number: number): string {
   return String(number % KEYS).padStart(4, '0');
 }
 
-/** Runs of additions and deletions that are long enough to split blocks and to empty them. */
+/** Generates a batch of additions or deletions, which may be large enough to split or empty a block of keys. */
 const anyRun = fc.record({
   isAdding: fc.boolean(),
   from: fc.nat(KEYS),

@@ -21,9 +21,9 @@ import { comparable, type ModelEvent, StoreModel, showEvent, showModelEvent } fr
 import { anyCommand, anyRange, anyRangeOperation } from './arbitraries.js';
 import { ALL, hashOf, load, platform, range, serialise, sweepAll, text } from './support.js';
 
-/** Low, so that random transactions exceed it sometimes. */
+/** Limit on operations per transaction. It is low, so that some random transactions exceed it. */
 const OPERATIONS_MAX = 6;
-/** About the length of one item of a snapshot. */
+/** Chunk size for reading a snapshot step by step: roughly the size of one snapshot record. */
 const PAUSED_CHUNK_BYTES = 20;
 const OPTIONS = { slabBytes: 256, txnOperationsMax: OPERATIONS_MAX };
 
@@ -64,7 +64,7 @@ function checkEvents(events: readonly StoreEvent[], expected: readonly ModelEven
   assert.deepEqual(events.map(showEvent), expected.map(showModelEvent));
 }
 
-/** Reads a whole scan in slices of `versionsMax`. Each slice has whole revisions. */
+/** Scans the history in slices, using `versionsMax` as the slice size. Asserts that no revision is split across slices. */
 function scan(store: Store, keys: KeyRange, from: number, to: number, versionsMax: number): string[] {
   const history = historyScan(store, keys, from, to);
   const seen: string[] = [];
@@ -114,7 +114,7 @@ function checkAll(read: (operation: RangeOperation) => Response, model: StoreMod
 
 interface Held {
   readonly frozen: FrozenStore;
-  /** A stream of a frozen view that advances by one chunk per step, while the store changes and is swept. */
+  /** A snapshot stream that is read one chunk per test step, while the store keeps changing and freeing compacted versions. */
   readonly paused: PausedStream;
   readonly model: StoreModel;
   readonly hash: number;

@@ -116,7 +116,7 @@ test('[E6] a sort target other than the key ascends when no order is given, and 
     read(store, 'a', '\0', options).keyValues.map(({ key }) => key);
   assert.deepEqual(keys({ sortTarget: 'value' }), ['b', 'c', 'a']);
   assert.deepEqual(keys({ sortTarget: 'value', sortOrder: 'ascending', limit: 2 }), ['b', 'c']);
-  // Without an order, etcd sorts only the first `limit` + 1 keys.
+  // If the request has no sort order, etcd sorts only the first `limit` + 1 keys.
   assert.deepEqual(keys({ sortTarget: 'value', limit: 1 }), ['b']);
   assert.deepEqual(keys({ sortTarget: 'mod', limit: 1 }), ['a']);
   assert.deepEqual(keys({ sortTarget: 'version', limit: 1 }), ['a']);

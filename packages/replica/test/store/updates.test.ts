@@ -1,4 +1,4 @@
-/** Tests puts whose value the store computes, and keys with a TTL. store.property.test.ts covers combinations of the two. */
+/** Tests values that the store computes during a put, and keys with a TTL. store.property.test.ts covers combinations of the two. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Command, decodeCommand, encodeCommand, Store, StoreCodecError } from '../../src/store/index.js';

@@ -1,4 +1,4 @@
-/** The table of versions: rows are reused and pages dropped, but never while a reader needs them. */
+/** The version table reuses its rows and frees its pages, but never while a reader still needs them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';

@@ -87,7 +87,7 @@ test('a growing file keeps its content, before and after a crash', () => {
     size: 'max',
   });
   fc.assert(fc.property(steps, check), { numRuns: 500 });
-  // Create the file in its final size, like segments of the log.
+  // Create the file at its final size, as the log does with its segments.
   fc.assert(
     fc.property(grow, steps, (first, rest) => check([first, ...rest])),
     { numRuns: 500 },

@@ -150,7 +150,7 @@ class Member {
         break;
       case 'release': {
         const at = entries.find((entry) => entry.index === state.commit);
-        // Like a member, which makes a snapshot only of durable entries.
+        // Snapshot only durable entries, as a real member does.
         if (at === undefined || !this.#isDurable(at)) break;
         this.#snapshot = { index: at.index, term: at.term };
         wal.release(at.index, () => {});
@@ -164,11 +164,11 @@ class Member {
     return durable.entries.includes(at);
   }
 
-  /** Installs a leader's snapshot, and possibly later entries. A crash may hit after the file is durable but before it is logged. */
+  /** Installs a leader's snapshot, and possibly later entries. A crash may leave a durable snapshot file that the log does not record. */
   #install(wal: Wal, { ahead, tellLog, count, bytes: size }: Extract<Action, { kind: 'install' }>): void {
     const { hardState: state } = this.#state;
     const index = Math.max(state.commit, this.#snapshot.index) + 1 + ahead;
-    // A known term or a new one.
+    // Use either the current term or the next term.
     const term = state.term + (ahead % 2);
     if (term === 0) return;
     this.#snapshot = { index, term };
@@ -232,7 +232,7 @@ class Member {
       assert.deepEqual(describeState(found), candidates.map(describeState), 'none of the states that may be');
     assert.equal(recovered.lastIndex, lastOf(found).index);
     this.#wal = undefined;
-    // Until the log has started, a crash may restore any of the states.
+    // Until the reopened log has started, another crash may restore any state from the last durable state on.
     this.#states = this.#states.slice(this.#durable);
     this.#written -= this.#durable;
     this.#durable = 0;

@@ -15,7 +15,7 @@ interface Written {
   readonly ends: readonly number[];
 }
 
-/** Frames of several sizes, some across sector boundaries, and one of zeros. */
+/** Writes a log with frames of several sizes. Some frames cross sector boundaries, and one has a payload of zeros. */
 function write(): Written {
   const world = new World();
   const { wal } = world.open({ segmentBytes: SEGMENT_BYTES });
@@ -157,7 +157,7 @@ describe('write-ahead log: damage', () => {
   });
 });
 
-/** Offset after the last byte before `cut` that is not zero. */
+/** Returns the offset just past the last nonzero byte that precedes `cut`. */
 function lastUsed(bytes: Uint8Array, cut: number): number {
   let last = cut;
   while (bytes[last - 1] === 0) last -= 1;

@@ -1,4 +1,4 @@
-/** The identity of a data folder: written, replaced, damaged. */
+/** Tests writing and replacing a data folder's identity file, and reading a damaged file. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { nodePlatform } from '../../src/adapters/platform.js';

@@ -1,4 +1,4 @@
-/** The first write of a segment: cut short by a power cut or after any number of bytes, or damaged later. */
+/** Tests recovery when the first write to a log segment is interrupted at any point, or is damaged later. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { MemoryDisk } from '../../src/testing/memory-disk.js';
@@ -14,7 +14,7 @@ const HEADER_BYTES = 64;
 const ENTRIES_IN_SECTOR = 5;
 const FULL = { index: 2, term: 5 };
 
-/** Two entries of term 5 that fill the first segment, and a vote of a later term. The second segment is ready. */
+/** Fills the first segment with two entries from term 5 and a vote from a later term. The second segment is preallocated but unused. */
 function firstSegmentFull(world: World): Wal {
   const { wal } = world.open(OPTIONS);
   world.append(wal, { hardState: hardState(5, 3, 0), entries: entries(1, FULL.index, FULL.term, 350) });

@@ -1,4 +1,4 @@
-/** Snapshot files: written, found, removed, damaged. */
+/** Tests writing, finding and removing snapshot files, and detecting damage to them. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { SnapshotMetadata } from '@quorate/raft';

@@ -1,4 +1,4 @@
-/** A write of several frames that a crash tears at any sector: all earlier entries are restored, and the log continues. */
+/** A crash may tear a multi-frame write at any sector. Recovery must restore all earlier entries, and the log must remain writable. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Entry } from '@quorate/raft';
@@ -6,7 +6,7 @@ import { entries, hardState, show, World } from './support.js';
 
 const FILE = 'wal/0000000000000001.log';
 const SECTOR_BYTES = 512;
-/** Distance between tested sectors. Those at the edges of frames are all tested. */
+/** Distance between tested sectors. In addition, every sector at the start or end of a frame is tested. */
 const SECTOR_STEP = 149;
 const OPTIONS = { segmentBytes: 1024 * 1024 };
 const ACKNOWLEDGED = entries(1, 3, 1, 200);

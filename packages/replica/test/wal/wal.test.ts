@@ -376,7 +376,7 @@ describe('write-ahead log: a failing disk', () => {
   });
 });
 
-/** Forty entries in several segments. */
+/** Writes a log of 40 entries that spans several segments. */
 function filled(): World {
   const world = new World();
   const { wal } = world.open({ segmentBytes: 1024 });

@@ -141,7 +141,7 @@ class Client implements WatchSink {
     this.revision = start - 1;
   }
 
-  /** All events that the watcher must have received in the end. */
+  /** All events that the watcher must eventually receive. */
   get expected(): readonly StoreEvent[] {
     const { key, rangeEnd, noPut, noDelete } = this.options;
     for (; this.#looked < this.world.history.length; this.#looked++) {
@@ -188,7 +188,7 @@ class Client implements WatchSink {
     assert.ok(this.#isOver(revision), 'caught up before it has received everything');
   }
 
-  /** Whether no event up to that revision is missing. */
+  /** Returns true if the watcher has received every expected event up to `revision`, except events that compaction may have dropped. */
   #isOver(revision: number): boolean {
     const next = this.expected.slice(this.received).find((event) => !this.world.mayBeDropped(event));
     return next === undefined || next.keyValue.modRevision > revision;
@@ -225,7 +225,7 @@ class Client implements WatchSink {
     );
   }
 
-  /** Checks that hold between any two steps. */
+  /** Asserts the invariants that must hold after every step. */
   check(): void {
     const { watcher } = this;
     if (watcher === undefined || this.isClosed) return;
@@ -394,7 +394,7 @@ class World {
     this.#isAwake = this.hub.poll(budget);
   }
 
-  /** Gives a lagging member the state of another one that is ahead and has compacted at other revisions. */
+  /** Installs a snapshot from a simulated leader, which is further ahead and has a different compaction revision. */
   #install(commands: readonly Command[], compactBack: number): void {
     const leader = load(serialise(this.store.freeze()));
     for (const command of commands) {

@@ -63,7 +63,7 @@ export class Bench {
     this.hub = new WatchHub(() => this.store, { requestTurn, faulted: (error) => this.faults.push(error) }, limits);
   }
 
-  /** Applies and publishes like a member. */
+  /** Applies the operation to the store and publishes its events to the hub, as a member does. */
   apply(operation: Command['operation']): void {
     const { events, response, isPartial } = this.store.apply({ operation, limits: undefined });
     if (response.kind === 'error') throw new Error(response.code);
