@@ -133,7 +133,10 @@ function bytesOfAuthor(platform: Platform, { user, revision }: NamedAuthor): Uin
   return added.bytes;
 }
 
-/** Copies an encoded command that has no author and appends `author`. All versions share a header layout; only version 3 sets TIMED. */
+/**
+ * Copies an encoded command that has no author and appends `author`. The copy is a version 3 command. Converting it changes only the two
+ * header bytes.
+ */
 export function withAuthor(platform: Platform, command: Uint8Array, author: NamedAuthor): Uint8Array {
   const suffix = bytesOfAuthor(platform, author);
   const authored = platform.allocate(command.length + suffix.length);
@@ -244,8 +247,8 @@ export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
 }
 
 /**
- * Decodes the command in a log entry. Returns undefined if the entry is malformed; all members agree on that. Throws a StoreVersionError
- * if the format is newer, because other members may be able to apply the entry.
+ * Decodes the command in a log entry. Returns undefined if the entry is malformed, since no member can apply it. Throws a
+ * StoreVersionError if the format is newer, because other members may be able to apply the entry.
  */
 export function commandIn(platform: Platform, data: Uint8Array): Command | undefined {
   try {

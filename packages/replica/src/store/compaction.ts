@@ -18,10 +18,13 @@ import { KEY_OVERHEAD_BYTES, type Keyspace, VERSION_OVERHEAD_BYTES } from './key
 import type { Key } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
-/** Moving this many bytes uses as much of a slice's work budget as visiting one key. */
+/** Number of moved record bytes that cost the sweep as much of its work budget as visiting one key. */
 const MOVED_BYTES_PER_KEY = 4096;
 
-/** Tombstones that frozen views may still read. They can be freed once every view with a freeze number up to `freezes` is released. */
+/**
+ * Tombstones that frozen views may still read. Views are numbered in creation order, and the tombstones can be freed once all views up to
+ * number `freezes` are released.
+ */
 interface Waiting {
   readonly freezes: number;
   readonly tombstones: Version[];
@@ -42,9 +45,9 @@ export class Sweeper {
   #trimmedRevision: number;
   /** Version chains that have been detached from their keys but not yet freed. */
   readonly #detached: Version[] = [];
-  /** Batches of tombstones that cannot be freed until frozen views are released, sorted by `freezes`. */
+  /** Tombstone batches, sorted by `freezes`. Each batch waits until the frozen views that may read it are released. */
   readonly #waiting: Waiting[] = [];
-  /** Freeze number (starting at 1) of the oldest unreleased view, or Infinity if there is none. */
+  /** Sequence number (starting at 1) of the oldest frozen view still in use, or Infinity if there is none. */
   #oldestView = 0;
   /** Number of freed versions. */
   freedTotal = 0;
@@ -63,7 +66,7 @@ export class Sweeper {
 
   /**
    * Sweeps about `keysMax` keys and returns true if more work is ready. `trimRevision` is the lowest compacted revision among all readers.
-   * `oldestView` is the freeze number (from 1) of the oldest unreleased view, or Infinity if there is none.
+   * `oldestView` is the sequence number (from 1) of the oldest frozen view still in use, or Infinity if there is none.
    */
   sweep(keysMax: number, trimRevision: number, oldestView: number): boolean {
     this.#budget = keysMax;

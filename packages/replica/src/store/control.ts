@@ -1,7 +1,7 @@
 /**
  * The store's non-key state: cluster time, leases and alarms.
  *
- * Cluster time is a replicated, monotonic clock in milliseconds. Only command timestamps advance it, including those of rejected commands,
+ * Cluster time is a replicated, monotonic clock in milliseconds. It advances only through the timestamps of commands (even rejected ones),
  * so it stops while the whole cluster is down. The leader stamps commands with its estimate of the current time (stampTime).
  *
  * A lease's deadline is the cluster time of its last grant or renewal plus its TTL. The lease expires only when a `lease-expire` command

@@ -16,7 +16,8 @@ export class Cursor {
   #index = 0;
 
   /**
-   * Starts at the first key >= `key`. With `isLiveOnly`, nodes without live keys are skipped, but other nodes may still yield deleted keys.
+   * Starts at the first key >= `key`. With `isLiveOnly`, the cursor skips subtrees whose keys are all deleted, but may still yield deleted
+   * keys elsewhere.
    */
   constructor(root: Node, key: Key, isLiveOnly = false) {
     this.#isLiveOnly = isLiveOnly;
@@ -74,7 +75,7 @@ export class Cursor {
     return false;
   }
 
-  /** Goes to the first leaf below `from`. */
+  /** Descends from the node `from` to the first leaf of its subtree. */
   #descend(depth: number, from: Node): void {
     let node = opened(from);
     let position = depth;

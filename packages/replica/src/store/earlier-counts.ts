@@ -1,6 +1,6 @@
 /**
- * Counts the keys of ranges at earlier revisions without visiting them. Paginating clients read every page at the revision of the first
- * page, and each response includes the number of remaining keys.
+ * Counts the keys that a range had at an earlier revision, without visiting each key. Paginating clients read every page at the revision
+ * of the first page, and each response includes the number of remaining keys.
  *
  * The tree only has counts for the latest revision. For recently read revisions, this cache tracks the keys created or deleted since. Each
  * change is processed once, and each read processes a bounded number of changes.

@@ -88,7 +88,8 @@ export class Keyspace {
 
   /**
    * Ends the per-key TTL leases that the command left empty (`leases.left`), so that they do not accumulate. Call this after each command.
-   * Range deletions end no leases: each member detaches a large range's keys at its own pace, so the members would diverge.
+   * A range deletion must not end leases: each member detaches a large range's keys at its own pace, so the leases would end at different
+   * times on different members.
    */
   endLeft(): void {
     const { leases, tree } = this;
@@ -141,7 +142,7 @@ export class Keyspace {
     return this.record.lease;
   }
 
-  /** Releases a version's record; returns its length. Call it only when no reader can hold this version. */
+  /** Releases a version's record and returns the record's length. Call this only when no reader can hold the version. */
   releaseRecord(version: Version): number {
     if (isTombstone(version)) return 0;
     this.record.read(version);
@@ -150,7 +151,7 @@ export class Keyspace {
     return bytes;
   }
 
-  /** Moves a version's record into another slab; returns its length. Views of the old bytes stay valid. */
+  /** Moves a version's record into another slab and returns the record's length. Views of the old bytes stay valid. */
   moveRecord(version: Version): number {
     this.record.read(version);
     const bytes = this.record.recordBytes;

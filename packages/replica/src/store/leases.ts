@@ -73,8 +73,8 @@ export class Leases {
   }
 
   /**
-   * Returns a lease's keys, or none if the lease does not exist. The keys are not copied, because a permission check may read only the
-   * first.
+   * Returns a lease's keys, or none if the lease does not exist. The keys are not copied, because a permission check may need only the
+   * first key.
    */
   keysOf(lease: LeaseId): AttachedKeys {
     const keys = this.keysNow(lease);
@@ -107,8 +107,8 @@ export class Leases {
   }
 
   /**
-   * Returns leases that have expired by `timeMs`, sorted by deadline. Stops once the number of leases plus their keys reaches `max`. A
-   * truncated result has at least one lease, but not necessarily the earliest.
+   * Returns leases that have expired by `timeMs`, sorted by deadline. Stops once the leases found and their keys total `max`. A truncated
+   * result has at least one lease, but may omit the one that expired first.
    */
   due(timeMs: number, max: number): LeaseId[] {
     const found: LeaseInfo[] = [];

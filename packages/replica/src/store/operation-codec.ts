@@ -98,7 +98,7 @@ export function operationBytesMax(operation: Operation | CompactOperation): numb
   }
 }
 
-/** Returns a tight bound on a put's encoded size. Puts make up most of the log, so oversized buffers would waste memory. */
+/** Returns a tight bound on a put's encoded size. Put commands make up most of the log, so oversized buffers would waste memory. */
 function putBytes({ key, value, lease, update }: PutOperation): number {
   const leaseBytes = (lease === NO_LEASE ? 0 : INT64_BYTES) + (update === undefined ? 0 : 1 + VARINT_BYTES_MAX);
   const valueBytes = lengthOf(value);
@@ -298,7 +298,10 @@ function withUpdate(reader: ByteReader, operation: PutOperation): PutOperation {
   return { ...operation, update };
 }
 
-/** The features that an operation's puts use: none ('plain'), a PutUpdate ('updates'), or a PutUpdate with a TTL ('timed'). */
+/**
+ * Classifies an operation by the put requests in it: 'timed' if any has a TTL, otherwise 'updates' if any has a PutUpdate, otherwise
+ * 'plain'.
+ */
 export type Extent = 'plain' | 'updates' | 'timed';
 
 const PLAIN: Extent = 'plain';

@@ -1,4 +1,4 @@
-/** In-place parser for puts without options, the most common log entries. See command-codec.ts for the format. */
+/** In-place parser for the most common log entry, a put command that has no options. See command-codec.ts for the format. */
 import { readVarint, varintBytes } from '../codec/integers.js';
 import type { Platform } from '../seams/platform.js';
 import type { NamedAuthor } from './auth/types.js';
@@ -12,7 +12,7 @@ import { type Key, NO_LEASE, type PutOperation } from './types.js';
 export const PLAIN_PUT_HEAD: readonly number[] = [COMMAND_FORMAT_VERSION, 0, KIND_PUT, 0];
 const HEAD_BYTES: number = PLAIN_PUT_HEAD.length;
 
-/** Parses puts without options into its own fields, which each read() overwrites. */
+/** Parser for put commands that have no options. Each read() overwrites the parser's fields with the result. */
 export class PlainPutReader {
   readonly #platform: Platform;
   key: Key = '';
@@ -24,7 +24,7 @@ export class PlainPutReader {
     this.#platform = platform;
   }
 
-  /** The put without its value, for the permission check. */
+  /** The parsed put operation with its value left out, for the permission check. */
   get demand(): PutOperation {
     const { key } = this;
     return {
@@ -38,7 +38,9 @@ export class PlainPutReader {
     };
   }
 
-  /** Parses a put without options. Returns false for any other command or for malformed bytes; fall back to decodeCommand(). */
+  /**
+   * Parses a put command that has no options. Returns false for other commands and malformed bytes; the caller then uses decodeCommand().
+   */
   read(bytes: Uint8Array, start: number, end: number): boolean {
     const hasAuthor = bytes[start] === THIRD_VERSION && bytes[start + 1] === AUTHOR;
     const isKnown = hasAuthor || (bytes[start] === COMMAND_FORMAT_VERSION && bytes[start + 1] === 0);

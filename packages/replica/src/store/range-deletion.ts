@@ -116,7 +116,8 @@ export class RangeDeletion implements Mark, LazyDeletion {
         isTombstone(version) ? version : this.#bury(keys[index] as Key, version),
       );
     } else {
-      // Children inherit the parent's edition, because any view that shares the parent also shares the children.
+      // Children inherit the parent's copy-on-write generation (`edition`), because any view that shares the parent also shares the
+      // children.
       node.children = node.children.map((child) => this.#marked(child, node.edition));
     }
     node.keys = keys;

@@ -60,7 +60,7 @@ export class RangeWalk {
   #ahead: ResultsAhead | undefined;
   #mayReadAhead = false;
   #isSelecting: boolean;
-  /** Number of sorted results that were returned. */
+  /** Number of sorted results returned so far. */
   #returned = 0;
   #release: (() => void) | undefined;
 
@@ -196,7 +196,7 @@ export class RangeWalk {
     return true;
   }
 
-  /** Whether the number of keys is known without visiting them. */
+  /** Whether the range's keys can be counted without visiting each one. */
   get #canCount(): boolean {
     return this.#isLatest || this.#knownCount !== undefined;
   }

@@ -12,7 +12,7 @@ export function checkRevision(revision: number, current: number, compactRevision
   return revision < compactRevision ? { kind: 'error', code: 'compacted' } : undefined;
 }
 
-/** Reads a whole range in one turn. */
+/** Reads a whole range at once, without yielding to the event loop. */
 export function readRange(view: ReadView, operation: RangeOperation): RangeResponse | ErrorResponse {
   const refusal = checkRevision(operation.revision, view.revision, view.compactRevision);
   if (refusal !== undefined) return refusal;
@@ -42,7 +42,7 @@ function neverKept(): never {
 
 /** SLICE_STEPS and SLICE_BYTES limit each batch of a range read to about a millisecond of work. */
 export const SLICE_STEPS = 1000;
-/** A range read of at most this many steps is as cheap as an ordinary request. */
+/** Number of steps up to which reading a range costs no more than an ordinary request. */
 export const FEW_STEPS = 128;
 const SLICE_BYTES = 256 * 1024;
 

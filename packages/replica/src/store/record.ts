@@ -23,9 +23,9 @@ import { isTombstone, type Version, type Versions } from './versions.js';
 
 export const RECORD_LEASE = 1;
 export const RECORD_ORDER = 2;
-/** Marks a tombstone in a snapshot stream. Only flags and order follow. */
+/** Flag for a tombstone in a snapshot stream. A tombstone's record contains only the flags and the `order` field. */
 export const RECORD_TOMBSTONE = 4;
-/** Flag in a snapshot stream that means that an older version of the same key follows. */
+/** In a snapshot stream, this flag means that an older version of the same key follows. */
 export const RECORD_MORE = 8;
 export const RECORD_HEADER_BYTES_MAX: number = 1 + INT64_BYTES + 4 * VARINT_BYTES_MAX;
 

@@ -1,5 +1,5 @@
 /**
- * Responses as bytes, for the answer to a member that has forwarded a command to the leader. Numbers without a type are varints.
+ * Binary encoding of responses, which the leader uses to answer forwarded commands. Numbers without a type are varints.
  *
  *     format version u8 | response
  *     put      kind u8 | revision | flags u8: PREVIOUS, VALUE | the previous key-value, if PREVIOUS | the new value, if VALUE
@@ -38,13 +38,13 @@ const KIND_AUTH = 10;
 const PREVIOUS = 1;
 const VALUE = 2;
 
-/** Size overheads in bytes: per response, excluding its items, and per key-value, excluding the key and value. */
+/** Maximum encoded sizes, in bytes, of a response without its items and of a key-value without its key and value. */
 const RESPONSE_BYTES_MAX = 2 + 3 * VARINT_BYTES_MAX;
 const KEY_VALUE_BYTES_MAX = 1 + 5 * VARINT_BYTES_MAX + INT64_BYTES;
 const KEY_VALUE_BYTES_MIN = 6;
 const RESPONSE_BYTES_MIN = 2;
 
-/** Codes of errors in the format. Never change a number; a new error takes the next one. */
+/** The number that encodes each error. Never change a number; give a new error the next unused number. */
 const ERROR_NUMBERS = {
   'key-not-found': 1,
   'key-empty': 2,

@@ -76,8 +76,8 @@ interface Change {
 }
 
 /**
- * Reads a change's `order` during the key scan. Loaded records are stored in key order, so reading them later would cause CPU cache
- * misses.
+ * Reads a change's `order` field while scanning the keys. Loaded records are stored by key, so reading them later, by revision, would
+ * cause CPU cache misses.
  */
 function changeOf(key: Key, version: Version, record: RecordReader): Change {
   record.read(version);

@@ -12,8 +12,9 @@
  * A large range deletion is a single entry whose version field is the deletion's id, negated. Cursors look up the deleted keys in the tree
  * (range-deletion.ts). The end of a large lease is a single entry too (scattered-deletion.ts).
  *
- * The sweep may have freed the versions of hidden changes, but no others in the index. Version handles at the compacted revision may
- * therefore only be compared, never dereferenced. A reused handle cannot be mistaken for the old version, because its revision is later.
+ * The sweep may free the versions of hidden changes, but never frees any other version in the index. Version handles at the
+ * compacted revision may therefore only be compared, never dereferenced. A reused handle cannot be mistaken for the old version, because
+ * its revision is later.
  */
 
 import { EVERY_KEY_FROM } from './cursor.js';
@@ -46,9 +47,9 @@ export interface ChangesWalk {
 }
 
 export class Chunk {
-  /** Revision of the first change that was added, even if it has been trimmed. */
+  /** Revision of the chunk's first change, even if compaction has since removed that change. */
   readonly firstRevision: number;
-  // Preallocated, because growing the array costs 50% more. Copying a template is faster than Array.from().
+  // The array is preallocated, because growing it on demand costs 50% more. Copying a template is faster than Array.from().
   readonly keys: (Key | undefined)[] = EMPTY_CHUNK.slice();
   /**
    * Two integers per change: the version (NO_VERSION marks the end) and the revision relative to `firstRevision`. The revision is

@@ -53,7 +53,7 @@ export class ScatteredDeletion implements LazyDeletion {
     changes.pushDeletion(this);
   }
 
-  /** Returns a replacement for the node `source`, marked as having lost the keys at indexes `from` up to `to` of #keys. */
+  /** Returns a replacement for the node `source` in which some keys are marked as deleted. `from` and `to` delimit those keys in #keys. */
   #marked(source: Node, edition: number, from: number, to: number): Node {
     if (from === to) return source;
     const { live, keys, children, versions } = source;
@@ -76,7 +76,8 @@ export class ScatteredDeletion implements LazyDeletion {
     node.children = children.map((child, index) => {
       const end = keys[index];
       const to = end === undefined ? part.to : lowerBound(this.#keys, end, from, part.to);
-      // Children inherit the parent's edition, because any view that shares the parent also shares the children.
+      // Children inherit the parent's copy-on-write generation (`edition`), because any view that shares the parent also shares the
+      // children.
       const replacement = this.#marked(child, node.edition, from, to);
       from = to;
       return replacement;

@@ -1,6 +1,7 @@
 /**
- * Selects the top N results of a range that is not in ascending key order. The heap's root is the worst result so far, and a better result
- * replaces it. Each call does one short step of filling or sorting, and only the current top N take memory.
+ * Selects the top N results of a range request that asks for any order other than ascending by key. The results form a heap whose root is
+ * the worst result so far, and a better result replaces that root. Each call does one short step of filling or sorting, and only the
+ * current top N take memory.
  */
 import { compareBytes, unreachable } from './bytes.js';
 import type { ReadView } from './read-view.js';
@@ -11,7 +12,7 @@ import type { Version } from './versions.js';
 const FIRST_SLOTS = 64;
 /** Length of the value prefix that is cached as a number. The prefix decides most comparisons. */
 const PREFIX_BYTES = 6;
-/** Comparing this many bytes counts as one step of work. */
+/** Number of compared bytes that count as one step of work. */
 const COMPARED_BYTES_PER_STEP = 512;
 
 export class Selection {
@@ -112,7 +113,10 @@ export class Selection {
     }
   }
 
-  /** Whether the result in `slot` sorts before the result in `other`. Ties keep key order, as they do in etcd for up to 12 results. */
+  /**
+   * Whether the result in `slot` sorts before the result in `other`. Equal results stay in key order, as they do in etcd when there are at
+   * most 12 results.
+   */
   #isBefore(slot: number, other: number): boolean {
     let order = (this.#ranks[slot] as number) - (this.#ranks[other] as number);
     if (order === 0 && this.#target === 'value') order = this.#compareValues(slot, other);

@@ -90,7 +90,7 @@ class EntryStream {
     this.#cursor = new Cursor(state.root, '');
   }
 
-  /** An upper bound for the length of the next item; 0 if fill() must search for it first. */
+  /** An upper bound on the length of the next item, or 0 if fill() has yet to find that item. */
   nextItemBytesMax(): number {
     if (this.#key !== undefined) return VARINT_BYTES_MAX + this.#key.length;
     const version = this.#version;
@@ -99,7 +99,7 @@ class EntryStream {
     return VERSION_BYTES_MAX + this.#record.recordBytes;
   }
 
-  /** Writes items from `offset` on while they fit, at most one slice of work. Returns the offset after them. */
+  /** Writes items starting at `offset` until the buffer is full or the work budget runs out. Returns the offset after the last item. */
   fill(into: Uint8Array, offset: number): number {
     let position = offset;
     for (let steps = 0; steps < SLICE_STEPS_MAX && !this.isDone; steps++) {
@@ -345,7 +345,7 @@ export class SnapshotChunks {
   }
 }
 
-/** Stores with equal data have equal hashes at equal revisions. */
+/** A hash of the store's data. Two stores that have the same data at a revision have the same hash for that revision. */
 export interface StoreHash {
   readonly kind: 'hash';
   /** CRC-32, unsigned. */
@@ -354,7 +354,7 @@ export interface StoreHash {
   readonly compactRevision: number;
 }
 
-/** A hash that is computed in slices from a frozen view. Call finish() or giveUp(): until then the view keeps its memory. */
+/** A hash that is computed in slices from a frozen view. The view's memory stays pinned until finish() or giveUp() is called. */
 export interface HashInSlices {
   /** Hashes the next part of the data. Returns true if work remains. */
   step(): boolean;

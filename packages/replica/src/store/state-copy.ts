@@ -14,8 +14,8 @@ import type { Key, LeaseId, LeaseInfo } from './types.js';
 const EMPTY: Uint8Array = new Uint8Array(0);
 
 /**
- * Forwards encoded snapshot entries, dropping those that a compaction at `compactRevision` (if set) would remove. No version may be newer
- * than that revision. Each key is buffered until its newest version shows whether the key survives.
+ * Forwards encoded snapshot entries, dropping those that a compaction at `compactRevision` (if set) would remove. The input must contain
+ * no version newer than that revision. Each key is buffered until its newest version shows whether the key survives.
  */
 class EntryFilter {
   readonly #platform: Platform;

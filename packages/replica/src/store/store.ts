@@ -100,8 +100,8 @@ export interface Applied {
 }
 
 /**
- * Bytes per key that the memory estimate counts but a snapshot does not need. The 5 is for the key length and revision, which a snapshot
- * does store.
+ * Bytes per key that the memory estimate counts but a snapshot does not need. Five bytes are subtracted for the key length and revision,
+ * which a snapshot does store.
  */
 const OBJECT_BYTES = KEY_OVERHEAD_BYTES + VERSION_OVERHEAD_BYTES - 5;
 
@@ -119,7 +119,7 @@ export class Store {
   readonly #sweeper: Sweeper;
   readonly #txnOperationsMax: number;
   readonly #frozen: Set<FrozenStore> = new Set();
-  /** Range reads that span several event loop turns, each mapped to its frozen view. */
+  /** Maps each range request that spans several event loop turns to the frozen view that it reads. */
   readonly #walks: Map<RangeWalk, FrozenStore> = new Map();
   readonly #aheadMemory: AheadMemory = { bytes: 0 };
   readonly #slowReadersBytesMax: number;
@@ -165,7 +165,7 @@ export class Store {
     return this.#revision;
   }
 
-  /** Revision of the last compaction, the oldest that can be read; 0 before the first. */
+  /** Revision of the last compaction, or 0 if there has been none. Older revisions cannot be read. */
   get compactRevision(): number {
     return this.#compactRevision;
   }
@@ -208,7 +208,7 @@ export class Store {
     return this.#control.clusterVersion;
   }
 
-  /** Raises the cluster version; a lower one is ignored. */
+  /** Raises the cluster version. Does nothing if `version` is lower than the current version. */
   raiseClusterVersion(version: number): void {
     this.#control.clusterVersion = Math.max(this.#control.clusterVersion, version);
   }
@@ -257,8 +257,8 @@ export class Store {
   }
 
   /**
-   * Returns leases that have expired by `timeMs`, sorted by deadline. Stops once the number of leases plus their keys reaches `max`, so the
-   * result may omit earlier leases.
+   * Returns leases that have expired by `timeMs`, sorted by deadline. Stops once the leases found and their keys total `max`, so the
+   * result may omit leases that expired earlier.
    */
   leasesDue(timeMs: number, max: number): LeaseId[] {
     return this.#control.leases.due(timeMs, max);
@@ -466,8 +466,8 @@ export class Store {
   }
 
   /**
-   * Raises the revision by `by` and counts all earlier ones as compacted, as etcd's --bump-revision and --mark-compacted do. Use this when
-   * replacing a cluster, so that clients that watched the old cluster notice the gap.
+   * Adds `by` to the revision and marks all earlier revisions as compacted, as etcd's --bump-revision and --mark-compacted do. Use this
+   * when replacing a cluster, so that clients that watched the old cluster notice the gap.
    */
   raiseRevision(by: number): void {
     this.#revision += by;
@@ -592,8 +592,8 @@ export class Store {
   }
 
   /**
-   * The hash of all key-values as of `revision`; default: the latest. It does not depend on compactions. Linear in the data: 0.3 s for a
-   * million keys.
+   * Hashes all key-values as of `revision` (by default the latest). The hash does not depend on compactions. Takes linear time, about
+   * 0.3 s for a million keys.
    */
   hash(revision: number = this.#revision): StoreHash | ErrorResponse {
     const refusedRevision = checkRevision(revision, this.#revision, this.#compactRevision);

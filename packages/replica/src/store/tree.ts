@@ -17,7 +17,10 @@
 import type { Key } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
-/** Maximum number of keys in a leaf or children of an inner node. The first write after a freeze copies one such node per level. */
+/**
+ * Maximum number of keys in a leaf or children of an inner node. Larger nodes would slow the first write after a freeze, which copies one
+ * node per level.
+ */
 export const NODE_ITEMS_MAX = 64;
 export const NODE_ITEMS_MIN = 16;
 /** Items per node when a tree is loaded. The spare room keeps the first inserts from splitting every leaf. */
@@ -27,7 +30,10 @@ const NODE_ITEMS_LOADED = 56;
 export interface Mark {
   /** Expands the deletion by one level: writes tombstones in a leaf, or marks the children of an inner node. */
   open(node: Node): void;
-  /** The node that the marked node replaced, which may itself be marked. Range deletions do not set this field. */
+  /**
+   * The original node, which the marked node replaced. The original may have a deletion mark of its own. Range deletions do not set this
+   * field.
+   */
   readonly source?: Node;
 }
 
@@ -279,7 +285,10 @@ export class Tree {
     for (let depth = 0; depth < this.#depth; depth++) (this.#pathNodes[depth] as Node).live += delta;
   }
 
-  /** Copy on write: copies the path's nodes that belong to an older edition. If a node is current, so are all its ancestors. */
+  /**
+   * Copies the nodes on the saved path that predate the last freeze, so that they can be modified. If a node needs no copy, neither do its
+   * ancestors.
+   */
   #own(): void {
     this.changes++;
     const edition = this.#edition;
@@ -298,7 +307,7 @@ export class Tree {
     this.#link(this.#depth, this.#leaf);
   }
 
-  /** Replaces the node of the path at `depth`. */
+  /** Replaces the node at `depth` on the path that locate() saved. */
   #link(depth: number, node: Node): void {
     if (depth === 0) {
       this.#top = node;

@@ -5,8 +5,8 @@
  * No branch may put a key twice, or put a key that it deletes [E11]. As in etcd there are two exceptions, which allow one revision to
  * change a key several times:
  *
- * - The deletes of a branch are checked first, then nested transactions, then its own puts. So a put in a nested transaction may come
- *   before a delete in a later one.
+ * - A branch's deletes are checked first, then its nested transactions, then its puts. So a nested transaction may put a key that a later
+ *   nested transaction deletes.
  * - A delete whose `rangeEnd` is '\0' is exempt from the check.
  */
 import { compareBytes, unreachable } from './bytes.js';
@@ -19,8 +19,9 @@ import type { Compare, CompareResult, Key, Operation, StoreErrorCode, TxnOperati
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
 /**
- * Largest number of compares, or of operations in a branch; nested transactions share the budget of the outer one. It bounds the cost of a
- * log entry. All members must refuse the same commands, so this limit is fixed; the API has lower, configurable limits.
+ * Maximum number of compares in a transaction, or of operations in a branch, which bounds the cost of a log entry. Nested transactions
+ * share the outer transaction's budget. All members must refuse the same commands, so this limit is fixed; the API has lower, configurable
+ * limits.
  */
 export const TXN_OPERATIONS_MAX = 16_384;
 
@@ -43,7 +44,10 @@ function validateShape(operation: Operation, operationsMax: number): StoreErrorC
   return undefined;
 }
 
-/** A transaction's size is the longest of `compares`, `success` and `failure`. Nested transactions get the remaining budget [E10]. */
+/**
+ * A transaction's size is the length of its longest list: `compares`, `success` or `failure`. The size limit for a nested transaction is
+ * `operationsMax` minus that size [E10].
+ */
 function validateTxnShape(txn: TxnOperation, operationsMax: number): StoreErrorCode | undefined {
   const operations = Math.max(txn.compares.length, txn.success.length, txn.failure.length);
   if (operations > operationsMax) return 'too-many-operations';

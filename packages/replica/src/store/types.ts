@@ -25,7 +25,7 @@ export interface KeyValue {
   readonly createRevision: number;
   /** Revision of the last change. */
   readonly modRevision: number;
-  /** Number of puts since the key was created, including the put that created it. */
+  /** Number of times the key has been written, starting at 1 when it is created. */
   readonly version: number;
   readonly lease: LeaseId;
 }
@@ -147,8 +147,8 @@ export interface CompactOperation {
 }
 
 /**
- * Raises the store's revision above `revision` and counts all earlier revisions as compacted. It is for a cluster that replaces another
- * one, whose clients know higher revisions. Requires cluster version 2.
+ * Raises the store's revision above `revision` and counts all earlier revisions as compacted. Use this when a new cluster replaces an old
+ * cluster whose clients have seen higher revisions. Requires cluster version 2.
  */
 export interface RaiseRevisionOperation {
   readonly kind: 'raise-revision';
@@ -184,8 +184,8 @@ export interface LeaseRevokeOperation {
 }
 
 /**
- * Expires those `leases` whose deadline is at or before `timeMs`, so a lease that has since been renewed survives. Each lease's keys are
- * deleted in a separate revision. An empty list only advances cluster time.
+ * Expires each of `leases` only if its deadline is at or before `timeMs`, so a lease that was renewed in the meantime survives. Each
+ * lease's keys are deleted in a separate revision. An empty list only advances cluster time.
  */
 export interface LeaseExpireOperation {
   readonly kind: 'lease-expire';
@@ -212,7 +212,7 @@ export interface Alarm {
   readonly alarm: AlarmKind;
 }
 
-/** Limits of the key API. They travel in the command, so that all members refuse the same commands. */
+/** Limits on key size, value size and key count. Each command carries its limits, so that all members reject the same commands. */
 export interface WriteLimits {
   readonly keyBytesMax: number;
   readonly valueBytesMax: number;
@@ -261,7 +261,7 @@ export interface RangeResponse {
   readonly keyValues: readonly KeyValue[];
   /** Whether the range has more keys than `limit`. */
   readonly more: boolean;
-  /** Number of keys in the range, whatever the limit. */
+  /** Total number of keys in the range, regardless of the request's `limit`. */
   readonly count: number;
 }
 

@@ -44,7 +44,10 @@ export function refusal(code: StoreErrorCode): ErrorResponse {
   return { kind: 'error', code };
 }
 
-/** Maximum total size of the values that one command computes. It matches a client's largest put, so clients can receive the response. */
+/**
+ * Maximum total size of the values that one command computes. It equals the largest put request that a client may send, so the response
+ * with the values is not too large for the client.
+ */
 export const COMPUTED_BYTES_MAX: number = 1.5 * 1024 * 1024;
 
 const NO_DELETIONS: readonly LazyDeletion[] = Object.freeze([]);
@@ -121,7 +124,7 @@ export class Writer {
     return this.#events.length === 0 ? NO_EVENTS : this.#events;
   }
 
-  /** Runs a checked transaction. `path` is the result of choosePath(). */
+  /** Runs a transaction that has already been validated. `path` is the result of choosePath(). */
   transaction(txn: TxnOperation, path: readonly boolean[]): Response {
     const { bytes, historyBytes, chargedBytes, chargedHistoryBytes } = this.#keyspace;
     this.#undo = this.#limits === undefined && !this.#needsKey ? undefined : [];
@@ -142,8 +145,8 @@ export class Writer {
   }
 
   /**
-   * Validates a transaction against the state before it runs, so that it cannot fail halfway on just one member [B77]. As in etcd 3.4 to
-   * 3.6, all puts are checked before all ranges.
+   * Validates a transaction against the current state before running any operation, so that the transaction cannot fail halfway on just
+   * one member [B77]. As in etcd 3.4 to 3.6, all put requests are checked before any range request.
    */
   checkTransaction(txn: TxnOperation, path: readonly boolean[]): ErrorResponse | undefined {
     return this.#checkBranch(txn, path.values(), 'put') ?? this.#checkBranch(txn, path.values(), 'range');
@@ -388,7 +391,7 @@ export class Writer {
     return { kind: 'delete', revision: this.revisionNow, deleted, previous };
   }
 
-  /** Visits the present keys of a range in order. */
+  /** Visits the live keys in a range, in key order. */
   #visitLive(range: KeyRange, visit: (key: Key, version: Version) => void): void {
     const cursor = new Cursor(this.#keyspace.tree.root, range.key, true);
     for (let { key } = cursor; key !== undefined && isBeforeEnd(key, range); cursor.next(), key = cursor.key) {
@@ -424,7 +427,7 @@ export class Writer {
     if (keys.length > 0) this.#deleteLargeLease(keys, span);
   }
 
-  /** Deletes sorted live keys lazily, visiting only the watched ones. `span` must cover them all. */
+  /** Lazily deletes `keys`, visiting only those that are watched. All of `keys` must be live, sorted and within `span`. */
   #deleteLargeLease(keys: readonly Key[], span: KeyRange): void {
     if (countLatest(this.#keyspace.tree.root, span) === keys.length) {
       // The lease's keys are the only keys in the span, so use a range deletion, which is cheaper.

@@ -1,5 +1,5 @@
 /**
- * Frames, the log's unit of writing. A frame is accepted whole or not at all.
+ * The log is written in frames. A frame is accepted whole or not at all.
  *
  *     magic 4 | payload bytes 4 | unsynced bytes 4 | chain 4 | header checksum 4 | payload ... | 0xff
  *

@@ -29,7 +29,7 @@ export const SEGMENT_BYTES_DEFAULT: number = 64 * 1024 * 1024;
 export const FIRST_SEGMENT_BYTES: number = 4 * 1024 * 1024;
 /** Queued batches are combined into one write until the write reaches this size. */
 export const GATHERED_BYTES: number = 4 * 1024 * 1024;
-/** Maximum number of bytes written without a sync (commit indexes only). */
+/** Maximum number of bytes that may remain unsynced. Only writes that just update the commit index can skip the sync. */
 export const UNSYNCED_BYTES_MAX: number = 64 * 1024;
 
 assert(FIRST_SEGMENT_BYTES >= SEGMENT_BYTES_MIN && SEGMENT_BYTES_DEFAULT <= SEGMENT_BYTES_MAX, 'sizes of segments fit');
@@ -54,7 +54,7 @@ export interface WalOptions {
 export interface WalBatch {
   readonly hardState: HardState | undefined;
   readonly entries: readonly Entry[];
-  /** Replaces the log: it then starts after this snapshot, whose file is already durable. */
+  /** If set, the log is discarded and restarts after this snapshot. The snapshot file must already be durable. */
   readonly reset: { readonly index: number; readonly term: number } | undefined;
   /** See Ready.mustSync. The sync is skipped only if this is false and the batch changes nothing but the commit index. */
   readonly mustSync: boolean;
@@ -89,7 +89,7 @@ export interface WalState {
   readonly last: LogPosition;
   readonly hardState: HardState;
   readonly marks: LogMarks;
-  /** Repair data to write at `offset` in the last segment: the tail that may not be durable, then zeros to erase a torn write. */
+  /** Bytes to write at `offset` to repair the last segment: the tail that may not be durable, then zeros to erase a torn write. */
   readonly rewrite: { readonly offset: number; readonly bytes: Uint8Array };
   /** Path of a segment that was created but never used. */
   readonly unused: string | undefined;
@@ -238,8 +238,8 @@ export class Wal {
   }
 
   /**
-   * Removes segments without entries after `index`. Call it when a snapshot at `index` or later is durable. After an error the log is still
-   * usable, and the segments remain.
+   * Removes the segments that contain no entries after `index`. Call this when a snapshot at `index` or later is durable. After an error
+   * the log is still usable, and the segments remain.
    */
   release(index: number, done: DiskDone): void {
     this.#marks.release(index);
@@ -532,7 +532,7 @@ export class Wal {
     });
   }
 
-  /** Removes the oldest segment, makes that durable, and continues with the next, so that a crash leaves no gap. */
+  /** Removes segments oldest first, making each removal durable before the next, so that a crash leaves no gap in the log. */
   #removeBefore(index: number, done: DiskDone): void {
     const oldest = this.#segments[0] as SegmentInfo;
     // Keep the previous segment until the last segment's header and hard state are durable. After a crash the last segment may have only

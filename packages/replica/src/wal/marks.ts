@@ -13,7 +13,7 @@ export class LogMarks {
   #marks: Mark[] = [];
   #bytes = 0;
 
-  /** Records a write of `bytes`, after which the log's last index is `index`. */
+  /** Accounts for a write of `bytes` bytes, after which the log's last index is `index`. */
   add(index: number, bytes: number): void {
     // Drop the samples after `index`, because those entries have been overwritten.
     while (this.#marks.length > 0 && (this.#marks.at(-1) as Mark).index > index) this.#marks.pop();
@@ -28,7 +28,7 @@ export class LogMarks {
     return this.#bytes - (this.#marks[this.#lastAt(index)]?.bytes ?? 0);
   }
 
-  /** Drops the samples that no lookup at or above `index` needs. */
+  /** Drops the samples that are needed only for lookups below `index`. */
   release(index: number): void {
     const keep = this.#lastAt(index);
     if (keep > 0) this.#marks = this.#marks.slice(keep);

@@ -1,6 +1,6 @@
 /**
- * Creates the next segment while the current one still has room, so that no write waits for it. The file is filled with zeros and synced,
- * and its name is durable, before the log uses it.
+ * Creates the next segment while the current one still has room, so that no write has to wait for a new file. The file is filled with
+ * zeros and synced, and its name is durable, before the log uses it.
  */
 import type { Disk, DiskError } from '../seams/index.js';
 import { segmentPath, WAL_DIRECTORY } from './segment.js';

@@ -52,11 +52,11 @@ export interface TornTail {
 }
 
 export interface RecoveredWal {
-  /** The hard state, with a commit index that is at least the snapshot's. */
+  /** The recovered hard state. Its commit index is at least the snapshot's index. */
   readonly hardState: HardState;
   /** Entries after the recorded commit index, which may be uncommitted. */
   readonly entries: readonly Entry[];
-  /** The last entry, or the snapshot's position. */
+  /** Index and term of the last entry, or of the snapshot if no entry follows the snapshot. */
   readonly last: LogPosition;
   readonly lastIndex: number;
   /** The started log. Send no message before Wal.whenStarted() has called back. */
@@ -67,8 +67,8 @@ export interface RecoveredWal {
 }
 
 /**
- * Reads the log and starts it: see Wal.whenStarted(). Entries after the snapshot are yielded as soon as they are final, at most about 1 MiB
- * at a time. Throws a WalError, and changes nothing, if the log is damaged or incomplete.
+ * Reads the log and starts it: see Wal.whenStarted(). Entries after the snapshot are yielded as soon as they are known to be committed, at
+ * most about 1 MiB at a time. Throws a WalError, and changes nothing, if the log is damaged or incomplete.
  */
 export function* recoverWal(
   disk: Disk,

@@ -1,9 +1,9 @@
 /**
  * Rebuilds the log's state by replaying its records in order.
  *
- * An entry whose index the log already has replaces that entry and all after it, so truncated entries never come back [B32]. An entry is
- * final when a recorded commit index covers it. Only final entries are returned, because uncommitted entries may still be replaced.
- * Replay fails if a record contradicts earlier records [B31] [B38] [B44] [B50].
+ * If an entry's index is already in the log, the new entry replaces the old entry and all later entries, so truncated entries never come
+ * back [B32]. An entry is final when a recorded commit index covers it. Only final entries are returned, because uncommitted entries may
+ * still be replaced. Replay fails if a record contradicts earlier records [B31] [B38] [B44] [B50].
  */
 import type { Entry, HardState } from '@quorate/raft';
 import { EntryRun } from './entry-run.js';
@@ -93,7 +93,7 @@ export class Replay {
     const raised = term > oldTerm ? { term, vote: 0 } : { term: oldTerm, vote };
     const hardState = { ...raised, commit: Math.max(commit, index) };
     if (this.#termAtSnapshot === term) return { hardState, reset: undefined };
-    // The log neither records nor matches the installed snapshot. Discard the entries and restart after the snapshot (Raft paper 7).
+    // The log lacks the snapshot's last entry. Discard all entries and restart after the snapshot (Raft paper, section 7).
     this.#dropEntries();
     this.#lastIndex = index;
     this.#lastTerm = term;

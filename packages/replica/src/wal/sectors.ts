@@ -16,21 +16,21 @@
 /** The unit that every disk writes atomically. A 4 KiB physical sector counts as eight such units. */
 export const SECTOR_BYTES = 512;
 export const SECTOR_DATA_BYTES: number = SECTOR_BYTES - 1;
-/** Five bits are set, so that a single flipped bit cannot make a written sector look unwritten. */
+/** The last byte of every written sector. It has five bits set, so one flipped bit cannot make the sector look unwritten. */
 export const SECTOR_MARKER = 0xb5;
 
-/** The position that is `count` stream bytes after `position`. */
+/** Returns the file offset `count` data bytes after `position`, skipping the sector markers. */
 export function advance(position: number, count: number): number {
   const stream = Math.floor(position / SECTOR_BYTES) * SECTOR_DATA_BYTES + (position % SECTOR_BYTES) + count;
   return Math.floor(stream / SECTOR_DATA_BYTES) * SECTOR_BYTES + (stream % SECTOR_DATA_BYTES);
 }
 
-/** Maximum number of file bytes that `count` stream bytes take. */
+/** Maximum size on disk of `count` data bytes, including the sector markers. */
 export function fileBytesMax(count: number): number {
   return count + Math.ceil(count / SECTOR_DATA_BYTES) + 1;
 }
 
-/** Copies `count` stream bytes from `position` on. `bytes` starts at file offset `base`. */
+/** Copies `count` data bytes starting at `position`, skipping the sector markers. `bytes` starts at file offset `base`. */
 export function copyStream(
   bytes: Uint8Array,
   base: number,

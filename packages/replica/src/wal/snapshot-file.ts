@@ -65,7 +65,7 @@ function temporaryName(disk: Disk, name: string): string {
   return `${name}.${attempt}${TEMPORARY_SUFFIX}`;
 }
 
-/** Sync after this many bytes. A single large sync at the end would delay the log's syncs. */
+/** Number of bytes written between syncs of a snapshot file. A single large sync at the end would delay the log's syncs. */
 const SYNC_BYTES: number = 4 * 1024 * 1024;
 
 /** Writes one snapshot. After an error only abort() is allowed. */

@@ -17,7 +17,7 @@ export interface SnapshotHeader {
 
 /** 'QUORSNP' and a line feed. */
 const MAGIC: readonly number[] = [0x51, 0x55, 0x4f, 0x52, 0x53, 0x4e, 0x50, 0x0a];
-/** Length of magic, version, header length, cluster, member, index and term. */
+/** Total size in bytes of the header's fixed fields: magic, version, header length, cluster, member, index and term. */
 const FIXED_BYTES = 48;
 const CHECKSUM_BYTES = 4;
 /** Number of leading file bytes needed to read the format version and the header length. */

@@ -35,7 +35,7 @@ export interface CatchUpOwner {
   endCompacted(watcher: HubWatcher): void;
 }
 
-/** The events from one history read, which are delivered in batches of limited size. */
+/** The events returned by one read of the history. They are delivered in batches of limited size. */
 interface Reading {
   readonly events: readonly WatchEvent[];
   /** The last revision that was read. */
@@ -129,7 +129,7 @@ export class CatchUp {
     this.#lost.delete(watcher);
   }
 
-  /** Does about `steps` of work, but always at least one full cohort turn. */
+  /** Does about `steps` steps of catch-up work. If any cohort of watchers is waiting, at least one cohort is served. */
   run(steps: number): void {
     const { sliceSteps } = this.#owner.limits;
     let left = steps;
@@ -175,8 +175,8 @@ export class CatchUp {
 
   /**
    * Finds a nearby cohort to join, at or behind `position`. `joining` is the cohort that wants to merge, or undefined for a single watcher.
-   * The gap must be less than max(cohortRevisions, half the distance to the frontier). A cohort in mid-delivery is measured from the end of
-   * the events it has read.
+   * The gap must be less than max(cohortRevisions, half the distance to the frontier). If a cohort is still delivering events, the gap is
+   * measured from the end of those events.
    */
   #joinable(position: number, joining: Cohort | undefined): Cohort | undefined {
     const oldest = joining?.number ?? Number.POSITIVE_INFINITY;

@@ -58,8 +58,8 @@ export class WatchHub {
   #isPublishing = false;
   #isGathering = false;
   /**
-   * Maps each watcher that became synced between a command's apply and its publication to the store's revision at that moment. Up to that
-   * revision, a partial publication may omit the watcher's events.
+   * Watchers that became synced after a command was applied but before its events were published. Each maps to the store's revision at
+   * that moment, up to which a partial publication may omit the watcher's events.
    */
   readonly #early = new Map<HubWatcher, number>();
   #isPolling = false;
@@ -178,7 +178,7 @@ export class WatchHub {
     if (!this.#isGathering) this.deliver();
   }
 
-  /** Buffers published events until deliver(), so that the events of commands applied in one turn are delivered together. */
+  /** Buffers published events until deliver(), so that the events of several commands are delivered together. */
   gather(): void {
     this.#isGathering = true;
   }

@@ -12,8 +12,8 @@ export interface WatchOptions extends KeyRange {
 }
 
 /**
- * One change of one key. Watchers share it: never change it. `previous` is undefined if the key did not exist or the revision before is
- * compacted. Values are views into the store's slabs: copy what you keep.
+ * One change of one key. Watchers share the event object, so never modify it. `previous` is undefined if the key did not exist or the
+ * revision before is compacted. Values are views into the store's slabs: copy what you keep.
  */
 export type WatchEvent = StoreEvent;
 
@@ -73,13 +73,19 @@ export interface WatchHubOwner {
 export interface WatchLimits {
   /** Maximum number of watchers. Each takes 0.6 KB, or 0.2 KB if it shares its key range with other watchers. */
   readonly watchersMax: number;
-  /** Target number of changes per history read. It is exceeded only to finish a revision. */
+  /** Soft limit on the number of changes in one read of the history. The limit is exceeded only to finish a revision. */
   readonly changesPerReadMax: number;
-  /** Target bytes of keys and values per sink call during catch-up. It is exceeded only to finish a revision. */
+  /** Soft limit on the bytes of keys and values per sink call during catch-up. The limit is exceeded only to finish a revision. */
   readonly bytesPerCallMax: number;
-  /** Work budget for one cohort's turn. Each change read, sink call or moved watcher is one step. */
+  /**
+   * Steps of catch-up work that one cohort gets before the next is served. Reading a change, calling a sink or moving a watcher is one
+   * step.
+   */
   readonly sliceSteps: number;
-  /** Watchers within this many revisions of each other share a cohort. The window widens for watchers far behind: see catch-up.ts. */
+  /**
+   * Distance in revisions within which lagging watchers catch up together as a cohort. The distance grows for watchers that are far
+   * behind: see catch-up.ts.
+   */
   readonly cohortRevisions: number;
 }
 

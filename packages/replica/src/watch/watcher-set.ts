@@ -65,7 +65,9 @@ export class HubWatcher implements Watcher, KeyRange {
     this.next = next;
   }
 
-  /** False until the store reaches the watcher's start revision, so that the watcher gets no progress notification earlier [E19] [B80]. */
+  /**
+   * False until the store reaches the watcher's start revision, which prevents progress notifications before that revision [E19] [B80].
+   */
   get isSynced(): boolean {
     return this.set?.isSynced === true && this.#owner.revision() >= this.#startRevision;
   }
@@ -75,8 +77,8 @@ export class HubWatcher implements Watcher, KeyRange {
   }
 
   /**
-   * The last revision whose events have all been delivered [B72]. This lags the store until every watcher in the set has been called. It is
-   * capped at the last published revision, even for a watcher with a future start revision.
+   * The last revision whose events have all been delivered [B72]. This value lags behind the store's revision until every watcher in the
+   * set has been called. The value is capped at the last published revision, even for a watcher with a future start revision.
    */
   get revision(): number {
     return Math.min(this.position - 1, this.#owner.frontier());

@@ -26,7 +26,10 @@ export interface Forward {
   readonly body: Uint8Array;
 }
 
-/** `ok`: applied, `body` is the response. `refused`: not applied, see `reason`. `unknown`: it may have been applied, or may be later. */
+/**
+ * The leader's reply to a forwarded command. `ok` means that the command was applied and `body` is the response. `refused` means that it
+ * was not applied (see `reason`), and `unknown` that it may have been or may still be applied.
+ */
 export interface ForwardReply {
   readonly kind: 'forward-reply';
   readonly requestId: number;
@@ -36,7 +39,7 @@ export interface ForwardReply {
   readonly body: Uint8Array;
 }
 
-/** Starts a snapshot from leader to follower. Chunks with the same `transferId` follow. */
+/** Starts a snapshot transfer from leader to follower. Chunks with the same `transferId` follow. */
 export interface SnapshotBegin {
   readonly kind: 'snapshot-begin';
   readonly transferId: number;

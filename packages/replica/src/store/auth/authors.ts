@@ -44,7 +44,7 @@ export class Authors {
     this.#room = platform.allocate(0);
   }
 
-  /** Records the author of all changes from `revision` until the next call. */
+  /** Attributes all changes from `revision` onwards to `author`, until a later call names another author. */
   note(revision: number, author: Author | undefined): void {
     const user = author === undefined || author === SYSTEM ? NOBODY : author.user;
     if (user === this.#user) return;
@@ -169,7 +169,7 @@ function entriesOf(platform: Platform, bytes: Uint8Array): Entries {
   return { starts, numbers, users };
 }
 
-/** Counts the entries that are <= `revision` in a sorted list of `count` revisions. */
+/** Returns how many revisions in a sorted list are <= `revision`. `count` is the length of the list. */
 function countUpTo(count: number, revision: number, revisionAt: (index: number) => number): number {
   let low = 0;
   let high = count;

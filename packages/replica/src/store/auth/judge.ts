@@ -11,7 +11,7 @@ import type { Command, Key, KeyRange, LeaseId, Operation, RangeOperation } from 
 import { PermittedRanges } from './permitted-ranges.js';
 import { type AuthErrorCode, type Author, type AuthState, ROOT, SYSTEM, type User } from './types.js';
 
-/** Requests that need authorization but are not store operations. */
+/** A request that needs authorization but is not a store operation. */
 export type OtherDemand =
   /** Requires an authenticated user, but no particular permission. */
   | { readonly kind: 'user' }
@@ -38,7 +38,7 @@ interface Ranges {
   readonly write: PermittedRanges;
 }
 
-/** Requests that require the `root` role, regardless of the user's key permissions. */
+/** The kinds of request that require the `root` role, regardless of the user's key permissions. */
 const FOR_ROOT: ReadonlySet<Demand['kind']> = new Set([
   'compact',
   'raise-revision',
@@ -122,7 +122,7 @@ export class Judge {
       case 'put': {
         const { key, lease, returnPrevious, update } = operation;
         const at = { key, rangeEnd: undefined };
-        // A computed put needs read permission too, because the response contains the new value.
+        // A put that computes its value (such as an increment) also needs read permission, because the response reveals that value.
         const reads = returnPrevious || update?.computation !== undefined;
         return (
           ranges.write.covers(at) &&
