@@ -13,7 +13,7 @@ export interface Permission {
   readonly access: Access;
   /** First key of the range, or the key itself for a single-key permission. */
   readonly key: Buffer;
-  /** The first key after the range. Empty for a single key; one zero byte for all keys from `key` on. */
+  /** The first key after the range. Empty for a single key; a single zero byte means that the range has no end. */
   readonly rangeEnd: Buffer;
 }
 

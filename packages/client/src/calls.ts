@@ -91,7 +91,7 @@ export class Calls {
     );
   }
 
-  /** Opens a stream, with a timeout of `openingMs`. Errors that occur after opening are thrown when the stream is read. */
+  /** Opens a stream, with a timeout of `openingMs`. Any later error is thrown when the caller reads from the stream. */
   async stream<Request, Response>(
     method: Method<Request, Response>,
     options: CallOptions = {},
@@ -226,7 +226,7 @@ export class Calls {
     }
   }
 
-  /** Throws if the call is canceled. Checks for expired leases first, because a lease's expiry may cancel the call. */
+  /** Throws if the call is canceled. Checks for expired leases first, because the call may be using a lease's abort signal. */
   #checkBeforeSending({ cancellation }: Bounds, connection: Connection): void {
     this.#leaseClock.endExpired();
     if (!cancellation.isCanceled) return;
@@ -310,7 +310,7 @@ export class Calls {
 /** Maximum retries with a new auth token. Without a limit, frequent changes to users could keep invalidating tokens forever. */
 const TOKEN_RENEWALS_MAX = 3;
 
-/** Starts a request on a connection, which may have closed since it was chosen. */
+/** Starts a request on a connection. The connection may have closed since it was chosen. */
 function start<T>(connection: Connection, make: () => T): T {
   try {
     return make();

@@ -1,4 +1,4 @@
-/** The client of a cluster. */
+/** The main client class for a Quorate or etcd cluster. */
 import type { MessageInit, Method } from '@quorate/proto';
 import { type ClientOptions, configOf } from './arguments/client-options.js';
 import { CALL, type CallOptions, optionsOf } from './arguments/options.js';

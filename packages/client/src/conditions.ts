@@ -5,7 +5,7 @@ import { allAsClient, type Check, listOf } from './arguments/kinds.js';
 import { messageCopied } from './arguments/request.js';
 import { invalidRequest } from './common/errors.js';
 
-/** Makes conditions for transactions. A key that does not exist has 0 as its version, revisions and lease. */
+/** Builds transaction conditions. For a missing key, the version, revisions and lease ID all count as 0. */
 export const when: Conditions = allAsClient(storeWhen);
 
 /** Checks and copies a caller's conditions. */

@@ -4,8 +4,8 @@ import type { KeyValue as WireKeyValue } from '@quorate/proto';
 import type { KeyValue } from '@quorate/recipes';
 
 /**
- * Converts a slice of a response to a Buffer. A slice of up to half the response is copied, so that it does not keep the whole response
- * in memory.
+ * Converts a slice of a response to a Buffer.
+ * Copies the slice if it covers at most half of the response, so that a small slice does not keep a large response in memory.
  */
 export function bufferOf(bytes: Uint8Array): Buffer {
   const isMostOfIt = bytes.byteLength * 2 > bytes.buffer.byteLength;

@@ -1,4 +1,4 @@
-/** Keys and values: `client.kv`. It has the methods of an embedded member's `kv`, and a few that only etcd has. */
+/** The key-value API, `client.kv`. It has the same methods as an embedded member's `kv`, plus a few etcd-specific methods. */
 import { SERVICES } from '@quorate/proto';
 import { type Condition, type KeyValue, PUT_SETTINGS, type PutSettings, type RangeResult } from '@quorate/recipes';
 import { type Bytes, bytes, count, flag, key as keyOf } from './arguments/kinds.js';

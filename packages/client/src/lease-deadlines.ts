@@ -53,7 +53,7 @@ export class LeaseDeadlines implements LeaseClock {
     deadline.problem = undefined;
   }
 
-  /** Records a renewal failure, to be reported as the error's `cause` if the lease expires. */
+  /** Stores the error of a failed renewal. If the lease later expires, this error becomes the `cause` of the expiry error. */
   blame(id: bigint, problem: unknown): void {
     const deadline = this.#deadlines.get(id);
     if (deadline !== undefined) deadline.problem = problem;

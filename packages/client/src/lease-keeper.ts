@@ -32,7 +32,7 @@ export class LeaseKeeper {
   #isRunning = false;
   #run: Promise<void> = Promise.resolve();
   #stream: Stream | undefined;
-  /** Number of ticks for which in-flight renewals have gone unanswered. */
+  /** Number of consecutive timer ticks spent waiting for a response to a renewal. */
   #silentTicks = 0;
 
   constructor(calls: Calls, deadlines: LeaseDeadlines) {
@@ -86,7 +86,7 @@ export class LeaseKeeper {
       if (this.#kept.size > 0) await pause(backoff.nextMs(!isOpen), cancellation);
     }
     clearInterval(timer);
-    // keep() cannot have added a lease since the loop ended, because nothing was awaited. The next keep() restarts the loop.
+    // No lease can have been added since the loop ended, because there was no `await` in between. The next keep() restarts the loop.
     this.#isRunning = false;
   }
 

@@ -29,8 +29,8 @@ export interface Lease {
   /** TTL granted by the server, in seconds. May be longer than requested. */
   readonly ttlSeconds: number;
   /**
-   * Aborted with a ClientError when the lease has expired or the server no longer has it. Pass it to work that must stop without the lease.
-   * Neither revoke() nor Client.close() aborts it.
+   * Aborted with a ClientError when the lease expires or the server no longer has the lease.
+   * Pass this signal to work that depends on the lease. Neither revoke() nor Client.close() aborts the signal.
    */
   readonly signal: AbortSignal;
   timeToLive(options?: TimeToLiveOptions): Promise<TimeToLive>;

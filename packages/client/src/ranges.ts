@@ -50,7 +50,7 @@ export async function readRange(calls: Calls, range: WireRange, options: RangeOp
 }
 
 const PAGE_KEYS_DEFAULT = 1_000;
-/** Number of keys in the first page, when the size of the values is unknown. */
+/** Number of keys to request for the first page, before the size of the values is known. */
 const FIRST_PAGE_KEYS = 32;
 /** Intended size of a page in bytes. */
 const PAGE_BYTES = 1024 * 1024;

@@ -7,7 +7,7 @@ import type { Connection } from './transport/connection.js';
 import { frameOf } from './transport/framing.js';
 import { GrpcCall, type GrpcCallOptions } from './transport/grpc-call.js';
 
-/** The stream is paused when this many unread messages, or bytes, are buffered. */
+/** The stream is paused when the buffer of unread messages reaches either limit: the message count or the size in bytes. */
 const MESSAGES_WAITING_MAX = 64;
 const BYTES_WAITING_MAX = 1024 * 1024;
 
@@ -29,7 +29,7 @@ interface Reader<Response> {
  * the call fails. Leaving a `for await` loop early cancels the call.
  */
 export class ClientStream<Request, Response> implements AsyncIterableIterator<Response> {
-  /** The endpoint of the member that answers. */
+  /** The endpoint of the member that serves this stream. */
   readonly endpoint: string;
   readonly #owner: StreamOwner<Request, Response>;
   readonly #call: GrpcCall;

@@ -46,8 +46,8 @@ type Stream = ClientStream<WatchRequest, WatchResponse>;
 const WATCH: Table<WatchOptions> = { ...WATCH_OPTIONS, requireLeader: flag };
 
 /**
- * The events of a watch. Iterate it once. It ends when you leave the loop, abort the signal or close the client, and throws a ClientError if
- * it cannot continue.
+ * The events of a watch, which can be iterated only once.
+ * The loop ends when you break out, abort the signal or close the client. It throws a ClientError if the watch cannot continue.
  */
 export class Watch implements AsyncIterable<WatchEvent> {
   readonly #calls: Calls;
@@ -83,7 +83,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
     return this.#leaving(eventsOf(this.batches()));
   }
 
-  /** Returns events in batches with their revision. The first batch is empty: it means that the server has created the watch. */
+  /** Yields events in batches, each with its revision. The first batch is empty and signals that the server has created the watch. */
   batches(): AsyncGenerator<WatchBatch, void, undefined> {
     // Reject a second loop over the watch, because it would miss the events buffered by the first loop.
     if (this.#isIterated) throw invalidRequest('a watch can be iterated once; make another one, from nextRevision on');
@@ -152,7 +152,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
   }
 
   async *#read(stream: Stream): AsyncGenerator<WatchBatch, void, undefined> {
-    /** Events of a revision that may continue in the next fragment. */
+    /** Buffered events of the latest revision. The next response fragment may contain more events of that revision. */
     let incomplete: WireEvent[] = [];
     for await (const response of stream) {
       this.#check(response, stream.endpoint);

@@ -35,7 +35,7 @@ function workOf<Result>(name: string, value: unknown): LockedWork<Result> {
   return callback<LockedWork<Result>>()(name, value);
 }
 
-/** Rejects options passed after the callback. This is an easy mistake, because lead() does take its options last. */
+/** Throws if options are passed after the callback. The mistake is easy to make, because lead() does take its options last. */
 function checkOrder(owner: string, given: readonly unknown[]): void {
   const workAt = given.findIndex((argument) => typeof argument === 'function');
   if (workAt !== -1 && given.slice(workAt + 1).some((argument) => argument !== undefined)) {

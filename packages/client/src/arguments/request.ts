@@ -82,7 +82,7 @@ export function checkMessage(name: string, given: unknown, message: string, dept
   }
 }
 
-/** Checks a message and returns a copy, which later changes by the caller do not affect. */
+/** Validates a message and returns a copy, so that the caller can safely modify the original afterwards. */
 export function messageCopied<Message>(name: string, given: unknown, codec: Codec<Message>): Message {
   checkMessage(name, given, codec.name);
   try {
@@ -92,7 +92,7 @@ export function messageCopied<Message>(name: string, given: unknown, codec: Code
   }
 }
 
-/** Checks that `given` is a method from SERVICES and that its kind is in `kinds`. */
+/** Checks that `given` is a method from SERVICES and that the method's kind is one of `kinds`. */
 export function checkMethod(owner: string, given: unknown, ...kinds: readonly MethodKind[]): void {
   const { path, kind, request, response } = (given ?? {}) as Partial<AnyMethod>;
   const isMethod = typeof path === 'string' && typeof request === 'object' && typeof response === 'object';

@@ -20,7 +20,7 @@ type Trust =
   | 'maxVersion';
 
 export interface TlsOptions extends Pick<SecureContextOptions, Trust>, Pick<ConnectionOptions, 'checkServerIdentity'> {
-  /** Path of a PEM file with trusted CAs, instead of `ca`. Reread for each new connection, as are `certFile` and `keyFile`. */
+  /** Path of a PEM file with trusted CAs, instead of `ca`. This file, `certFile` and `keyFile` are reread for each new connection. */
   readonly caFile?: string;
   /** PEM file with the client's certificate, in place of `cert`. */
   readonly certFile?: string;
@@ -87,7 +87,7 @@ export function securityOf(options: TlsOptions): ConnectionOptions {
   };
 }
 
-/** Clearer replacements for OpenSSL's error messages about mixed-up certificates and keys. */
+/** Clearer messages to show instead of OpenSSL's errors when the user has mixed up certificates and keys. */
 const TEXTS: ReadonlyMap<string, string> = new Map([
   [
     'ERR_OSSL_PEM_NO_START_LINE',

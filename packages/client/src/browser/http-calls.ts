@@ -126,7 +126,7 @@ export class HttpCalls {
     return true;
   }
 
-  /** Fails over to the next endpoint for later calls. If several calls fail on the same endpoint, only the first triggers a failover. */
+  /** Makes later calls use the next endpoint. If several calls fail on the same endpoint, only the first failure causes a switch. */
   #failOver({ position, signal }: Exchange, error: unknown): void {
     if (signal.aborted || position !== this.#present || !(error instanceof StoreError)) return;
     if (error.code === 'timeout' || error.code === 'busy' || (error instanceof ClientError && isPassing(error))) {

@@ -17,7 +17,7 @@ import type { HttpWatches, Subscriber } from './http-watches.js';
 
 /** Buffer limit in bytes. A watch that reaches the limit unsubscribes from the shared stream until its reader catches up. */
 const UNREAD_BYTES_MAX = 1024 * 1024;
-/** Estimated bytes of an event, apart from its key and values. */
+/** Estimated size of an event in bytes, excluding its key and values. */
 const EVENT_BYTES = 200;
 
 export function keyValueOf({ key, value, ...numbers }: WireKeyValue): KeyValue {

@@ -41,7 +41,7 @@ interface Stream {
 export class HttpWatches {
   readonly #calls: HttpCalls;
   readonly #streams = new Set<Stream>();
-  /** Watches waiting for a read of the store's current revision, which determines where they start. */
+  /** Watches that cannot start until the store's current revision has been read. */
   readonly #starting = new Set<Subscriber>();
   /** Watches waiting to be assigned to a stream. */
   readonly #waiting = new Set<Subscriber>();
@@ -96,7 +96,7 @@ export class HttpWatches {
     this.#isUpdating = true;
     while (this.#hasChanged && this.#cancelRetry === undefined) {
       this.#hasChanged = false;
-      // Open the stream before the slow compaction checks if a watch has no start revision. Such a watch misses writes until then.
+      // A watch without a start revision misses writes until its stream opens, so open the stream before checking for compaction.
       if ([...this.#waiting].some((one) => one.request().startRevision === 0)) await this.#open();
       const streams = [...this.#streams];
       const compacted = await Promise.all(
@@ -135,11 +135,11 @@ export class HttpWatches {
             (error instanceof StoreError && ['compacted', 'timeout', 'busy'].includes(error.code)) ||
             (error instanceof ClientError && isPassing(error)),
         );
-    // Try the preceding revision first, because the start revision may not exist yet and browsers log every failed request.
+    // Probe the preceding revision first. The start revision may not exist yet, and a failed read shows up in the browser's console.
     return (await isGone(Math.max(1, oldest.startRevision - 1))) && (await isGone(oldest.startRevision));
   }
 
-  /** Opens a stream for the waiting watches. Resolves when the server has answered for each of them, or the stream has ended. */
+  /** Opens a stream for the waiting watches. Resolves when the server has accepted or refused every watch, or the stream has ended. */
   #open(): Promise<void> {
     const stream = { subscribers: new Set(this.#waiting), ended: new AbortController(), isStale: false };
     this.#waiting.clear();
@@ -170,7 +170,7 @@ export class HttpWatches {
       stream.ended.signal,
     )) {
       const { created, canceled, watchId, events } = response;
-      // Match responses to create requests by order, because a rejection carries no watch id.
+      // Pair each response with the oldest unanswered create request, because a rejection carries no watch id.
       const subscriber = created ? unanswered.shift() : byId.get(watchId);
       if (created && !canceled) byId.set(watchId, subscriber);
       if (subscriber !== undefined && stream.subscribers.has(subscriber)) this.#deliver(subscriber, response);

@@ -9,7 +9,7 @@ export interface ClientErrorDetails extends ErrorOptions {
   readonly compactRevision?: number | undefined;
 }
 
-/** The error of every failed call, stream, lease and watch. */
+/** The error thrown when a call, stream, lease or watch fails. */
 export class ClientError extends StoreError {
   /** gRPC's status code, from the server or from this client. */
   readonly grpcCode: number;
@@ -111,7 +111,7 @@ const MISTAKES: ReadonlySet<number> = new Set<GrpcCode>([
   GRPC_CODES.UNIMPLEMENTED,
 ]);
 
-/** More etcd errors that guarantee the request was not applied. Matched by name, because their gRPC codes are ambiguous. */
+/** Additional etcd errors that guarantee that the request was not applied. They are matched by name, as their gRPC codes are ambiguous. */
 const REFUSALS_BY_NAME: ReadonlySet<EtcdErrorName> = new Set<EtcdErrorName>([
   'NoSpace',
   'TooManyRequests',

@@ -5,7 +5,7 @@ import type { SessionOwner } from './session.js';
 export class Endpoints {
   readonly #owner: SessionOwner;
   readonly #connections: Connection[];
-  /** Connections to endpoints outside the configured list, requested through a call's `endpoint` option. */
+  /** Connections to endpoints that are not in the configured list. A call can name such an endpoint in its `endpoint` option. */
   readonly #others = new Map<string, Connection>();
   #current = 0;
   #search: Promise<Connection> | undefined;

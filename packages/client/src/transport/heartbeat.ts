@@ -24,7 +24,7 @@ export class Heartbeat {
   readonly #checkMs: number;
   #timer: NodeJS.Timeout | undefined;
   #bytesRead = 0;
-  /** Number of checks in a row without new data. */
+  /** Number of consecutive liveness checks that found no new data. */
   #silentChecks = 0;
   #isPinged = false;
   #idleSinceMs: number = performance.now();

@@ -17,7 +17,7 @@ const STREAM_WINDOW_BYTES = 1024 * 1024;
 const SESSION_WINDOW_BYTES = 16 * 1024 * 1024;
 /** Memory limit of an HTTP/2 session. The Node.js default of 10 MB is too low for a few thousand streams. */
 const SESSION_MEMORY_MEGABYTES = 256;
-/** Idle time before TCP keep-alive probes, which stop routers from dropping the connection. */
+/** Idle time before TCP starts sending keep-alive probes. The probes stop routers from dropping the connection. */
 const TCP_KEEP_ALIVE_MS = 15_000;
 
 export interface SessionOwner {
@@ -66,7 +66,7 @@ export class Session {
   readonly #isGated: boolean;
   #gate: Gate | undefined;
   readonly #requests = new Set<Request>();
-  /** Requests started since the last socket write. */
+  /** Requests that have started since the last socket write. */
   #waiting: Request[] = [];
   #leasesEnded = 0;
   #http2: ClientHttp2Session | undefined;
@@ -102,7 +102,7 @@ export class Session {
         this.#fail(new Error(`${origin} did not respond within ${settings.connectTimeoutMs} ms`)),
       );
       this.#socket.once(isSecure ? 'secureConnect' : 'connect', () => {
-        // With TLS 1.3 the server verifies the client certificate after this event, and closes the connection to reject it.
+        // With TLS 1.3, the server verifies the client certificate after this event. If the certificate is bad, the server disconnects.
         if (isSecure) this.#problem = new Error(`it closed the connection: ${CERTIFICATE_ADVICE}`);
         this.#begin(() => {
           stop();
@@ -118,7 +118,7 @@ export class Session {
     });
   }
 
-  /** Whether the session accepts new requests. Once the client has a lease, this requires a Gate, which checks for lease expiry. */
+  /** Whether the session accepts new requests. Once the client has a lease, only sessions with a Gate (a lease expiry check) qualify. */
   get isOpen(): boolean {
     const isSafe = this.#isGated || !this.#owner.leaseClock.hasLeases;
     return isSafe && this.#http2 !== undefined && !this.#http2.closed && !this.#http2.destroyed;
@@ -184,7 +184,7 @@ export class Session {
     });
   }
 
-  /** Returns false if the data to send may contain a request that was canceled because a lease expired. */
+  /** Returns false if the outgoing data may contain a request that was canceled by a lease expiry. */
   #maySend(): boolean {
     const leasesEnded = this.#owner.leaseClock.endExpired();
     if (leasesEnded !== this.#leasesEnded) {

@@ -1,4 +1,4 @@
-/** The server's limits, their defaults, and the checks that they are consistent. */
+/** Defines the server's limits and their defaults, and checks that the limits are consistent. */
 
 export interface GrpcServerOptions {
   /** Largest request message, before and after decompression. Default 2 MiB: etcd's 1.5 MiB request plus 512 KiB of overhead. */
@@ -23,11 +23,11 @@ export interface GrpcServerOptions {
    * Default 32 MiB.
    */
   readonly heldBytesMax?: number;
-  /** High-water mark of a call's send queue: send() returns false above it, and onDrain fires at half this size. Default 64 KiB. */
+  /** High-water mark of a call's send queue. send() returns false above this size, and onDrain fires at half this size. Default 64 KiB. */
   readonly callQueueBytesHigh?: number;
   /**
-   * Unread response bytes per connection above which the server defers large responses. Default 4 MiB. The limit is eight times higher
-   * for streams while the server uses less than half of `serverQueueBytesMax`.
+   * The server defers large responses while a connection has more unread response bytes than this limit. Default 4 MiB. For streaming
+   * calls, the limit is eight times higher as long as the server uses less than half of `serverQueueBytesMax`.
    */
   readonly queueBytesMax?: number;
   /**
@@ -41,15 +41,15 @@ export interface GrpcServerOptions {
   readonly socketQueueBytesHigh?: number;
   /** The server stops reading from a socket while its write queue exceeds this many bytes. Default 1 MiB. */
   readonly socketQueueBytesMax?: number;
-  /** Time for a new connection to send its preface and settings. Default 10 s. */
+  /** Time allowed for a new client to send its HTTP/2 preface and settings. Default 10 s. */
   readonly handshakeMs?: number;
-  /** Time without input after which the server pings the client. Default 2 h, as in etcd. */
+  /** The server pings a client that has been silent for this long. Default 2 h, as in etcd. */
   readonly keepAliveIntervalMs?: number;
   /** How long to wait for a reply to a keep-alive ping before closing the connection. Default 20 s, as in etcd. */
   readonly keepAliveTimeoutMs?: number;
   /**
-   * Minimum interval between client pings. Default 5 s, as in etcd. The server disconnects a client that pings too early three times
-   * without receiving a response in between.
+   * Minimum interval between client pings. Default 5 s, as in etcd. The server disconnects a client after three early pings, unless the
+   * server has sent response data in between.
    */
   readonly pingIntervalMsMin?: number;
   /** Rate limit for calls that a client cancels right after starting them. Default: a burst of 10,000, then 2,000 per second. */

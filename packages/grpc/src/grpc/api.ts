@@ -46,8 +46,8 @@ export interface UnaryCall extends Call {
   onDrain(fn: () => void): void;
   end(code: GrpcStatus): void;
   /**
-   * Calls `fn` once the client has read enough of its earlier responses, usually immediately. Build large responses inside `fn`, so that
-   * they use no memory while waiting. `fn` is also called on cancellation: check `isCancelled`.
+   * Calls `fn` once the client has read enough of the earlier responses, usually immediately. Build large responses inside `fn`, so that a
+   * waiting call holds no response in memory. `fn` is also called on cancellation: check `isCancelled`.
    */
   whenRoom(fn: () => void): void;
   /** Ends the call with an error. */

@@ -81,7 +81,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   isQueueLong = false;
   /** The handler is waiting for backpressure to ease. */
   awaitsRoom = false;
-  /** Ticks since any queued data was last sent. */
+  /** Number of timer ticks since this call last sent any queued data. */
   stalledTicks = 0;
   isReady = false;
   readyPrevious: ServerCall | undefined = undefined;
@@ -252,7 +252,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     );
   }
 
-  /** Whether the `unreadMs` timeout applies: true for calls with a single request, and for streams that are ending. */
+  /** Whether the `unreadMs` timeout applies. Only bidirectional streams are exempt, and only until their final status is known. */
   get mustBeRead(): boolean {
     return this.isEnding || this.head.method?.kind !== 'stream';
   }
@@ -375,7 +375,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   /** Delivers all complete messages in the inbox. */
   private drainInbox(): void {
-    // A handler called by parse() has re-entered this method. Return, because parse() delivers the next message itself.
+    // parse() called a handler, and the handler re-entered this method. Return, because parse() delivers the next message itself.
     if (this.isParsing) return;
     const inbox = this.inbox;
     if (inbox !== undefined && this.isReceiving) {

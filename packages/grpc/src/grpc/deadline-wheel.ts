@@ -1,7 +1,7 @@
 /**
- * Deadlines of calls in a hashed timing wheel (Varghese and Lauck, "Hashed and hierarchical timing wheels", scheme 6). Adding and removing
- * take constant time. Scanning a slot skips the entries that are due in a later rotation. One timer waits for
- * the next slot that is not empty.
+ * Tracks call deadlines in a hashed timing wheel (Varghese and Lauck, "Hashed and hierarchical timing wheels", scheme 6). Adding or
+ * removing a deadline takes constant time. A scan of a slot skips entries that are due in a later rotation. A single timer waits for the
+ * next non-empty slot.
  */
 
 const SLOT_MS = 8;

@@ -1,6 +1,6 @@
 /**
- * Reads a request's header fields: the method, the timeout and the encoding, or the reason to refuse the request. Calls with the same header
- * block share one RequestHead, so it contains nothing that belongs to a single call.
+ * Extracts the method, timeout and encoding from a request's headers, or the reason to refuse the request.
+ * Calls with identical header blocks share one RequestHead, so a RequestHead must hold no per-call state.
  */
 import { GrpcStatus } from '../common/status.js';
 import { Metadata } from './metadata.js';
@@ -130,7 +130,7 @@ export function parseRequestHead(fields: readonly string[], methods: MethodTable
   return requestHead(fields, request, methods);
 }
 
-/** Checks the form of a request's trailers, which gRPC ignores. They must not contain pseudo-header fields (RFC 9113 8.1). */
+/** Checks that a request's trailers are well formed and have no pseudo-header fields (RFC 9113 8.1). gRPC ignores their content. */
 export function areTrailersValid(fields: readonly string[]): boolean {
   const texts = new TextCheck(fields);
   for (let at = 0; at < fields.length; at += 2) {
@@ -186,7 +186,7 @@ function takeField(request: RequestFields, name: string, value: string): boolean
   }
 }
 
-/** TextCheck skips its cache for header lists of up to this many strings (names plus values). */
+/** Maximum length (names plus values) of a header list that TextCheck validates without using its cache. */
 const SHORT_LIST = 64;
 
 /**

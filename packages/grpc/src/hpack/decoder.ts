@@ -18,7 +18,7 @@ const SCRATCH_BYTES_MAX = 8192;
 /** Larger than any valid length, index or size. */
 const INTEGER_MAX = 0xfffffff;
 
-/** HPACK's dynamic table as a ring buffer. `#added` counts all insertions, so the newest entry is number `#added - 1`. */
+/** HPACK's dynamic table, stored as a ring buffer. `#added` counts all insertions, so the newest entry is number `#added - 1`. */
 class DynamicTable {
   count = 0;
   bytes = 0;
@@ -133,7 +133,7 @@ export class HpackDecoder {
     if (this.listBytes <= this.#listBytesMax) this.#fields.push(name, value);
   }
 
-  /** Resizes the dynamic table. Throws if the update follows a field or exceeds the advertised maximum (RFC 7541 4.2, 6.3). */
+  /** Applies a dynamic table size update. Throws if the update comes after a header field or the size is too large (RFC 7541 4.2, 6.3). */
   #resize(bytes: number): void {
     if (this.#hasField) throw malformed('table size update after a field');
     if (bytes > TABLE_BYTES_DEFAULT) throw malformed(`table size ${bytes} above ${TABLE_BYTES_DEFAULT}`);

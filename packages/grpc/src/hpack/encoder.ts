@@ -75,8 +75,8 @@ export class ResponseEncoder {
   #mustUpdateSize = false;
 
   /**
-   * Applies the client's SETTINGS_HEADER_TABLE_SIZE. If it is below the default, the encoder stops using the table, and announces size 0 at
-   * the beginning of the next block (RFC 7541 4.2).
+   * Applies the client's SETTINGS_HEADER_TABLE_SIZE. If the size is below the default, the encoder stops using the dynamic table and
+   * announces size 0 at the start of the next header block (RFC 7541 4.2).
    */
   setTableBytesMax(bytes: number): void {
     if (bytes >= TABLE_BYTES_DEFAULT) return;

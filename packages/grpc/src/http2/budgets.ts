@@ -18,7 +18,7 @@ export class Budget {
     this.#refilledMs = nowMs;
   }
 
-  /** Returns false, and takes nothing, if less than `amount` is left. */
+  /** Takes `amount` from the budget. Returns false and takes nothing if too little is left. */
   take(nowMs: number, amount: number): boolean {
     if (this.#left < amount) {
       this.#left = Math.min(this.#burst, this.#left + (nowMs - this.#refilledMs) * this.#perMs);

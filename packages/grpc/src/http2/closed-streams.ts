@@ -1,4 +1,4 @@
-/** Remembers how recently closed streams ended, which determines the frames that may still arrive for them (RFC 9113 5.1, "closed"). */
+/** Remembers how each recently closed stream ended. This determines which frames may still arrive on it (RFC 9113 5.1, "closed"). */
 
 const REMEMBERED = 128;
 

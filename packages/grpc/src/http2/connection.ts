@@ -67,22 +67,24 @@ type State = 'open' | 'draining' | 'closing' | 'gone';
 const PING_ALIVE = Buffer.from('quorate?');
 const PING_DRAIN = Buffer.from('goodbye?');
 
-/** Ticks that the client has to half-close once the response is complete. After that, the server resets the stream. */
+/** Number of timer ticks to wait for the client's half-close after the response is complete. The server then resets the stream. */
 const LINGER_TICKS = 2;
 
-/** Every call has some metadata, so metadata up to this size does not count towards `heldBytesMax`. */
+/** Metadata up to this size does not count towards `heldBytesMax`, because every call needs a little metadata. */
 const FREE_HEAD_BYTES = 1024;
 
-/** Each DATA frame sent earns the client this many control frames: one WINDOW_UPDATE for the stream and one for the connection. */
+/**
+ * Number of control frames that the client may send per DATA frame it receives: a WINDOW_UPDATE each for the stream and the connection.
+ */
 const FRAMES_PER_DATA = 2;
 
-/** Calls older than this can be cancelled without counting against the rate limit. Well-behaved clients do cancel slow calls. */
+/** Cancelling a call older than this does not count against the rate limit, because well-behaved clients also cancel slow calls. */
 const CANCEL_FREE_MS = 10;
 
 /** A client cancellation within this many milliseconds of the deadline is treated as a timeout. */
 const DEADLINE_SLACK_MS = 20;
 
-/** For rate limiting, updating the flow-control windows of this many calls costs as much as one control frame. */
+/** Number of per-call window adjustments that count as one control frame in the rate limit. */
 const CALLS_PER_IDLE_FRAME = 8;
 
 const TOO_MUCH_HELD: Refusal = {
@@ -131,8 +133,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   /** Calls whose response is complete but whose client has not half-closed yet. */
   readonly #lingering = new CallQueue();
   /**
-   * Number of late RST_STREAM frames that the rate limit still allows for free. Incremented when a call ends without a client reset,
-   * because that reset may still be in flight.
+   * Number of late RST_STREAM frames that are exempt from the rate limit.
+   * Each call that ends without a reset from the client adds one, because such a reset may still be in flight.
    */
   #resetsDue = 0;
   #isChangingWindows = false;
@@ -197,7 +199,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     }
   }
 
-  /** Checks the client's preface (RFC 9113 3.4). Returns where it ends in the chunk. */
+  /** Checks the client's connection preface (RFC 9113 3.4). Returns the offset in the chunk at which the preface ends. */
   #preface(chunk: Buffer): number {
     const taken = Math.min(CLIENT_PREFACE.length - this.#prefaceBytes, chunk.length);
     const expected = CLIENT_PREFACE.subarray(this.#prefaceBytes, this.#prefaceBytes + taken);
@@ -299,7 +301,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   dataSent(): void {
-    // Sending data refills the client's control-frame budget, unless a SETTINGS frame triggered it: a SETTINGS flood must run out.
+    // Sending data refills the client's control-frame budget.
+    // Data unblocked by SETTINGS does not, or a SETTINGS flood could go on forever.
     if (!this.#isChangingWindows) this.#idleFrames.give(FRAMES_PER_DATA);
     // Allow another ping: grpc-go pings once per round trip during a long response to estimate bandwidth.
     this.#pings.forgive();
@@ -364,7 +367,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.#owner.scheduleFlush(this);
   }
 
-  /** Writes the turn's output to the socket, and stops reading from a client that does not read its responses. */
+  /** Writes the buffered output to the socket. Stops reading from a client that is not reading its responses. */
   flush(): void {
     this.#output.flush();
     this.serveRoom();

@@ -1,4 +1,4 @@
-/** Writes frames without data: settings, pings, resets, window updates and GOAWAY. */
+/** Writes HTTP/2 control frames: settings, pings, resets, window updates and GOAWAY. */
 
 import { Flag, FRAME_HEADER_BYTES, FrameType, writeFrameHeader, writeU32 } from '../common/protocol.js';
 import type { Output } from './output.js';
@@ -50,7 +50,7 @@ export class ControlWriter {
     out.set(payload, this.#output.offset - payload.length);
   }
 
-  /** Writes the frame header, and moves the output's offset past the payload, which the caller writes next. */
+  /** Writes the frame header and reserves space for the payload. The caller then fills in the payload. */
   #begin(type: number, flags: number, streamId: number, payloadBytes: number): Buffer {
     const out = this.#output.reserve(FRAME_HEADER_BYTES + payloadBytes);
     this.#output.offset =

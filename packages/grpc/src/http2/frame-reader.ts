@@ -24,13 +24,13 @@ export class FrameReader {
     this.#payloadBytesMax = payloadBytesMax;
   }
 
-  /** Delivers no more frames, not even those in the rest of the current chunk. */
+  /** Stops delivering frames, including any that remain in the current chunk. */
   stop(): void {
     this.#isStopped = true;
     this.#payload = undefined;
   }
 
-  /** Delivers every frame that `chunk` completes. Throws a ConnectionError for a frame that is too long. */
+  /** Parses `chunk` and delivers each frame that is now complete. Throws a ConnectionError if a frame is too long. */
   push(chunk: Buffer): void {
     let offset = this.#headerBytes === 0 ? 0 : this.#resume(chunk);
     while (!this.#isStopped && chunk.length - offset >= FRAME_HEADER_BYTES) {

@@ -10,7 +10,7 @@ import { parseRequestHead, type RequestHead, tooLargeHead } from '../grpc/reques
 import { BlockCache } from '../hpack/block-cache.js';
 import { HpackDecoder } from '../hpack/decoder.js';
 
-/** A header block is treated as an attack if it has over PIECES_MAX fragments that average less than PIECE_BYTES_MIN. */
+/** A header block is treated as an attack if it has more than PIECES_MAX fragments and their average size is below PIECE_BYTES_MIN. */
 const PIECES_MAX = 17;
 const PIECE_BYTES_MIN = 1024;
 

@@ -19,17 +19,17 @@ import type { QueuedMemory } from './queued-memory.js';
 
 /** A call is stalled when nothing has left its queue for this many ticks. */
 const STALLED_TICKS = 2;
-/** Work limits for one serve() call. Each resumed handler may refill the queues, and other connections must not starve. */
+/** Limits on the work done in one serve() call. Without them, handlers that keep refilling the queues could starve other connections. */
 const SERVED_CALLS_MAX = 64;
 const SERVED_BYTES_MAX = 1024 * 1024;
 
-/** Multiplier of `queueBytesMax` for streams. Applies only while the server uses less than half of `serverQueueBytesMax`. */
+/** Streams may queue this multiple of `queueBytesMax`, as long as the server uses less than half of `serverQueueBytesMax`. */
 const STREAMS_FACTOR = 8;
 
 export class Room {
-  /** Calls that have something queued. */
+  /** The calls that have data in their send queue. */
   readonly queued: Set<ServerCall> = new Set();
-  /** Bytes queued on calls whose stream flow-control window is open. */
+  /** Total bytes queued on calls that are not blocked by their stream's flow-control window. */
   readyBytes = 0;
   readonly #limits: Limits;
   readonly #memory: QueuedMemory;

@@ -242,7 +242,7 @@ export class Sender implements CallSender {
     return callsVisited;
   }
 
-  /** Sends frames from the ready calls round-robin, until flow control or socket backpressure prevents it. */
+  /** Sends frames from the ready calls in round-robin order, until flow control or socket backpressure blocks further sending. */
   pump(): void {
     if (this.#isPumping) return;
     this.#isPumping = true;

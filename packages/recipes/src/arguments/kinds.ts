@@ -115,7 +115,7 @@ export function isBytes(value: unknown): value is Bytes {
 
 const BYTES = 'a string or a Uint8Array, such as a Buffer';
 
-/** Returns the bytes without copying them. Encode the request before the caller can change them. */
+/** Returns the bytes without copying them. Encode the request before the caller can change the bytes. */
 export const sharedBytes: Check<Uint8Array> = (name, value) => {
   if (typeof value === 'string') return encoder.encode(value);
   if (isUint8Array(value)) {
@@ -139,7 +139,7 @@ function isDetached(array: Uint8Array): boolean {
   }
 }
 
-/** Returns a copy of the bytes, which later changes by the caller do not affect. */
+/** Returns a copy of the bytes, so that the caller can safely modify the original afterwards. */
 export const bytes: Check<Uint8Array> = (name, value) => {
   const given = sharedBytes(name, value);
   return given === value ? Uint8Array.from(given) : given;

@@ -28,7 +28,7 @@ export interface SelectionOptions {
 
 type Field = keyof SelectionOptions;
 
-/** Maps each selection field to the fields that it excludes. */
+/** Maps each key selection field to the fields that cannot be combined with it. */
 interface Excluded {
   readonly key: 'prefix' | 'from' | 'to';
   readonly prefix: 'key' | 'from' | 'to';
@@ -39,7 +39,7 @@ interface Excluded {
 /** The property names of a type, or `never` for `any` and for types with an index signature. */
 export type Known<Given> = string extends keyof Given ? never : keyof Given;
 
-/** The required selection fields of a type. Optional ones are checked at run time. */
+/** The key selection fields that a type declares as required. Optional fields are checked at run time instead. */
 type Present<Given> = {
   [Name in Known<Given> & Field]-?: object extends Pick<Given, Name> ? never : Name;
 }[Known<Given> & Field];
@@ -95,7 +95,7 @@ export function rangeOf(owner: string, options: SelectionOptions, withoutFields:
   return { key: from === undefined || from.length === 0 ? ZERO : from, rangeEnd: to ?? ZERO };
 }
 
-/** Returns the range of one key or of a selection. */
+/** Converts a single key or a key selection to a key range. */
 export function rangeOfKeys(owner: string, keys: unknown): KeyRange {
   if (isBytes(keys)) return { key: keyOf('key', keys), rangeEnd: NOTHING };
   if (typeof keys !== 'object' || keys === null) {

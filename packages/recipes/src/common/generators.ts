@@ -1,6 +1,6 @@
 /** Async generators that stop promptly when the consumer exits its loop, even in the middle of an await. */
 
-/** Wraps a generator so that return() first wakes it through the `left` callback, instead of blocking until the next yield. */
+/** Wraps a generator so that return() first calls `left` to wake the generator. Otherwise return() would block until the next yield. */
 export function leaving<Item>(
   generator: AsyncGenerator<Item, void, undefined>,
   left: () => void,

@@ -1,4 +1,4 @@
-/** Finds the known name that is nearest to a misspelt one. */
+/** Finds the closest known name to a misspelt name, for "did you mean" hints. */
 
 /** Returns the Levenshtein distance between two names. */
 export function editDistance(left: string, right: string): number {

@@ -1,4 +1,4 @@
-/** The byte type of results: Buffer in Node.js; in browsers, a Uint8Array with Buffer's toString(), equals() and compare(). */
+/** The type used for bytes in results. Node.js uses Buffer; browsers use a Uint8Array with Buffer's toString(), equals() and compare(). */
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });

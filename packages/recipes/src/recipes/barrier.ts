@@ -53,7 +53,7 @@ async function pass(store: BasicStore, place: Turn, round: Round, signal: AbortS
   const { name } = place;
   let isOpen = false;
   try {
-    // Start at the revision of this process's arrival, because others may have arrived and left since then.
+    // Start at the revision at which this process arrived. The barrier may have filled since then, and some processes may have left.
     for await (const { state } of follow(store, { prefix: `${name}/` }, { signal, revision: place.revision })) {
       const arrivals = lineOf(name, state.values());
       if (!arrivals.some(({ createRevision }) => createRevision === place.revision)) return false;

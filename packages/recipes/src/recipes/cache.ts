@@ -121,7 +121,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
       ...call,
     });
     const lastPut = keyValues[0]?.modRevision ?? 0;
-    // A cache that has seen the latest put can only be missing deletes. If its key count also matches the store's, it is up to date.
+    // Once the cache has seen the latest put, it can only be missing deletions. If the key counts also match, the cache is up to date.
     const isCurrent = (): boolean =>
       this.#revision >= revision || (this.#revision >= lastPut && this.#keys === count && this.#revision > 0);
     while (!isCurrent()) {

@@ -5,7 +5,7 @@
 
 type Path = readonly string[];
 
-/** Looks for a field that was copied from `old` into `json` and that the schema changes on every parse. Returns the field's path. */
+/** Returns the path of a field that was copied unchanged from `old` to `json`, but that the schema transforms again on every parse. */
 export async function transformedTwice(
   old: unknown,
   json: string,

@@ -19,7 +19,7 @@ import { lineOf, TURN, type Turn, type TurnOptions, takeTurn } from './turns.js'
 export interface LeadOptions extends Omit<TurnOptions, 'waitMs'> {
   /** Name by which others see this process. Default: its host and process ID. */
   readonly as?: string;
-  /** Timeout in milliseconds for first joining the election, not for winning it. Default: no limit. */
+  /** Timeout in milliseconds for joining the election initially. It does not limit the wait to become leader. Default: no limit. */
   readonly deadlineMs?: number;
 }
 
@@ -83,7 +83,7 @@ async function leadOnce(store: BasicStore, leadership: Turn, work: LeaderWork, s
     await work({ ...leadership, signal: ends.signal });
     return signal.aborted || !leadership.signal.aborted;
   } catch (error) {
-    // `lock-lost` may mean that leadership has just ended, or may come from an unrelated lock. Check the leader key to tell which.
+    // A `lock-lost` error can refer to this leadership or to an unrelated lock. Check the leader key to find out.
     if (isLockLost(error) && !(await isHeld(store, leadership, ends.signal))) ends.abort(error);
     // Ignore errors after an abort: callbacks often throw when their signal fires.
     if (!ends.signal.aborted) throw error;

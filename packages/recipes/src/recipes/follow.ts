@@ -30,17 +30,20 @@ export { idOf };
 
 export interface FollowOptions {
   readonly signal?: AbortSignal | undefined;
-  /** Timeout in milliseconds for the first state. Default: none. */
+  /** Timeout in milliseconds for the initial read of the keys. Default: none. */
   readonly deadlineMs?: number | undefined;
   /** Aborted when the consumer stops iterating. */
   readonly left?: AbortSignal;
-  /** Revision of the first state. Default: the newest. */
+  /** Revision at which to do the initial read. Default: the newest. */
   readonly revision?: number;
   /** Whether the state leaves out the values. Default: false. */
   readonly keysOnly?: boolean;
 }
 
-/** Reports the state after each revision that changes it. Ends when the signal is aborted or the store is closed. */
+/**
+ * Yields the initial state of the keys, then the new state after each revision that changes them.
+ * Ends when the signal is aborted or the store is closed.
+ */
 export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
   store: BasicStore,
   keys: Given,

@@ -1,8 +1,8 @@
 /**
  * Locks: one process at a time.
  *
- * A lock cannot stop a process that was paused: it wakes up, believes that it still holds the lock, and writes. Therefore a write takes the
- * lock as its `fence`, and the store refuses it if the lock has ended.
+ * A lock alone cannot stop a paused process, which may wake up and write after losing the lock.
+ * To prevent this, pass the lock to each write as `fence`: the store then rejects the write if the lock has been lost.
  */
 import { name as nameOf, optionsOf } from '../arguments/kinds.js';
 import { STORE_CLOSED, StoreError } from '../common/errors.js';

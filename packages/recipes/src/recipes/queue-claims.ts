@@ -1,4 +1,4 @@
-/** The writes that a queue worker makes to claim jobs and record their results. See queue.ts for the key layout. */
+/** Store operations with which a queue worker claims jobs and records their results. See queue.ts for the key layout. */
 import { textOf } from '../arguments/kinds.js';
 import { StoreError } from '../common/errors.js';
 import { linked } from '../common/signals.js';
@@ -78,8 +78,8 @@ export class Claims {
   }
 
   /**
-   * Counts the attempt as failed up front, so that a job that crashes its process still runs out of attempts. Returns the job's revision,
-   * or undefined if the job must not run.
+   * Records the attempt as failed before the job runs, so that even a job that crashes the process uses up its attempts.
+   * Returns the revision of this write, or undefined if the job must not run.
    */
   async begin(claim: Claim): Promise<number | undefined> {
     const { id, job, revision } = claim;
@@ -157,7 +157,7 @@ export class Claims {
     return persist(this.#store, this.#store.closed, write, isPassingSomeDay);
   }
 
-  /** Starts a transaction that does nothing if the job is no longer this worker's. */
+  /** Starts a transaction that takes effect only if this worker still holds its claim on the job. */
   #mine(id: string, revision: number): Txn {
     return this.#store.txn().when(when.createRevision(this.#key('claims', id), '=', revision));
   }

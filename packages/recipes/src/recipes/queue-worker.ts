@@ -12,7 +12,7 @@ import { type Change, follow, idOf, type State } from './follow.js';
 import { type Claim, Claims, type WorkedQueue } from './queue-claims.js';
 import { isPassingSomeDay, persist, warn } from './retry.js';
 
-/** One attempt at a job. Pass it to writes as `fence`, so that the store refuses them once this worker has lost the job. */
+/** One attempt at a job. Pass this object as a write's `fence` option, so that the write fails if this worker has lost the job. */
 export interface Job<Type> {
   readonly id: string;
   readonly value: Type;
@@ -27,9 +27,9 @@ export interface Job<Type> {
 export interface WorkOptions {
   /** Number of jobs that this process works on at the same time. Default: 1. */
   readonly parallel?: number;
-  /** Milliseconds after this process dies until other workers take over its jobs. Default: 10,000. */
+  /** If this process dies, other workers take over its jobs after this many milliseconds. Default: 10,000. */
   readonly ttlMs?: number;
-  /** Timeout in milliseconds for first reaching the store. Later outages are waited out. Default: no limit. */
+  /** Timeout in milliseconds for the first contact with the store. After that, the worker retries indefinitely. Default: no limit. */
   readonly deadlineMs?: number;
   /** Stops the worker when aborted. If a handler throws after the abort, its job is requeued without using up an attempt. */
   readonly signal?: AbortSignal;
@@ -139,7 +139,7 @@ class Worker<Type> {
       this.#state.get(idOf(octets(`${this.#queue.name}/${kind}/${id}`)));
     const [job, claim] = [find('jobs'), find('claims')];
     if (job === undefined) this.#claimed.delete(id);
-    // A timed-out request may have claimed the job for this worker. Treat such a job as ready, since no other worker can run it.
+    // This worker's claim request may have succeeded despite timing out. Treat the job as ready then, since no other worker can run it.
     const isFree =
       claim === undefined || (claim.lease === this.#leaseId && claim.createRevision > (this.#claimed.get(id) ?? 0));
     if (job !== undefined && isFree && find('delays') === undefined) this.#waiting.add(id);
@@ -168,7 +168,7 @@ class Worker<Type> {
     let left = Math.floor(this.#store.random() * (this.#skipped + 1));
     let last: string | undefined;
     for (const id of this.#waiting) {
-      // Skip running jobs. A lagging watch can report them as ready, and take() would succeed again and start them twice.
+      // Skip jobs that are already running. A lagging watch can report such a job as ready, and take() would then start it a second time.
       if (this.#running.has(id)) continue;
       last = id;
       if (left === 0) break;

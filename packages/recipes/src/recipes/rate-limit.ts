@@ -31,7 +31,7 @@ export interface RateLimitResult {
 const PREFIX = 'quorate/limits/';
 /** Maximum number of occupied slots fetched by a call's first read. */
 const LISTED_MAX = 64;
-/** While at most this fraction of the slots is occupied, trying a random slot is cheaper than listing all slots. */
+/** Occupancy threshold. Up to this fraction of occupied slots, trying a random slot is cheaper than listing all slots. */
 const SPARSE = 0.75;
 
 const RATE_LIMIT: Table<RateLimitOptions> = { ...CALL, count: wholeNumber(1), perMs: storedTime(1) };
@@ -43,7 +43,7 @@ export async function rateLimit(store: BasicStore, name: string, options: RateLi
   const left = budget(store.clock, limits);
   const prefix = `${PREFIX}${nameOf('name', name)}/`;
   const slotOf = ({ key }: KeyValue): number => Number(textOf(key).slice(prefix.length));
-  // Ignore keys of nested rate limits (their slot number is NaN) and slots left over from a higher `count`.
+  // Ignore keys of nested rate limits, whose slot number parses as NaN. Also ignore leftover slots from when `count` was higher.
   const isSlot = (found: KeyValue): boolean => slotOf(found) < count;
   // Select the keys in which a digit follows the prefix. In ASCII, ':' comes right after '9'.
   const slots = { from: `${prefix}0`, to: `${prefix}:` };

@@ -15,11 +15,11 @@ import { isPassingSomeDay, persist, warn } from './retry.js';
 import { type Turn, takeTurn } from './turns.js';
 
 export interface ScheduleOptions {
-  /** Time zone of the pattern, such as `Europe/Berlin`. Default: UTC, as the zones of processes may differ. */
+  /** Time zone of the cron pattern, such as `Europe/Berlin`. Default: UTC, because the processes may be in different time zones. */
   readonly timeZone?: string;
   /** Milliseconds until another process takes over if this process dies. Default: 10,000. */
   readonly ttlMs?: number;
-  /** Timeout in milliseconds for first reaching the store. Later outages are waited out. Default: no limit. */
+  /** Timeout in milliseconds for the first contact with the store. After that, the schedule retries indefinitely. Default: no limit. */
   readonly deadlineMs?: number;
   /** Ends the schedule in this process when aborted. */
   readonly signal?: AbortSignal;
@@ -47,7 +47,10 @@ const CLOCKS_DIFFER_MS = 60_000;
 /** Key prefix, so that a schedule does not collide with a lock of the same name. */
 const PREFIX = 'quorate/schedules/';
 
-/** Resolves when the signal is aborted or the store is closed. A run that falls due during the previous run is skipped. */
+/**
+ * Runs `work` on a cron schedule until the signal is aborted or the store is closed.
+ * Skips any run that is due while the previous run is still in progress.
+ */
 export async function schedule(
   store: BasicStore,
   name: string,
@@ -132,7 +135,7 @@ async function runOnce(
       if (ends.signal.aborted) return {};
       ended = { error };
     }
-    // Record failed runs too. Otherwise every process in turn would repeat the run and hit the same error.
+    // Record the run even if it failed. Otherwise each of the other processes would repeat the run and hit the same error.
     const keep = (): Promise<unknown> => store.kv.put(record, plannedAt.toISOString(), { fence: turn });
     await persist(store, store.closed, keep, isPassingSomeDay);
     return ended;

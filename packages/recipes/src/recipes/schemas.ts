@@ -1,4 +1,4 @@
-/** Validates schema arguments, so that a wrong one fails where it is passed and not on first use. */
+/** Validates schema arguments, so that an invalid schema is rejected immediately instead of on first use. */
 import { type Check, kind } from '../arguments/kinds.js';
 import type { Schema } from './codecs.js';
 

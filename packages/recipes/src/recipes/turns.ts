@@ -24,8 +24,8 @@ export interface TurnOptions {
   /** Maximum milliseconds to wait for other processes before rejecting with `conflict`. Default: no limit. */
   readonly waitMs?: number;
   /**
-   * Timeout in milliseconds for acquiring, not for holding. The call rejects with `conflict` if it was waiting for others, and with
-   * `timeout` if the store did not answer. Default: no limit.
+   * Timeout in milliseconds for acquiring the lock; it does not limit how long the lock is held. The call rejects with `conflict` if it
+   * was waiting for other processes, and with `timeout` if the store did not answer. Default: no limit.
    */
   readonly deadlineMs?: number;
   /** Ends the wait when aborted. */
@@ -43,8 +43,8 @@ export interface Turn extends AsyncDisposable {
   /** Revision at which the key was created. Increases with each new holder, so it can serve as a fencing token. */
   readonly revision: number;
   /**
-   * Aborted when this process stops being the holder: on release, or on lease expiry before another process can take over. If the key is
-   * deleted externally, the signal is aborted shortly afterwards.
+   * Aborted when this process releases the lock or its lease expires, always before another process can take over.
+   * If someone else deletes the key, the signal is aborted shortly afterwards.
    */
   readonly signal: AbortSignal;
   /** Hands over to the next waiter. If the store is unreachable, the handover happens after `ttlMs`. Idempotent; never rejects. */
@@ -52,7 +52,7 @@ export interface Turn extends AsyncDisposable {
 }
 
 const RELEASED = new StoreError('lock-lost', 'rejected', 'the lock was released');
-/** Delay before a holder starts watching for deletion of its key. Most locks are released sooner and never need the watch. */
+/** Delay before a lock holder starts watching for the deletion of its key. Most locks are released sooner and never need the watch. */
 const GUARDED_AFTER_MS = 1_000;
 /** Maximum time that a cancelled call waits for its key to be removed from the wait queue. */
 const ABANDON_MS = 100;
@@ -93,7 +93,10 @@ export async function abandon(store: BasicStore, turn: Turn): Promise<void> {
   await Promise.race([released, pause(store.clock, ABANDON_MS, done.signal)]);
 }
 
-/** Returns the participants in queue order. Ignores other keys under `name`, such as data or the participants of `<name>/<more>`. */
+/**
+ * Returns the participants in queue order.
+ * Ignores other keys under `name`, such as user data or the keys of a lock with a nested name.
+ */
 export function lineOf(name: string, keyValues: Iterable<KeyValue>): readonly KeyValue[] {
   return Array.from(keyValues)
     .filter(({ key, lease }) => {
@@ -133,8 +136,8 @@ export async function takeTurn(
 }
 
 /**
- * Runs `work` until it finishes, the caller aborts, or `waitMs` or `deadlineMs` elapses. `work` calls `waits` to say what it is waiting
- * for, which goes into the timeout's error message.
+ * Runs `work` until it finishes, the caller aborts, or `waitMs` or `deadlineMs` elapses.
+ * `work` can pass the reason for its wait to the `waits` callback, and a timeout error then includes that reason.
  */
 export async function patiently<Result>(
   store: BasicStore,
@@ -245,7 +248,7 @@ async function hasItsTurn(
   }
 }
 
-/** Waits for a watched key to be deleted and returns true. Returns false if the watch ends or its revision is compacted. */
+/** Returns true once a watched key is deleted. Returns false if the watch ends first or its start revision has been compacted. */
 async function deletion(store: BasicStore, options: WatchOptions): Promise<boolean> {
   try {
     for await (const _ of store.watch({ ...options, noPut: true })) return true;

@@ -95,7 +95,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
     const markerKey = taken.once === undefined ? undefined : markerOf(taken.once, [op.put(this.#key, '')]);
     for (let attempts = 1; ; attempts += 1) {
       const found = await this.#store.kv.get(this.#key, left());
-      // Read the `once` marker after the value. Otherwise `change` could be called on a value that already includes this update.
+      // Read the value first and the `once` marker second. Otherwise `change` could run on a value that already includes this update.
       const marker = markerKey === undefined ? undefined : await this.#store.kv.get(markerKey, left());
       if (marker !== undefined) return await this.#repeated(marker.createRevision, left);
       const old = await this.#read(found);
@@ -155,7 +155,9 @@ export class Value<Input, Output = Input, Absent = undefined> {
     }
   }
 
-  /** Returns the result for an update deduplicated by `once`: the current value, or the value at `revision` if the key is now deleted. */
+  /**
+   * Returns the result of an update that `once` skipped as a duplicate: the current value, or the value at `revision` if the key is gone.
+   */
   async #repeated(revision: number, left: () => Bounds): Promise<Output> {
     const current = await this.#read(await this.#store.kv.get(this.#key, left()));
     if (current !== undefined) return current;

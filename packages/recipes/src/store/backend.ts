@@ -16,7 +16,7 @@ export interface KeyValue {
   readonly createRevision: number;
   /** Revision of the last change. */
   readonly modRevision: number;
-  /** Number of puts since the key was created. */
+  /** Number of writes to the key since it was created. */
   readonly version: number;
   /** Lease that the key is attached to, 0n for none. */
   readonly lease: bigint;
@@ -78,11 +78,14 @@ export interface WatchBatch {
   readonly events: readonly WatchEvent[];
 }
 
-/** The events of a watch. Iterate it once. It continues by itself after a lost connection, and neither misses nor repeats an event. */
+/**
+ * The events of a watch, which can be iterated only once.
+ * The watch resumes after a lost connection without missing or repeating events.
+ */
 export interface Watch extends AsyncIterable<WatchEvent> {
   /** Next revision that the watch reports, 0 until it has begun. */
   readonly nextRevision: number;
-  /** Returns events in batches with their revision. */
+  /** Yields events in batches, each with its revision. */
   batches(): AsyncGenerator<WatchBatch, void, undefined>;
   [Symbol.asyncIterator](): AsyncGenerator<WatchEvent, void, undefined>;
 }

@@ -25,7 +25,7 @@ export class BasicStore {
   readonly #closing = new AbortController();
   /** Background tasks. They stop on their own once `closing` is aborted. */
   readonly #tasks = new Set<Promise<unknown>>();
-  /** Release callbacks of manually managed locks, run by close(). */
+  /** Callbacks that release the manually managed locks. close() runs them. */
   readonly #held = new Set<() => Promise<void>>();
 
   /** Subclasses can pass `kvOf` to supply an extended `kv`. */

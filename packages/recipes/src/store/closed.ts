@@ -3,7 +3,7 @@ import type { CallOptions } from '../arguments/call-options.js';
 import { STORE_CLOSED, StoreError } from '../common/errors.js';
 import type { Backend } from './backend.js';
 
-/** Makes calls interrupted by close() fail with `stopped` instead of `cancelled`, which is reserved for aborts by the caller. */
+/** When close() interrupts a call, reports the error as `stopped`. The code `cancelled` is reserved for aborts by the caller. */
 export function withClosedErrors(backend: Backend): Backend {
   const { clock, name, closed, leases } = backend;
   const mapped = <Result>({ signal }: CallOptions, result: Promise<Result>): Promise<Result> =>

@@ -16,7 +16,7 @@ interface Addition {
 
 export class Counters {
   readonly #writes: Writes;
-  /** Increments queued until the in-flight write completes, by key. */
+  /** For each key, the increments that are waiting for the in-flight write to complete. */
   readonly #waiting = new Map<string, Addition[]>();
 
   constructor(writes: Writes) {
@@ -70,7 +70,7 @@ export class Counters {
   }
 }
 
-/** Runs an increment, append or merge and returns the new value. A call deduplicated by `once` returns the original result. */
+/** Runs an increment, append or merge and returns the new value. A duplicate call (same `once` id) returns the original result. */
 export async function newValue(writes: Writes, operation: Operation, options: CallOptions & Guards): Promise<Buffer> {
   const transaction = { compare: [], success: [operation], failure: [], note: { text: operation } };
   const { results, first } = await writes.run(transaction, options);

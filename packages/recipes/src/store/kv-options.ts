@@ -72,7 +72,7 @@ export interface DeleteOptions extends CallOptions, Guards {
 
 export interface DeleteResult {
   readonly revision: number;
-  /** Number of keys deleted. Always 0 when a range delete is deduplicated by `once`. */
+  /** Number of keys deleted. Always 0 if a range deletion was skipped as a duplicate (same `once` id). */
   readonly deleted: number;
   /** The deleted key-value pairs. Empty unless the `previous` option was set. */
   readonly previous?: readonly KeyValue[];

@@ -40,15 +40,15 @@ import { Txn } from './txn.js';
 import type { GuardedResult, Writes } from './writes.js';
 
 const PAGE_KEYS_DEFAULT = 1_000;
-/** Number of keys in the first page, when the size of the values is unknown. */
+/** Number of keys to request for the first page, before the size of the values is known. */
 const FIRST_PAGE_KEYS = 32;
 /** Intended size of a page in bytes. */
 const PAGE_BYTES = 1024 * 1024;
-/** Results saved with a `once` id, so that a retry can report whether the original write created or deleted the key. */
+/** Outcomes to store with a `once` id, so that a retry can report whether the original write created or deleted the key. */
 const CREATED = 'created';
 const DELETED = 'deleted';
 
-/** Reads and writes. Every failed call rejects with a StoreError. */
+/** The key-value API of a store. Every failed call rejects with a StoreError. */
 export class Kv {
   readonly #backend: Backend;
   readonly #writes: Writes;

@@ -23,7 +23,7 @@ export interface Lease extends AsyncDisposable {
   readonly id: bigint;
   /** TTL granted by the store, in seconds. May be longer than requested. */
   readonly ttlSeconds: number;
-  /** Aborted when the lease is lost; on expiry, before the store deletes its keys. Pass the signal to work that depends on the lease. */
+  /** Aborted when the lease is lost. On expiry, this happens before the store deletes the keys. Pass it to work that needs the lease. */
   readonly signal: AbortSignal;
   timeToLive(options?: TimeToLiveOptions): Promise<TimeToLive>;
   /** Ends the lease, which deletes its keys. If the call fails, the lease ends after its time to live. */
@@ -68,8 +68,8 @@ export class Leases {
   }
 
   /**
-   * Like grant(), but reports an `unknown` outcome as `rejected`. This is safe if nothing else has been written yet, because a lease
-   * without keys just expires.
+   * Like grant(), but reports an `unknown` outcome as `rejected`.
+   * This is safe as long as the caller has written nothing else: even if the lease was granted, it has no keys and simply expires.
    */
   async unused(options: GrantOptions & { readonly ttlMs: number }): Promise<Lease> {
     try {

@@ -1,4 +1,4 @@
-/** Shared leases for temporary marker keys, such as the ids that deduplicate writes. */
+/** Provides shared leases for temporary keys, such as the marker keys that deduplicate writes. */
 import { type Bounds, bounded } from '../common/bounds.js';
 import type { Clock } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
@@ -15,7 +15,7 @@ export class Memory {
   readonly #leastMs: number;
   #period: Period | undefined;
 
-  /** Keys attached to a shared lease live for between `leastMs` and 2 * `leastMs`. */
+  /** A key attached to a shared lease lives for at least `leastMs` and at most twice as long. */
   constructor(leases: Leases, clock: Clock, leastMs: number) {
     this.#leases = leases;
     this.#clock = clock;

@@ -52,7 +52,7 @@ export interface Conditions {
   readonly absent: (key: Bytes) => Condition;
 }
 
-/** Makes conditions for transactions. A key that does not exist has 0 as its version, revisions and lease. */
+/** Builds transaction conditions. For a missing key, the version, revisions and lease ID all count as 0. */
 export const when: Conditions = {
   value: (keys, comparison, value) => condition(keys, comparison, { target: 'VALUE', value: bytes('value', value) }),
   version: (keys, comparison, version) =>
@@ -161,7 +161,10 @@ export function putOf(
   return { requestPut: { key: name, value, prevKv: previous, ttlMs: Math.ceil(ttlMs), ...REFUSED_ELSEWHERE } };
 }
 
-/** Deliberately invalid for etcd, so that a server without `ttlMs` or `change` support rejects the put instead of ignoring those fields. */
+/**
+ * Fields that make a put request invalid for etcd.
+ * A server that lacks `ttlMs` or `change` then rejects the request instead of silently ignoring those features.
+ */
 const REFUSED_ELSEWHERE = { lease: 1n, ignoreLease: true } as const;
 
 const anyNumber = wholeNumber(Number.MIN_SAFE_INTEGER);

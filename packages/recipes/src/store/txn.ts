@@ -47,8 +47,8 @@ export class Txn {
   }
 
   /**
-   * Sends the transaction. If `once` deduplicates it, `repeated` is true, `results` is empty, and `succeeded` and `revision` come from the
-   * original.
+   * Sends the transaction. If a transaction with the same `once` id has already run, `repeated` is true and `results` is empty.
+   * `succeeded` and `revision` then describe the original transaction.
    */
   async commit(options?: CommitOptions): Promise<TxnResult> {
     const taken = optionsOf('commit', options, COMMIT);

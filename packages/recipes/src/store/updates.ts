@@ -1,8 +1,9 @@
 /**
- * Put extensions: server-computed values (increment, append, merge) and per-key TTLs. They need Quorate at cluster version 3 or later.
+ * Extensions to etcd's put request: server-computed values (increment, append, merge) and per-key TTLs.
+ * The extensions need Quorate at cluster version 3 or later.
  *
- * Other servers reject these puts without side effects, because the puts set both `lease` and `ignoreLease`. This file then falls back to
- * computing the values locally and writing them with compare-and-swap.
+ * An extended request sets both `lease` and `ignoreLease`, so other servers reject it without side effects.
+ * This file then falls back to computing the values locally and writing them with compare-and-swap.
  */
 import type { MessageInit, PutRequest, TxnRequest } from '@quorate/proto';
 import { type Computation, UPDATE_REFUSALS, updatedValue } from '@quorate/proto/updates';
@@ -24,9 +25,9 @@ const COMPUTATIONS: Readonly<Record<string, Computation>> = {
   MERGE: 'merge',
 };
 
-/** Matches errors from servers without the put extensions: etcd, its gateway, and a Quorate cluster in mid-upgrade. */
+/** Matches the errors of servers that do not support extended put requests: etcd, its gateway, and a Quorate cluster in mid-upgrade. */
 const UNKNOWN_TO_SERVER = /lease is provided|unknown field|needs cluster version/;
-/** Milliseconds before trying the put extensions again on a server that rejected them. The server may have been upgraded. */
+/** Milliseconds to wait before sending extended put requests again after a rejection. The server may have been upgraded by then. */
 const ASK_AGAIN_MS = 60_000;
 /** Maximum backoff in milliseconds after a write conflict. */
 const PAUSE_MS_MAX = 50;
@@ -49,7 +50,7 @@ function hasExtensions({ success = [], failure = [] }: MessageInit<TxnRequest>):
   return success.some(isExtended) || failure.some(isExtended);
 }
 
-/** Yields the puts that use `change` or `ttlMs`, including those in nested transactions. */
+/** Yields the put operations that use `change` or `ttlMs`, including those in nested transactions. */
 function* extensionsOf({ success = [], failure = [] }: MessageInit<TxnRequest>): Generator<Operation> {
   for (const operation of [...success, ...failure]) {
     if (operation.requestTxn !== undefined) yield* extensionsOf(operation.requestTxn);
@@ -57,14 +58,14 @@ function* extensionsOf({ success = [], failure = [] }: MessageInit<TxnRequest>):
   }
 }
 
-/** A standard etcd put that replaces an extended put on servers without the extensions. */
+/** A standard etcd put request, sent instead of an extended request when the server does not support the extensions. */
 interface Plain {
   readonly put: Put;
   /** The new value, if it was computed. */
   readonly value?: Uint8Array;
 }
 
-/** Computes a put's new value. Throws on invalid input even if the put's transaction branch would not have run. */
+/** Computes the new value for a put operation. Throws on invalid input, even if the operation is in a branch that would not run. */
 function computed(put: Put, present: KeyValue | undefined): Uint8Array | undefined {
   const computation = COMPUTATIONS[put.change ?? 'SET'];
   if (computation === undefined) return undefined;
@@ -81,7 +82,7 @@ function plainOf(put: Put, present: KeyValue | undefined, lease: bigint | undefi
   return { put: { key, prevKv, value: value ?? put.value, ...leased }, ...(value !== undefined && { value }) };
 }
 
-/** Returns the request with each extended put replaced by its standard equivalent. */
+/** Returns the transaction with each extended put operation replaced by its standard equivalent. */
 function replaced(
   { compare, success = [], failure = [] }: MessageInit<TxnRequest>,
   plain: ReadonlyMap<Operation, Plain>,
@@ -123,7 +124,7 @@ export class Updates {
     this.#leases = leases;
   }
 
-  /** Like Backend.txn(), with a client-side fallback for put extensions. A `note` forces the fallback, as servers do not support notes. */
+  /** Like Backend.txn(), but emulates extended put requests if the server lacks them. Passing `note` always forces the emulation. */
   async txn(request: MessageInit<TxnRequest>, call: CallOptions, note?: Note): Promise<TxnResult> {
     if (!hasExtensions(request)) return await this.#backend.txn(request, call);
     const left = budget(this.#backend.clock, call);
@@ -159,7 +160,7 @@ export class Updates {
         if (signal?.aborted === true) throw cancelled(signal);
       }
     } catch (error) {
-      // The put may still be applied, so let its lease expire instead of revoking it.
+      // The write may still be applied, so let its lease expire instead of revoking the lease.
       if (!(error instanceof StoreError) || error.outcome === 'unknown') leases.clear();
       throw error;
     } finally {
@@ -191,14 +192,14 @@ export class Updates {
     const own = { requestTxn: replaced(request, plain) };
     const { revision, results } = await this.#backend.txn({ compare, success: [own], failure: [] }, left());
     const [inner] = completed([{ requestTxn: request }], results, plain, ran);
-    // An existing key keeps its lease, so the lease granted for it is unused and must be revoked.
+    // If the key already existed, it keeps its old lease. The newly granted lease is then unused and must be revoked.
     for (const [operation, { put }] of plain) if (put.ignoreLease === true) ran.delete(operation);
     return inner?.kind === 'txn' ? { revision, succeeded: inner.succeeded, results: inner.results } : undefined;
   }
 }
 
 interface Attempt {
-  /** The lease granted for each put that has a TTL. */
+  /** The lease granted for each put operation that has a TTL. */
   readonly leases: ReadonlyMap<Operation, bigint>;
   readonly ran: Set<Operation>;
   readonly left: () => Bounds;

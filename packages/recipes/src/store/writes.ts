@@ -101,7 +101,7 @@ export class Writes {
     return innerOf(results, revision) ?? lockLost();
   }
 
-  /** Runs a transaction at most once. The marker key includes a hash of the written keys, so writes to different keys can share an id. */
+  /** Runs a transaction at most once per `once` id. The id is scoped to the keys written, so writes to different keys can share an id. */
   async #once(transaction: Transaction, once: string, options: CallOptions & Guards): Promise<GuardedResult> {
     const { compare, success, failure, note } = transaction;
     const mark = markerOf(once, [...success, ...failure]);
@@ -110,7 +110,7 @@ export class Writes {
       const put = (text: string): Operation => op.put(mark, text, { lease });
       const noted = put(`${TRUE}${typeof note?.text === 'string' ? note.text : ''}`);
       const kept = note?.when === undefined ? noted : op.txn([note.when], [noted], [put(TRUE)]);
-      // Write the `once` marker in the failure branch only if that branch modifies keys.
+      // The transaction's `failure` branch needs the `once` marker only if that branch modifies keys.
       const otherwise = failure.some(isWrite) ? [put(FALSE), ...failure] : failure;
       const guarded = this.#updates.txn(
         {
@@ -171,7 +171,7 @@ function isWrite({ requestRange }: Operation): boolean {
   return requestRange === undefined;
 }
 
-/** Hashes the keys that the operations modify, by concatenating two FNV-1a hashes with different seeds. */
+/** Hashes the keys that the operations modify. The result is two FNV-1a hashes with different seeds, concatenated. */
 function digestOf(operations: readonly Operation[]): string {
   let [one, other] = [0x811c9dc5, 0x2f0b4c47];
   for (const key of operations.flatMap(changedKeys)) {
