@@ -21,7 +21,7 @@ import { judgeHistory, readHistory } from '@quorate/simulator';
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
 const QUORATE = path.join(ROOT, 'packages', 'server', 'dist', 'programs', 'quorate.js');
 const RESULTS = path.join(ROOT, 'bench', 'results');
-/** Number of writes acknowledged before each kill, and after it. */
+/** Number of acknowledged writes to wait for, both before and after killing a member. */
 const WRITES = 40;
 /** Goal: writes succeed within a second in nine of ten trials. */
 const GOAL_MS = 1000;

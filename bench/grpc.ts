@@ -1,5 +1,5 @@
 /**
- * Measures the processor time of a unary gRPC call: an echo server with @quorate/grpc beside one written directly on node:http2. Writes the
+ * Compares the CPU time per unary gRPC call of two echo servers: one uses @quorate/grpc, the other plain node:http2. Writes the
  * medians of ROUNDS rounds to bench/results/grpc.json.
  *
  *     node bench/dist/grpc.js         needs h2load (tools/install-test-tools.sh)
@@ -38,7 +38,7 @@ interface Sample {
   readonly callsPerSecond: number;
 }
 
-/** Runs in the child process. Serves, and answers each message of the parent with the processor time used so far. */
+/** Runs the echo server in the child process. Replies to each message from the parent with the CPU time used so far. */
 function serve(system: string): void {
   process.on('message', () => {
     const { user, system: kernel } = process.cpuUsage();

@@ -1,11 +1,11 @@
 /**
- * `make bench`: measures the key API (POST /key, GET /key/...), beside the published figures of the Go demo that defined it.
+ * `make bench`: measures the key API (POST /key, GET /key/...). Also prints the published figures of the Go demo that defined this API.
  *
  * 1. 100,000 sets and gets through the HTTP handlers in this process, without a socket and without Raft.
  * 2. Three members as processes. Clients `POST` to one member and `GET` from another: one client with a pause of a second after each set,
  *    as in the demo's load script, then one client and 64 clients without pauses.
  *
- * One client without pauses also measures three members of etcd through their JSON gateway, in turns with Quorate. etcd-server is installed
+ * The single-client test without pauses also runs against a three-member etcd cluster, through its JSON gateway. etcd-server is installed
  * if it is missing, and left out if that fails.
  *
  * The demo's figures come from another machine (Intel i7-6820HQ, 2.7 GHz) and another load tool, so they are no fair comparison. Writes

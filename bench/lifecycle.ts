@@ -1,5 +1,5 @@
 /**
- * Measures how long members take to start and to return, and the memory that keys need. Prints a table, and writes
+ * Measures how long members take to start and to rejoin, and how much memory the keys use. Prints a table, and writes
  * bench/results/lifecycle.json.
  *
  *     node bench/dist/lifecycle.js [--keys 100000] [--trials 3]

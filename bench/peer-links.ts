@@ -2,9 +2,9 @@
  * Simulates network partitions between member processes, separately for each direction. Every member advertises the address of a proxy
  * in front of its peer port.
  *
- * A member sends only on connections that it has dialled, and its hello contains its advertised address (docs/wire-format.md). So the first
- * bytes of a connection show its direction. A cut direction keeps its bytes and closes nothing, like a network that loses all packets. But the
- * bytes flow as soon as the cut ends, whereas TCP would wait for its next retransmission.
+ * A member sends only on connections that it has dialled, and its handshake contains its advertised address (docs/wire-format.md). So the
+ * first bytes of a connection show its direction. While a direction is cut, the proxy holds back the data and leaves the connection
+ * open, like a network that drops all packets. The data flows as soon as the cut ends, whereas TCP would wait for its next retransmission.
  */
 import { once } from 'node:events';
 import { appendFileSync } from 'node:fs';
@@ -54,7 +54,7 @@ export class PeerLinks {
 
   #accept(near: Socket, to: ProcessMember): void {
     const far = connect({ host: HOST, port: Number(to.peerAddress.split(':').at(-1)), noDelay: true });
-    // A query connection does not identify its sender, so it is blocked while any link to its receiver is cut.
+    // A connection opened for a query does not identify its sender. Block it while any link to the receiving member is cut.
     let senders = [...this.#advertised.keys()].filter((member) => member !== to);
     near.once('data', (hello: Buffer) => {
       const sender = senders.find((member) => hello.includes(this.#advertised.get(member) as string));

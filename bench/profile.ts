@@ -1,5 +1,5 @@
 /**
- * Profiles Quorate under the loads of bench/etcd: how much processor time of a call each part of the code takes, at the leader and at a
+ * Profiles Quorate under the workloads in bench/etcd. Shows how much CPU time each part of the code uses per call, on the leader and on a
  * follower.
  *
  *     node bench/dist/profile.js [--rows regex] [--seconds 3] [--with tls,users] [--out bench/results/profile]

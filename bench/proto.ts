@@ -25,7 +25,7 @@ const ROUNDS = 7;
 /** Accumulates the results, so that the compiler cannot optimize the measured calls away. */
 let used = 0;
 
-/** Returns the median of ROUNDS rounds, in nanoseconds for a call. */
+/** Returns the median of ROUNDS rounds, in nanoseconds per call. */
 function nanoseconds(call: () => number): number {
   const rounds: number[] = [];
   for (let round = 0; round < ROUNDS; round += 1) {

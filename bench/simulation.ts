@@ -3,7 +3,7 @@
  *
  *     taskset -c 0 node bench/dist/simulation.js [--seed 1] [--runs 200]
  *
- * The seeds draw the scenarios, with faults. Every cluster has three members and six clients:
+ * Each seed generates a random scenario with faults. Every cluster has three members and six clients:
  *
  * - default settings: the members' own defaults, and values of up to 256 bytes;
  * - drawn settings: the seed draws settings that make rare cases common, such as short heartbeats and small segments. A second of virtual

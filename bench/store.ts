@@ -59,7 +59,7 @@ function encodePut(key: string, value: Uint8Array): Uint8Array {
 const value = Buffer.alloc(VALUE_BYTES, 'v');
 const BATCH = 10_000;
 
-/** Applies encoded puts. Returns the total time, without encoding, and the longest apply(), in milliseconds. */
+/** Applies encoded put commands. Returns the total time (excluding encoding) and the duration of the slowest apply(), in ms. */
 function putAll(store: Store, from: number, to: number, between?: () => void): { ms: number; longestMs: number } {
   let ms = 0;
   let longestMs = 0;

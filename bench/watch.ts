@@ -1,6 +1,6 @@
 /**
- * Measures the watch hub alone: publishing with many watchers, one write that reaches 10,000 of them, and the time and memory of catching up.
- * Prints a table.
+ * Benchmarks the watch hub in isolation and prints a table. It measures publishing with many watchers, delivering one write to 10,000
+ * watchers, and the time and memory that watchers need to catch up.
  *
  *     node --expose-gc bench/dist/watch.js
  */

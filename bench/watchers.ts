@@ -4,8 +4,8 @@
  *
  *     node bench/dist/watchers.js [--watchers 10000] [--streams 100] [--writes 30] [--systems etcd,quorate]
  *
- * All watchers watch the same key at a follower. Puts go to the leader, one at a time. The measured time begins when this process sends a
- * put, and ends when it has read the last watcher's event.
+ * All watchers watch the same key at a follower. Writes go to the leader, one at a time. Timing begins when this process sends a
+ * write, and ends when it has read the last watcher's event.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import os from 'node:os';

@@ -3,7 +3,7 @@
  * be defined in one of the documents below, every rule must be cited, and every invariant must be cited by a test.
  */
 
-/** Documents that define rules, one to a line: `- **[S1]** text`. */
+/** The documents that define the rules. Each rule is one line: `- **[S1]** text`. */
 const INVARIANTS = 'docs/invariants.md';
 const DOCUMENTS: readonly string[] = [INVARIANTS, 'docs/etcd-contract.md', 'docs/known-bugs.md'];
 

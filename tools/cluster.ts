@@ -1,5 +1,5 @@
 /**
- * `make cluster`: members on this machine, one per env file, until Ctrl-C.
+ * Implements `make cluster`, which runs one local member per env file until Ctrl-C is pressed.
  *
  * Each line of output begins with the member's name. If a member dies, the others go on, and this program prints the command that starts the
  * member again. Each member has its own process group: Ctrl-C reaches only this program, which then stops them gracefully.
@@ -93,7 +93,7 @@ function statusOf(member: Running): Promise<Status | undefined> {
   });
 }
 
-/** The name of the leader, once every member that is up votes and follows it. */
+/** Returns the leader's name if all running members are voters and agree on the leader; otherwise undefined. */
 async function settledLeader(): Promise<string | undefined> {
   const up = members.filter((member) => member.isUp);
   const statuses = await Promise.all(up.map(statusOf));

@@ -1,12 +1,12 @@
 /**
- * Writes a container image without a container engine, and prints its path: Node.js as it runs here with the libraries that it needs,
- * and the package's files. The archive is an OCI layout that `docker load` takes too:
+ * Writes a container image without a container engine, and prints its path. The image holds this machine's Node.js, its shared
+ * libraries, and the package's files. The archive is an OCI layout that `docker load` also accepts:
  *
  *     index.json, oci-layout    for skopeo, podman, containerd, kind
  *     manifest.json             for docker
  *     blobs/sha256/…            three layers, their configuration and their manifest
  *
- * Times, owners, modes and order are fixed, so that the same Node.js and the same sources make the same image, byte for byte.
+ * Timestamps, owners, modes and file order are fixed, so that the same Node.js and the same sources make the same image, byte for byte.
  */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -33,7 +33,7 @@ const USER = 65_532;
 /** OCI architecture names that differ from Node.js's names. */
 const ARCHITECTURES: Readonly<Record<string, string>> = { x64: 'amd64' };
 const PROGRAMS = ['quorate', 'quorate-etcd'] as const;
-/** Libraries that glibc before 2.34 loads to look up hosts. ldd does not list them. */
+/** Libraries that glibc versions before 2.34 load at run time to resolve host names. ldd does not list them. */
 const LOOKUP_LIBRARIES = ['libnss_files.so.2', 'libnss_dns.so.2', 'libresolv.so.2'];
 /** `--fast` makes a larger archive in a third of the time, for tests. */
 const COMPRESSION = process.argv.includes('--fast') ? { level: constants.Z_BEST_SPEED } : {};
@@ -116,7 +116,7 @@ function layPackage(root: string): void {
   }
 }
 
-/** Packs a folder. Times, owners and order are fixed, so that equal files give equal archives. */
+/** Packs a folder. Timestamps, owners and file order are fixed, so that equal files give equal archives. */
 function pack(folder: string, owner: number): Buffer {
   const same = ['--format=gnu', '--sort=name', '--mtime=@0', '--numeric-owner', '--mode=u=rwX,go=rX'];
   const words = [

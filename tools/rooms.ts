@@ -1,7 +1,7 @@
 /**
  * Checks the layout of the sources:
  * - The folders of a package, called rooms, have an order, and each imports only from those before it.
- * - Files do not import each other in a circle, not even types.
+ * - There are no import cycles, not even through type-only imports.
  * - A package imports only packages that its manifest names.
  */
 import path from 'node:path';
@@ -68,7 +68,7 @@ const WITHOUT_CIRCLES = ['client', 'grpc', 'proto', 'raft', 'recipes', 'replica'
   (name) => `packages/${name}`,
 );
 
-/** Side-effect-free folders and the folders and packages that each may import. None may import from Node.js. */
+/** Maps each side-effect-free folder to the folders and packages that it may import. Node.js modules are never allowed. */
 const PURE: Readonly<Record<string, readonly string[]>> = {
   'packages/raft/src': [],
   'packages/proto/src': [],

@@ -72,7 +72,7 @@ const ALONE = [
   'packages/client/dist/test/connection',
   'packages/grpc/dist/test/abuse',
   'packages/replica/dist/test/arguments',
-  // These files replace timers or functions of Node.js, which the members and clients of other files still use.
+  // These files mock timers or Node.js functions, which would disturb members and clients that other test files have started.
   'packages/client/dist/test/lease-terms',
   'packages/client/dist/test/watch',
   'packages/replica/dist/test/adapters/other-systems',

@@ -66,7 +66,7 @@ export async function untilDone(origin: string, rpc: string, message: Uint8Array
   }
 }
 
-/** Waits until all members know the same leader, and returns it. After LEADER_TIMEOUT_MS, throws an error with their last log lines. */
+/** Waits until all members know the same leader, and returns that leader. Throws with the members' last log lines on timeout. */
 export async function leaderMember(system: System): Promise<SystemMember> {
   const deadlineMs = performance.now() + LEADER_TIMEOUT_MS;
   while (performance.now() < deadlineMs) {

@@ -1,6 +1,6 @@
 /**
- * Behaviour over time: puts at a steady rate over many keys while snapshots, compaction and garbage collection go on. Draws the latency
- * over time, so that pauses show. Writes bench/results/endurance-<system>.json and .svg.
+ * Writes many keys at a steady rate while snapshots, compaction and garbage collection run. Plots the latency over time to reveal
+ * pauses. Writes bench/results/endurance-<system>.json and .svg.
  *
  *     node bench/dist/etcd/endurance.js [--system quorate] [--minutes 10] [--rate 5000] [--keys 1000000]
  */

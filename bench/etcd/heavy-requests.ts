@@ -1,5 +1,5 @@
 /**
- * Measures the worst latency of small requests while another client sends a heavy request: a long list, a backup or a large deletion.
+ * Measures the worst latency of small requests while another client sends a heavy request: a range scan, a backup or a mass deletion.
  * Both clients connect to the leader of three members. They run in separate processes, so that neither delays the other.
  *
  *     PATH=<folder of etcd>:$PATH node bench/dist/etcd/heavy-requests.js [--system quorate] [--keys 1000000] [--rounds 3] [--rows pages]
@@ -29,7 +29,7 @@ const GRANT = '/etcdserverpb.Lease/LeaseGrant';
 const REVOKE = '/etcdserverpb.Lease/LeaseRevoke';
 const SNAPSHOT = '/etcdserverpb.Maintenance/Snapshot';
 const LEASE = 7n;
-/** A fast heavy read is repeated until this time has passed. Small requests also continue this long after a deletion. */
+/** Minimum duration of a heavy read, which is repeated if it ends sooner. Small requests also continue this long after a deletion. */
 const HEAVY_MS_MIN = 2_000;
 /** Pause between two small requests. */
 const SMALL_PAUSE_MS = 1;
@@ -138,7 +138,7 @@ async function runHeavy({ origin, heavy, keys }: Order): Promise<Outcome> {
   return { seconds, refused };
 }
 
-/** Alternates puts and linearizable reads, one at a time, until `isOver`. Resolves with their latencies in milliseconds. */
+/** Sends put requests and linearizable reads alternately until `isOver` returns true. Resolves with their latencies in milliseconds. */
 async function smallRequests(origin: string, isOver: () => boolean): Promise<number[]> {
   const connection = await LoadConnection.open(origin);
   const key = Buffer.from('small');

@@ -1,5 +1,5 @@
 /**
- * Measures how Quorate and etcd start, fail over and return. Prints a table, and writes bench/results/etcd-lifecycle.json.
+ * Measures how Quorate and etcd start, fail over and restart. Prints a table, and writes bench/results/etcd-lifecycle.json.
  *
  *     node bench/dist/etcd/lifecycle.js [--keys 100000] [--trials 3] [--failovers 10] [--systems etcd,quorate]
  *
@@ -26,8 +26,8 @@ import { SYSTEMS, System, type SystemMember, type SystemName } from './systems.j
 
 const RESULTS = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', 'results');
 /**
- * Maximum number of puts that a stopped follower misses. This many force etcd to send a snapshot, because it snapshots every 100,000
- * entries and keeps only 5,000 older ones.
+ * Maximum number of writes that a stopped follower misses. A gap this large forces etcd to send a snapshot, because etcd takes one
+ * every 100,000 log entries and then keeps only the last 5,000 entries.
  */
 const MISSED_MAX = 100_000;
 

@@ -1,6 +1,6 @@
 /**
  * One HTTP/2 connection of the load tool. The tool shares the processors with the measured servers, so it does as little as possible:
- * header blocks are made once for each method, and a call counts as answered if a message came.
+ * it encodes each method's headers only once, and counts any response message as success.
  *
  * It supports only what Quorate and etcd send. Anything else ends the program.
  */
@@ -49,7 +49,7 @@ export function headerBlock(origin: string, rpc: string): HeaderBlock {
 
 function text(value: string): Buffer {
   const bytes = Buffer.from(value, 'latin1');
-  // An integer with a prefix of seven bits (RFC 7541 5.1), here up to 254.
+  // Encode the length as an HPACK integer with a 7-bit prefix (RFC 7541 5.1). This code handles lengths up to 254.
   const length = bytes.length < 0x7f ? [bytes.length] : [0x7f, bytes.length - 0x7f];
   return Buffer.concat([Buffer.from(length), bytes]);
 }
@@ -103,13 +103,13 @@ export class LoadConnection {
     return new LoadConnection(socket);
   }
 
-  /** One unary call. `framedMessage` has its gRPC prefix. */
+  /** Makes one unary call. `framedMessage` must include the gRPC length prefix. */
   call(block: HeaderBlock, framedMessage: Uint8Array, end: (answered: boolean) => void): void {
     const id = this.#begin(block, { data: undefined, end, answered: false });
     this.#sendData(id, framedMessage, END_STREAM);
   }
 
-  /** Like call(), but returns the bytes of the answer, with the gRPC prefix; undefined without an answer. */
+  /** Like call(), but passes the response bytes, including the gRPC prefix, to `done`. Passes undefined if there is no response. */
   callForReply(block: HeaderBlock, framedMessage: Uint8Array, done: (bytes: Buffer | undefined) => void): void {
     const chunks: Buffer[] = [];
     const data = (bytes: Buffer): void => {

@@ -1,5 +1,5 @@
 /**
- * Compares Quorate with etcd: the same loads on this machine, one system at a time, in turns.
+ * Compares Quorate with etcd by running the same workloads on this machine, alternating between the two systems.
  *
  *     make bench-etcd                     the short form, some minutes
  *     make bench-etcd FORM=long           the table in docs/benchmarks.md
@@ -7,9 +7,11 @@
  *
  * `--with tls` encrypts both ports of both systems, and `--with users` makes all calls as a user.
  *
- * Each round starts each system twice with empty folders: once for the first seconds after the start, and once for all other rows. Those are
- * the rows of a fresh store, then a burst of puts, then the rows of a filled store. All load goes to the leader. Prints a table, and writes
- * bench/results/etcd.json and etcd.svg. `--write` also puts the table, with machine and versions, between the two `measured` comments of a page.
+ * Each round starts each system from empty folders: once for each cold-start phase, and once for the remaining benchmarks. Those run
+ * first on a fresh store, and then on a store filled by a burst of writes. All load goes to the leader.
+ *
+ * Prints a table, and writes bench/results/etcd.json and etcd.svg. `--write` also inserts the table, the machine and the versions between
+ * the two `measured` comments in a Markdown page.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';

@@ -45,7 +45,7 @@ export interface Row {
   run(origin: string, effort: Effort): Promise<LoadResult>;
 }
 
-/** Benchmarks that make the same kind of call in the same phase. */
+/** A group of benchmarks that make the same kind of call in the same phase of a cluster's life. */
 export interface Group {
   readonly phase: Phase;
   readonly rows: readonly Row[];
@@ -125,10 +125,10 @@ function h2loadGroup(kind: Kind, phase: Phase): Group {
   return { phase, rows, warmUp };
 }
 
-/** Number of calls that FIRST_PUTS makes per second of `--seconds`. Both systems need roughly a second for this many. */
+/** Approximate call rate of both systems right after startup. FIRST_PUTS multiplies it by `--seconds` to get its call count. */
 const FIRST_CALLS_PER_SECOND = 1_000;
 
-/** Puts right after the start, without any warm-up. */
+/** Measures put requests right after startup, without any warm-up. */
 const FIRST_PUTS: Row = {
   name: 'put, 1 in flight',
   phase: 'first seconds after the start',
@@ -174,7 +174,7 @@ const IDLE: Row = {
   },
 };
 
-/** Measures one client's puts while a second client repeatedly lists all keys. */
+/** Measures one client's put requests while a second client repeatedly reads all keys. */
 const BESIDE_LISTS: Row = {
   name: 'put, 1 in flight, while another client lists all keys',
   phase: 'after the burst',
@@ -199,7 +199,7 @@ export async function putFixedKey(origin: string): Promise<void> {
   if ((await callOnce(origin, PUTS.rpc, PUTS.message)) === undefined) throw new Error('the first put was refused');
 }
 
-/** Puts every key once, so that reads find something. */
+/** Writes every key once, so that the read benchmarks find data. */
 export async function fillStore(
   origin: string,
   keys: number,
@@ -288,7 +288,7 @@ function spreadRow(name: string, make: Maker): Row {
   return { name, phase: 'after the burst', goal: undefined, run };
 }
 
-/** Measures puts while the given number of watchers receive every change. */
+/** Measures put requests while the given number of watchers receive every change. */
 function watchedRow(watchers: number): Row {
   const name = `spread: puts with ${watchers} watchers`;
   const run = async (origin: string, effort: Effort): Promise<LoadResult> => {
@@ -362,7 +362,7 @@ const KEEP_ALIVES: Row = {
   run: (origin, effort) => warmed((seconds) => keepAlive(origin, seconds), effort),
 };
 
-/** All benchmarks, in running order. Fresh-store reads run first, because the puts would slow them down. */
+/** All benchmarks, in running order. On a fresh store the read benchmarks run first, because earlier writes would slow them down. */
 export const GROUPS: readonly Group[] = [
   { phase: FIRST_PUTS.phase, rows: [FIRST_PUTS], warmUp: undefined },
   { phase: 'first minute', rows: [loneRow(PUTS), loneRow(LINEARIZABLE_READS), IDLE], warmUp: undefined },

@@ -1,13 +1,14 @@
 /**
- * Shows what a change or a setting costs: runs the rows of main.ts for several sides, and prints each side's rate as a ratio to the first.
+ * Measures the cost of a code change or a setting. Runs the benchmarks of main.ts on several builds or configurations ("sides"), and
+ * prints each side's throughput relative to the first side.
  *
  *     node bench/dist/etcd/side-by-side.js ../before .                     another built clone, and this one
  *     node bench/dist/etcd/side-by-side.js etcd . etcd+tls .+tls           `+tls`, `+users` or `+tls,users` after a side adds these
  *     node bench/dist/etcd/side-by-side.js --pairs etcd . etcd+tls .+tls   the second side of each pair as a ratio to the first of that pair
  *     options: [--form short|long] [--rounds 3] [--repeats 3] [--seconds 0.3] [--rows put]
  *
- * The speed of a shared machine changes within a minute by more than most changes do. So the clusters of all sides exist together, and take
- * turns after each measurement, while the others are paused. A ratio is the geometric mean of the ratios of neighbouring
+ * On a shared machine, the speed drift within one minute exceeds the effect of most changes. To cancel the drift, all clusters stay up and
+ * take turns: one is measured while the others are paused. A ratio is the geometric mean of the ratios of neighbouring
  * measurements, with its 95 % interval. Many rounds with `--repeats 1` compare new clusters, as main.ts measures them. Many short
  * repeats (`--repeats 40 --seconds 0.1`) compare warm clusters.
  */
@@ -82,7 +83,7 @@ function cell(own: readonly Figures[], base: readonly Figures[]): string {
   return `${own === base ? '' : `${ratioOf(own, base)}: `}${rate}/s, ${micros} µs`;
 }
 
-/** Student's t for a 95 % interval from 2, 3, 4 ... rounds. The last one also serves more rounds. */
+/** Student's t values for a 95% confidence interval, for 2 to 10 rounds. Longer runs use the last value. */
 const T_VALUES = [12.71, 4.3, 3.18, 2.78, 2.57, 2.45, 2.36, 2.31, 2.26];
 
 function meanOf(numbers: readonly number[]): number {
@@ -95,7 +96,7 @@ function ratioOf(own: readonly Figures[], base: readonly Figures[]): string {
   const ratio = `**${Math.exp(mean).toFixed(2)}**`;
   const t = T_VALUES[Math.min(rounds - 2, T_VALUES.length - 1)];
   if (t === undefined) return ratio;
-  // The repeats of a round share their clusters, so only rounds are independent.
+  // Use each round's mean as one sample. Measurements within a round share the same clusters, so they are not independent.
   const repeats = logs.length / rounds;
   const means = Array.from({ length: rounds }, (_, round) =>
     meanOf(logs.slice(round * repeats, (round + 1) * repeats)),

@@ -1,5 +1,5 @@
 /**
- * The compared systems: Quorate and etcd, each with three processes on this machine. Both get the same flags of etcd, keep the default
+ * The compared systems: Quorate and etcd, each with three processes on this machine. Both get the same etcd flags, keep the default
  * durability, and have their folders on the same file system.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -23,7 +23,7 @@ const STATE_FLAG = '--initial-cluster-state=';
 const MEMBERS = 3;
 const STOP_TIMEOUT_MS = 10_000;
 const LOG_LINES_SHOWN = 12;
-/** Room for a million keys of 288 bytes, their history, and the burst of puts. */
+/** Storage quota, large enough for a million 288-byte key-value pairs, their history, and the burst of writes. */
 const QUOTA_BYTES = 8 * 1024 ** 3;
 
 /** CPU time and memory use of one process, read from /proc. */
@@ -221,7 +221,7 @@ export class System {
     for (const member of this.members) member.start();
   }
 
-  /** Stops all processes for as long as `work` takes, so that they use no processor. */
+  /** Suspends all member processes while `work` runs, so that they use no CPU time. */
   async pauseDuring(work: () => Promise<void>): Promise<void> {
     for (const { pid } of this.members) process.kill(pid, 'SIGSTOP');
     try {

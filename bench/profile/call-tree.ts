@@ -1,5 +1,5 @@
 /**
- * Turns a CPU profile of V8 into a tree of calls, and counts its samples by room: a package, a folder in it, or a part of Node.js.
+ * Turns a V8 CPU profile into a call tree, and counts the samples per code area ("room"): a package, a folder, or a part of Node.js.
  *
  * CPU time is estimated from sample counts. The intervals between samples would overstate it, because they include time spent waiting
  * for a CPU.
@@ -54,9 +54,9 @@ export interface Call {
   /** File and line; empty for native functions. */
   readonly place: string;
   readonly room: Room;
-  /** Samples in the function itself. */
+  /** Number of samples taken in the function itself. */
   readonly self: number;
-  /** Samples in the function and in the functions that it calls. */
+  /** Number of samples taken in the function and its callees. */
   readonly total: number;
   /** Callees, sorted by sample count in descending order. */
   readonly calls: readonly Call[];
@@ -65,7 +65,7 @@ export interface Call {
 export interface CallTree {
   /** All samples except idle ones. */
   readonly root: Call;
-  /** Samples while the thread waited for events. */
+  /** Number of samples taken while the thread waited for events. */
   readonly idle: number;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Draws a tree of calls as a flame chart: each function is a bar below its caller, and as wide as the processor time of the function and all
- * that it calls. The chart is an SVG, which shows a bar's figures under the pointer, or indented text.
+ * Draws a call tree as an SVG flame chart with tooltips, or as indented text. In the chart, each function is a bar below its caller, and
+ * the bar's width shows the CPU time of the function and its callees.
  */
 import { ANONYMOUS, type Call, ROOMS, type Room } from './call-tree.js';
 

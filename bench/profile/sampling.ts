@@ -1,4 +1,4 @@
-/** Observes one member for some time: V8's samples of its main thread, and the processor time of each thread. Linux only. */
+/** Collects V8 samples from one member's main thread, and measures the CPU time of each thread. Linux only. */
 
 import { readdirSync, readFileSync } from 'node:fs';
 import type { Profiler } from 'node:inspector';

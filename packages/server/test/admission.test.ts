@@ -1,4 +1,4 @@
-/** Tests requests from web pages, and requests that get the same answer on every path. */
+/** Tests how the server treats requests from web pages, load balancers and proxies. */
 import assert from 'node:assert/strict';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { test } from 'node:test';
@@ -70,7 +70,7 @@ test('load balancers and proxies are answered as by etcd', async (t) => {
     ['GET //version?a=//b', /^HTTP\/1\.1 307 [^]*location: \/version\?a=\/\/b\r\n/],
     ['POST /v3//kv/./a/../range/', /^HTTP\/1\.1 307 [^]*location: \/v3\/kv\/range\/\r\n/],
     ['GET http://x/version', /^HTTP\/1\.1 200 /],
-    // In a key's path, ".." is an ordinary key.
+    // Under /key/, ".." is an ordinary key name and is not resolved as a parent directory.
     ['GET /key/..', /^HTTP\/1\.1 404 [^]*key not found\n$/],
   ];
   for (const [line, answer] of rows) assert.match(await statusOf(address, line, ['Host: x']), answer, line);

@@ -76,7 +76,7 @@ test('status without an endpoint asks the members that this one would join', asy
   const { address } = await run(t, member);
   const env = { SERVICE_RAFT_JOIN_ADDR: `"${address}"` };
   const nobody = await nobodyAt();
-  // Name an unused endpoint, because another program on this machine may be listening on the default port.
+  // Pass an unused address as the endpoint, because another program on this machine may be listening on the default port.
   const told = await quorate(['status'], { ...env, QUORATE_ENDPOINTS: nobody });
   assert.deepEqual([told.code, told.out], [4, ''], 'only whom it was told to ask');
   assert.deepEqual(neighbours(env), [address, 'localhost:8889', 'localhost:8890']);

@@ -1,4 +1,4 @@
-/** Flags and variables of quorate-etcd, without a process: the resulting configuration, errors and warnings. */
+/** Tests the configuration, errors and warnings that quorate-etcd derives from its flags and environment variables. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { TXN_OPERATIONS_MAX } from '@quorate/replica/internal';

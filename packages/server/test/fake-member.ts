@@ -23,7 +23,7 @@ const toKey = (key: Bytes): string => Buffer.from(key as string).toString('latin
 
 export class FakeMember implements Member {
   trouble: Trouble = 'none';
-  /** Number of calls that `slow` holds back. */
+  /** Number of calls being delayed because `trouble` is 'slow'. */
   waiting = 0;
   /** Releases the most recently delayed call. */
   release: () => void = () => {};

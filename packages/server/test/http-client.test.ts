@@ -1,4 +1,4 @@
-/** Tests that a failed request to another member reports whether it may have been received. */
+/** When a request to another member fails, the error must say whether that member may have received the request. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { RequestFailure, send } from '../src/http-api/client.js';

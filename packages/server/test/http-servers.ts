@@ -12,7 +12,7 @@ export interface Running {
   readonly server: HttpServer;
   readonly address: string;
   readonly observed: string[];
-  /** Requests that went through node:http. */
+  /** The requests that node:http handled instead of the fast path. */
   readonly ordinary: string[];
 }
 

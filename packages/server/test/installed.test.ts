@@ -179,7 +179,7 @@ test('quorate dev prints lines that work as they are, and leaves nothing behind'
   );
 });
 
-/** The part of TypeScript 5's interface that is used here. */
+/** The subset of the TypeScript 5 compiler API that this test uses. */
 interface FormerCompiler {
   parseCommandLine(words: readonly string[]): { readonly options: object; readonly errors: readonly object[] };
   createProgram(files: readonly string[], options: object): { getSourceFiles(): { readonly fileName: string }[] };
@@ -189,8 +189,8 @@ interface FormerCompiler {
 }
 
 /**
- * Returns the errors that TypeScript 5 finds in a program and in the installed packages. `attw` brings this compiler along.
- * The declarations of JavaScript and Node.js are not checked: they would take most of the time.
+ * Returns the errors that TypeScript 5 finds in a program and in the installed packages. That compiler is a dependency of `attw`.
+ * Skips the built-in JavaScript and Node.js declarations, because checking them would take most of the time.
  */
 function errorsOfFormerCompiler(file: string, words: readonly string[]): string {
   const checks = createRequire(path.join(ROOT, 'node_modules', '@arethetypeswrong', 'core', 'package.json'));

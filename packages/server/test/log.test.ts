@@ -1,4 +1,4 @@
-/** Log lines: JSON for machines, text for people. */
+/** Tests both log formats: JSON for machines and text for people. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createLog } from '../src/run/log.js';

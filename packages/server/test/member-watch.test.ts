@@ -1,4 +1,4 @@
-/** A running server logs problems that its operator must solve. */
+/** Tests that a running server writes a log message for each problem that needs an operator. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { MemberMetrics, MemberStatus } from '@quorate/replica';

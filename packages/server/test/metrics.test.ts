@@ -1,4 +1,4 @@
-/** `/metrics`: Prometheus' text format, etcd's names, cheap counting of requests. */
+/** Tests that `/metrics` uses the Prometheus text format and etcd's metric names, and that counting requests is cheap. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Member } from '@quorate/replica';

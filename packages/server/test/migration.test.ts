@@ -1,4 +1,4 @@
-/** `quorate migrate` between servers in this process: the order in which keys are created, and the refusals before anything is deleted. */
+/** Tests `quorate migrate` between in-process servers. It must preserve key creation order, and refuse before deleting anything. */
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { Client, type KeyValue } from '@quorate/client';
@@ -9,7 +9,7 @@ import { Migration, type MigrationOptions } from '../src/migrate/migration.js';
 import type { Replacement } from '../src/migrate/replacement.js';
 import { doorWith, runEtcd } from './etcd/support.js';
 
-/** Imitates a separate cluster of etcd 3.7 or later, whose keys-only ranges omit lease ids. */
+/** Imitates a separate cluster of etcd 3.7 or later, which omits lease ids from keys-only range responses. */
 function otherEtcd(door: MemberDoor): MemberDoor {
   const store = door.store();
   const range = (operation: RangeOperation): ReturnType<Store['range']> => {

@@ -1,4 +1,4 @@
-/** New passwords: their minimum length, and the queue that keeps their hashes from blocking the log. */
+/** Tests the minimum password length, and the queue that keeps password hashing from blocking log writes. */
 import assert from 'node:assert/strict';
 import { createHook } from 'node:async_hooks';
 import { test } from 'node:test';

@@ -1,4 +1,4 @@
-/** Which ids the members of a restored cluster get. */
+/** Tests how ids are assigned to the members of a restored cluster. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { SnapshotSummary } from '@quorate/replica';

@@ -1,4 +1,4 @@
-/** Signals as terminals, npm and supervisors send them to a running server. */
+/** Tests how a running server handles signals from terminals, npm and process supervisors. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';

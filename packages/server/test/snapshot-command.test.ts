@@ -1,4 +1,4 @@
-/** `quorate snapshot`, against real members: saved while they serve, verified, restored by each of three members. */
+/** Tests `quorate snapshot` with real members: saves a snapshot of a live cluster, verifies it, and restores it on three members. */
 import assert from 'node:assert/strict';
 import { execFile, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';

@@ -1,4 +1,4 @@
-/** How settings and etcd's flags become the TLS of both ports. */
+/** Tests how Quorate's settings and etcd's flags configure TLS on the client and peer ports. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseConfig } from '../src/config/parse.js';

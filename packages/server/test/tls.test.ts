@@ -1,4 +1,4 @@
-/** Tests TLS on the client port: several protocols on one port, which clients are admitted, and as which user. */
+/** Tests that the client port serves several protocols over TLS, admits the right clients, and maps each to the right user. */
 import assert from 'node:assert/strict';
 import { request } from 'node:https';
 import { connect as connectPlainly } from 'node:net';

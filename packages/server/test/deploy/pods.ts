@@ -46,7 +46,7 @@ const ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount';
 const TOKEN = 'a token';
 /** Delay before a container restarts. Kubernetes waits longer after the first restart. */
 const RESTART_MS = 200;
-/** A member on an old volume may need sixty election timeouts to conclude that it was removed. */
+/** Timeout for settle(). A member restarted on an old volume may need sixty election timeouts to conclude that it was removed. */
 const SETTLE_TIMEOUT_MS = 180_000;
 
 interface Pod {
@@ -107,7 +107,7 @@ export class Pods {
     void pod.member.kill('SIGKILL');
   }
 
-  /** Removes the volumes of pods that do not run. */
+  /** Removes the volumes of pods that are not running. */
   deleteVolumes(): void {
     for (const [name, place] of this.#places) {
       if (this.#pods.has(name)) throw new Error(`${name} runs`);

@@ -15,7 +15,7 @@ const LOOK_EVERY_MS = 100;
 
 /** Returns a seeded generator of numbers between 0 and 1 (mulberry32). */
 function randomFrom(seed: number): () => number {
-  // Neighbouring seeds must not begin with similar numbers.
+  // Scramble the seed, so that consecutive seeds do not produce similar first numbers.
   let state = Math.imul(seed, 0x85ebca6b);
   return () => {
     state = (state + 0x6d2b79f5) | 0;
@@ -47,7 +47,7 @@ function watchForOthers(pods: Pods, clusterId: number): { readonly end: () => Pr
   };
 }
 
-/** Runs one sequence on running pods, and returns what it did. Rejects if a write was lost, or there are two clusters. */
+/** Applies one random sequence of events to the pods and returns the events. Rejects if a write is lost or a second cluster forms. */
 export async function runSequence(pods: Pods, seed: number): Promise<readonly string[]> {
   const random = randomFrom(seed);
   const pick = <T>(from: readonly T[]): T => from[Math.floor(random() * from.length)] as T;

@@ -1,4 +1,4 @@
-/** Tests the wait queues of locks and elections when calls are cancelled, sometimes long after the same session has called again. */
+/** Tests how cancelled calls affect lock and election queues. Some cancellations arrive after the same session has queued again. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { ClientUnaryCall } from '@grpc/grpc-js';
@@ -113,7 +113,7 @@ test('a Lock whose place in the queue was given up and taken again does not repo
   await until(() => watchers(server) === 1);
   const second = begin(server, Lock, { name: NAME, lease: 3n });
   await until(() => watchers(server) === 2);
-  // Lease 2's session moves to the end of the queue, after lease 3's.
+  // The session with lease 2 leaves the queue and rejoins it after the session with lease 3.
   await call(server, Unlock, { key: bytes('name/2') });
   const last = begin(server, Lock, { name: NAME, lease: 2n });
   await until(() => watchers(server) === 3);

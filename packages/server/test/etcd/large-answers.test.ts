@@ -1,4 +1,4 @@
-/** Answers that cannot be sent: they are too large, or cannot be encoded. */
+/** Tests responses that are too large to send or cannot be encoded. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
@@ -103,7 +103,7 @@ test('as JSON, where too much text waits, others wait until the client has lost 
   const value = Buffer.alloc(2000);
   for (let count = 0; count < 8000; count += 1) await server.member.kv.put(`all/${count}`, value);
   const range = { key: base64('all/'), range_end: base64('all0') };
-  // Range responses are generated as the client reads. A writing transaction's response is built at once, so it stays buffered.
+  // Range responses are generated as the client reads. A write transaction builds its whole response up front, which stays buffered.
   const writing = { success: [{ request_range: range }, { request_put: { key: FOO } }] };
   const first = await askWithoutReading(server, '/v3/kv/txn', JSON.stringify(writing));
   await until(() => first.bytesRead > 0);

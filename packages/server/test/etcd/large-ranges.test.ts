@@ -19,7 +19,7 @@ test('a range of many keys is whole, over gRPC and as JSON, and others are answe
     Array.from({ length: KEYS }, (_, index) => kv.put(`k${String(index).padStart(5, '0')}`, `${index}`)),
   );
   await call(server, LEASE.LeaseGrant, { ID: LEASE_MAX, TTL: 100 });
-  // Results of every shape: long values and keys, an empty value, a lease.
+  // Cover every kind of result: long values, long keys, an empty value, and a key with a lease.
   await kv.put('k00002', Buffer.alloc(5_000, 'x'));
   await kv.put('k00003', Buffer.alloc(500_000, 'y'));
   await kv.put('k00004', '');

@@ -1,4 +1,4 @@
-/** Services Lock and Election over gRPC: [E42] and [E43]. */
+/** Tests the Lock and Election services over gRPC: [E42] and [E43]. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type LeaderResponse, type MessageInit, SERVICES } from '@quorate/proto';

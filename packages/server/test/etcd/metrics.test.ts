@@ -1,4 +1,4 @@
-/** Calls of the etcd services in `/metrics`. */
+/** Tests how `/metrics` reports calls to the etcd services. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect } from 'node:http2';

@@ -1,4 +1,4 @@
-/** Tests client integers that a JavaScript number cannot hold exactly. etcd simply compares them. */
+/** Tests requests with integers too large for a JavaScript number to hold exactly. etcd treats them like any other integer. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type MessageInit, type RangeRequest, SERVICES, type TxnRequest } from '@quorate/proto';

@@ -1,4 +1,4 @@
-/** The byte-level fast path for puts must give the same results as the path that decodes messages. */
+/** The byte-level fast path for put requests must give the same results as the path that decodes messages. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ProtoError, PutRequest, PutResponse, SERVICES } from '@quorate/proto';
@@ -25,7 +25,7 @@ function ordinaryCommand(request: Uint8Array): Uint8Array | undefined {
   }
 }
 
-/** Checks that the fast path handles a plain put like the ordinary path. */
+/** Whether the request takes the fast path. If so, checks that the fast and ordinary paths build the same command. */
 function check(request: Uint8Array): boolean {
   const command = plainPutCommand(request);
   if (command !== undefined) assert.deepEqual(Buffer.from(command), Buffer.from(ordinaryCommand(request) ?? []));

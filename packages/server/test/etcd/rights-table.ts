@@ -10,7 +10,7 @@ import { type AnyMethod, type MessageInit, type Method, SERVICES } from '@quorat
  */
 export const TOKEN_CALLERS = ['nobody', 'stranger', 'former', 'outsider', 'reader', 'writer', 'root'] as const;
 export type TokenCaller = (typeof TOKEN_CALLERS)[number];
-/** An old JWT dates from before the last change of users or roles. */
+/** Every caller in the table. An "old JWT" is one that was issued before the last change to users or roles. */
 export type CallerName = TokenCaller | `certificate of ${'reader' | 'writer'}` | 'JWT of root' | 'old JWT of root';
 
 export type HttpCall = readonly [method: string, path: string, body?: unknown];
@@ -23,7 +23,7 @@ export interface Row {
   readonly name?: string;
   /** Set if real etcd lacks this method or fails to check its permissions. */
   readonly isOurs?: true;
-  /** Calls below `/key` and `/cluster` that need the same right. */
+  /** HTTP requests under `/key` and `/cluster` that need the same permission as this method. */
   readonly http?: readonly HttpCall[];
 }
 

@@ -26,7 +26,7 @@ test('GHSA-q8m4-xhhv-38mg: every method has a row in the table of rights, and no
 });
 
 const REFUSAL = /etcdserver: (user name is empty|permission denied|invalid auth token|revision of auth store is old)$/u;
-/** Answers that count as authorized. Many requests name something that does not exist, so even a permitted caller gets an error. */
+/** Patterns for responses that show the caller was authorized. Some are errors, because many requests name things that do not exist. */
 const ADMITTED: readonly RegExp[] = [
   /^ok$/u,
   /^(?:NOT_FOUND|FAILED_PRECONDITION|INVALID_ARGUMENT|OUT_OF_RANGE|UNIMPLEMENTED) /u,
@@ -52,7 +52,7 @@ async function wrongAnswers(callers: DoorsByCaller): Promise<readonly string[]> 
       };
       check('gRPC', verdictOf(await doors.grpc(row)), text);
       if (method.httpPaths.length > 0) check('JSON', verdictOf(await doors.gateway(row)), text);
-      // The key API refuses an old JWT for administration too.
+      // Unlike etcd's API, the key API refuses an outdated JWT even for admin calls.
       const httpStatus = caller === 'old JWT of root' ? 401 : status;
       for (const one of http) check(`${one[0]} ${one[1]}`, httpVerdictOf(await doors.keyApi(one)), httpStatus);
     }

@@ -1,4 +1,4 @@
-/** Large sorted ranges share one memory budget. */
+/** Tests that large range requests with sorting share one memory budget. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { rangeOf, type Store } from '@quorate/replica/internal';

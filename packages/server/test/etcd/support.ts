@@ -32,7 +32,7 @@ export interface RunningEtcd {
   readonly client: Client;
   /** Errors that handlers have thrown. */
   readonly faults: unknown[];
-  /** Audit entries of the HTTP API, and with `isAudited` also of etcd's API. */
+  /** Entries that the HTTP API has written to the audit log. Includes those of etcd's API if `isAudited` is set. */
   readonly entries: readonly AuditEntry[];
 }
 

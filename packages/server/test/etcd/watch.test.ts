@@ -1,4 +1,4 @@
-/** Service Watch over gRPC: [E18] to [E24]. */
+/** Tests the Watch service over gRPC: [E18] to [E24]. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type MessageInit, SERVICES, type WatchRequest, type WatchResponse } from '@quorate/proto';

@@ -1,6 +1,6 @@
 /**
  * Calls public functions, one after the other or several at once, on objects that earlier calls have returned. Arguments that do not fit
- * the types must be refused, with an error that the package documents. Calls that change the cluster's store are made one at a time and
+ * the types must be refused, with an error that the package documents. Writes to the cluster's store are made one at a time and
  * recorded in a journal.
  */
 import { inspect, types } from 'node:util';
@@ -20,7 +20,7 @@ interface Live {
   readonly at: number;
   /** Whether the object belongs to the cluster whose store is compared with the model. */
   readonly isCluster: boolean;
-  /** The object that owns this one and closes it when it closes. May be this object itself. */
+  /** The object's owner, which may be the object itself. Closing the owner also closes this object. */
   readonly root: object;
 }
 
@@ -38,7 +38,7 @@ interface Choices {
 }
 
 export interface Journal {
-  /** Records a write before its call is made. */
+  /** Records a write just before the call that performs it. */
   begin(name: string, write: Write): void;
   end(how: End): void;
 }
@@ -81,7 +81,7 @@ const LEFT_OUT: Readonly<Record<string, string>> = {
   'client.ClientStore': 'connect() makes it',
   'client.connect': 'packages/recipes tests the interface of its store',
 };
-/** Exports that are never called: errors and helpers for display, logging and tests. */
+/** Matches the exports that the fuzzer skips: error classes, and helpers for display, logging and tests. */
 const FOR_OTHERS = /Error$|^raft\.(?:describe|check|snapshotState)/;
 /** Types to skip: internals that public types happen to expose, and the server's per-request permission checks. */
 const MACHINERY = /^(?:raft\.Core$|client\.ClientStore$|replica\.StoreRights$|recipes\.)/;
@@ -187,7 +187,7 @@ export class Caller {
     }
   }
 
-  /** Whether the call would remove a member from its cluster, or stop it. */
+  /** Whether the call would close an object that the test needs, or remove or update one of the test's own members. */
   #isHarmful(name: string, owner: Live, [first]: readonly unknown[]): boolean {
     if (this.#kept.has(owner.value)) return name.endsWith('.close');
     const isAboutOne = /^(?:replica|client)\.Cluster\.(?:remove|update)$/.test(name);

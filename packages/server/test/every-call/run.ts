@@ -70,7 +70,7 @@ class Run {
   readonly #stores = new PossibleStores();
   readonly #result: RunResult = { calls: 0, taken: 0, refused: 0, writes: 0, kills: 0, functions: new Set() };
   readonly #faults = new Set<string>();
-  /** Counts that each member's process has reported so far, by member. */
+  /** The call counts that each member's process has reported so far. */
   readonly #reported = new Map<string, Pick<Report, 'calls' | 'taken' | 'refused'>>();
 
   private constructor(options: RunOptions, cluster: ProcessCluster) {
@@ -224,7 +224,7 @@ async function contentsAt(address: string): Promise<string[]> {
       ]),
     );
     const leases = (await client.leases.list()).map(String);
-    // Like etcd, a member that has never compacted says -1.
+    // As in etcd, a member that has never compacted reports -1 as its compacted revision.
     return [
       `revision ${revision}`,
       `compacted ${Math.max(0, compactRevision)}`,

@@ -30,7 +30,7 @@ export interface Write {
   readonly told: (answer: never) => Told;
 }
 
-/** How a call ended: what its answer says, or its error. */
+/** The result of a call: either the fields of its response, or its error. */
 export type End = { readonly told: Told } | { readonly outcome: 'rejected' | 'unknown'; readonly reason: string };
 
 interface Call {
@@ -205,7 +205,7 @@ const WRITES: Readonly<Record<string, (call: Call) => Write | undefined>> = {
     const held = transactions.get(self as object) ?? {};
     const operation = txnOperation(asSent(TxnRequest, held), OPERATIONS_MAX);
     const { success, failure } = operation;
-    // A transaction without operations may be answered by a follower from its own state, as in etcd.
+    // Skip empty transactions: as in etcd, a follower may answer them from its own state, which can be stale.
     if (success.length + failure.length === 0) return undefined;
     return {
       command: commandOf(operation),

@@ -16,7 +16,7 @@ import { type Guarded, guarded, PASSWORD } from './support/guarded.js';
 import { ClientProgram, GO, JAVA, type Language, PYTHON } from './support/languages.js';
 import { isToolThere, newEtcdTool, optionalTool } from './support/tools.js';
 
-/** Calls and their answers, the same in each language. */
+/** The calls that every client makes, each with its expected answer. */
 const SCRIPT: readonly (readonly [call: string, answer: string])[] = [
   ['put jobs/colour blue', 'done'],
   ['get jobs/colour', 'blue'],
@@ -67,7 +67,7 @@ function loginsOf({ byPassword, byCertificate, worker, viewer }: Guarded): reado
   return [
     { endpoint: byPassword, password: PASSWORD },
     { endpoint: byCertificate, certificate: worker },
-    // The password's user takes precedence over the certificate's user, who cannot write.
+    // A password login takes precedence over the client certificate, which here belongs to a read-only user.
     { endpoint: byCertificate, certificate: viewer, password: PASSWORD },
   ];
 }

@@ -1,8 +1,8 @@
 /**
  * Tests users and password logins with etcdctl and the npm package etcd3.
  *
- * `ETCD=<path of etcd 3.7> node --test packages/server/dist/test/foreign/users.test.js` also compares every call of rights-table.ts by every
- * caller with that etcd. Older etcd versions lack some permission checks, so CI builds 3.7.
+ * `ETCD=<path of etcd 3.7> node --test packages/server/dist/test/foreign/users.test.js` also sends every request in rights-table.ts, as
+ * every caller, to that etcd and compares the answers. Older etcd versions lack some permission checks, so CI builds 3.7.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -99,7 +99,7 @@ function isKnownDifference({ method }: Row, ours: string, etcds: string): boolea
   // etcd's lock and election services report this error as UNKNOWN instead of UNAUTHENTICATED.
   if (etcds === 'UNKNOWN etcdserver: invalid auth token')
     return ours === 'UNAUTHENTICATED etcdserver: invalid auth token';
-  // etcd accepts an old JWT in these calls.
+  // etcd accepts an outdated JWT for lease, member list, status and alarm calls.
   return /^(?:Lease|MemberList|Status|Alarm)/u.test(method.name) && ours.endsWith('revision of auth store is old');
 }
 

@@ -81,7 +81,7 @@ describe('a watch across kill -9', () => {
     return system.members.filter(({ pid }) => pid !== undefined);
   }
 
-  /** Puts two keys in one revision, at any member. Repeats the transaction until it has succeeded once. */
+  /** Writes two keys in one transaction through any member, and retries until the transaction has succeeded once. */
   async function write(i: number): Promise<void> {
     const keys = [TEXT.encode(`seq/${i}/a`), TEXT.encode(`seq/${i}/b`)];
     await until(`write ${i}`, async () => {
@@ -110,7 +110,7 @@ describe('a watch across kill -9', () => {
         const writing = (async () => {
           while (writes < begun + WRITES_BETWEEN) await write(writes++);
         })();
-        // Kill the member in the middle of the writes and the events.
+        // Kill the member while writes and watch events are still in flight.
         await until('some events', () => watch.seen.length > 2 * begun + WRITES_BETWEEN / 2);
         const { resumed, member } = watch;
         await member.stop('SIGKILL');

@@ -10,7 +10,7 @@ const MARK = new TextEncoder().encode('mark');
 class ScriptedSystem {
   readonly requests: WatchRequest[] = [];
   tell: (response: MessageInit<WatchResponse>) => void = () => undefined;
-  /** Runs before the answer to a creation. */
+  /** Called just before the fake confirms a new watch. */
   beforeCreation: (watchId: number) => void = () => undefined;
   afterCreation: (watchId: number) => void = () => undefined;
   #watches = 0;

@@ -1,4 +1,4 @@
-/** Many watchers on one member, and one that does not read. */
+/** Tests a member with many watchers, and with a watcher that never reads its events. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { SERVICES, type WatchRequest, type WatchResponse } from '@quorate/proto';

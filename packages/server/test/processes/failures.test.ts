@@ -69,7 +69,7 @@ describe('three members', () => {
       const next = await cluster.leader();
       expectStatus(await next.call({ ...put, body: { value: 'after' } }), 200);
       await writesGoOn(cluster, workload);
-      // These reads wait in the old leader's sockets until it resumes. It must notice that it is no longer leader before answering.
+      // These reads queue up while the old leader is paused. When it resumes, it must notice that it was deposed before answering them.
       const reads = Array.from({ length: 5 }, () =>
         paused.call({ method: 'GET', path: '/key/paused', timeoutMs: 30_000 }),
       );
@@ -97,7 +97,7 @@ describe('three members', () => {
       return 'status' in result ? result.status : 0;
     };
     const keys = Array.from({ length: 60 }, (_, at) => `held${at}`);
-    // The follower is paused while the early writes are in progress. The late writes wait in its sockets.
+    // Pause the follower while the first 30 writes are in progress. The other 30 then wait in its socket buffers.
     const early = keys.slice(0, 30).map(create);
     await early[0];
     follower.pause();

@@ -6,7 +6,7 @@ import { after, before, describe, it } from 'node:test';
 import { freePorts, type ProcessCluster, ProcessMember } from '@quorate/replica/testing';
 import { expectStatus, serveCommand, startCluster } from './support.js';
 
-/** Runs a command in its own PID namespace, as a container does, so its process id is 1. */
+/** Command prefix that starts a process in a new PID namespace. As in a container, the process gets id 1. */
 const CONTAINER = ['unshare', '-r', '--kill-child=KILL', '-pf', '--mount-proc'];
 const containerSkip =
   spawnSync(CONTAINER[0] as string, [...CONTAINER.slice(1), 'true']).status === 0 ? false : 'no namespaces here';

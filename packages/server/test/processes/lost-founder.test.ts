@@ -1,4 +1,4 @@
-/** The founding member loses its data while all members are down and creates a second cluster. It must detect the original cluster. */
+/** While all members are down, the founding member loses its data and then creates a second cluster. It must detect the original one. */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { expectStatus, startCluster } from './support.js';

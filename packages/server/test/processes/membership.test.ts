@@ -60,7 +60,7 @@ describe('a cluster of three', () => {
         assert.deepEqual(answer, { kind: 'answer', status: 200, body: 'registered' }, attempt);
       }
       assert.equal((await membersOf(await cluster.leader())).get(fourth.name)?.voter, false);
-      // A learner that has not started does not vote: one of the three voters may still fail.
+      // The new learner has not started, but it does not count toward the quorum, so the cluster survives the loss of one voter.
       await follower.kill('SIGKILL');
       await writesGoOn(cluster, workload);
       follower.start();

@@ -1,4 +1,4 @@
-/** A server on Deno and Bun, where those are installed. */
+/** Tests the server on Deno and Bun, if they are installed. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { it } from 'node:test';

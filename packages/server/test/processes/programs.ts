@@ -1,8 +1,8 @@
 /**
  * Provides the programs of two releases, and switches members between them.
  *
- * `fixtures/quorate-0.1.0.json.gz` holds the program of commit 50db4be as that release bundles it, minified, without the parts that
- * `quorate serve` does not load: JSON in gzip, with the text of each file under its path. Third-party packages use their current versions.
+ * `fixtures/quorate-0.1.0.json.gz` holds the minified bundle of release 0.1.0 (commit 50db4be), reduced to the files that
+ * `quorate serve` loads. It is gzipped JSON that maps each path to the file's text. Third-party packages use their current versions.
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -48,7 +48,7 @@ export class Programs {
     return cluster;
   }
 
-  /** Chooses the release that the member runs from its next start on. */
+  /** Switches the member to the given release. The change takes effect when the member next starts. */
   use({ name }: ProcessMember, release: Release): void {
     const link = path.join(this.#folder, name);
     rmSync(link, { force: true });

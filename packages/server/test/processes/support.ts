@@ -82,7 +82,7 @@ export function writesGoOn(cluster: ProcessCluster, workload: Workload): Promise
   return workload.waitWrites(WRITES, () => cluster.describe());
 }
 
-/** Starts every member that does not run and waits until all of them are voters that follow one leader. */
+/** Starts all stopped members, and waits until all of them are voters that follow one leader. */
 export async function bringAllBack(cluster: ProcessCluster): Promise<void> {
   for (const member of cluster.members) {
     if (!member.isRunning) member.start();

@@ -38,7 +38,7 @@ describe('a cluster of two releases', () => {
     const [one, two, three] = cluster.members as [ProcessMember, ProcessMember, ProcessMember];
     await underLoad(cluster, async (workload) => {
       for (const release of ['first', 'present'] as const) {
-        // Stop 0.1.0 gracefully here: after a kill, the new release waits ten seconds for the data folder. A later restart tests that.
+        // Stop 0.1.0 gracefully: if it is killed, the new release waits ten seconds for the data folder. The next step covers that case.
         await restart(two, release, workload, release === 'first' ? 'SIGKILL' : 'SIGTERM');
         assert.equal((await statusOf(three)).clusterVersion, 1);
       }

@@ -36,7 +36,7 @@ export function isSame(name: string, one: Answer, other: Answer): boolean {
   return isDeepStrictEqual(one, other);
 }
 
-/** Makes the remaining times equal if they differ by a second. Sorts the keys of a lease, which etcd 3.4 returns in any order. */
+/** Treats remaining TTLs as equal if they differ by a second. Also sorts each lease's keys, because etcd 3.4 returns them unordered. */
 function timeToLivePair(one: Answer, other: Answer): [Answer, Answer] {
   const first = one.reply as JsonObject | undefined;
   const second = other.reply as JsonObject | undefined;

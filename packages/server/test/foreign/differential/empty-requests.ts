@@ -1,4 +1,4 @@
-/** Calls every unary method with an empty request: both systems must find the same mistake first, and report it with the same text. */
+/** Calls every unary method with an empty request: etcd and Quorate must report the same error, with the same text. */
 import { METHODS_BY_PATH } from '@quorate/proto';
 import type { GrpcClient, Status } from '../support/grpc-client.js';
 

@@ -1,5 +1,5 @@
 /**
- * Generates random requests with every option of ranges, puts, deletes, nested transactions, compactions and leases, and invalid requests
+ * Generates random range, put, delete, transaction, compaction and lease requests that cover every option, as well as invalid requests
  * for each etcd error. It uses few keys, values and leases, so that requests collide.
  */
 import {
@@ -29,7 +29,7 @@ export interface Call {
   readonly request: MessageInit<unknown>;
   /** Bytes sent instead of the request. */
   readonly bytes?: Uint8Array;
-  /** Path called instead of the method's. */
+  /** Overrides the method's gRPC path. */
   readonly path?: string;
 }
 
@@ -54,7 +54,7 @@ const VALUES: readonly Uint8Array[] = [
 /** Lease ids to use in requests. UNKNOWN_LEASE is never granted. */
 const LEASES: readonly bigint[] = [1n, 2n, 3n, 4n, 2n ** 62n, -5n];
 const UNKNOWN_LEASE = 999n;
-/** Lease TTLs outlast a run, and are far enough apart that the expiry order is deterministic. */
+/** Base TTL, long enough that no lease expires during a run. The TTLs are spaced widely, so that the expiry order is deterministic. */
 const TTL_BASE_SECONDS = 1_000_000;
 const TTL_STEP_SECONDS = 10_000;
 const TTL_STEPS = 1_000;
@@ -73,8 +73,8 @@ export class RequestSource {
   readonly #known: Known;
   #ttls = 0;
   /**
-   * Allowed difference: etcd panics if a put with ignoreValue or ignoreLease follows a delete of its key in one transaction, while
-   * Quorate refuses it. So a generated transaction never has both.
+   * Allowed difference: etcd panics if a transaction deletes a key and then writes it with ignoreValue or ignoreLease, while Quorate
+   * refuses the transaction. To avoid the panic, generated transactions never combine deletions with these options.
    */
   #mayIgnore = true;
   #mayDelete = true;

@@ -24,7 +24,7 @@ export interface DifferentialResult {
   readonly differences: readonly string[];
 }
 
-/** One in WATCH_STEP_IN steps is a watch operation. Watch events are compared every WATCH_CHECK_EVERY requests. */
+/** On average, one step out of every WATCH_STEP_IN is a watch operation. Watch events are compared every WATCH_CHECK_EVERY requests. */
 const WATCH_STEP_IN = 80;
 const WATCH_CHECK_EVERY = 200;
 const WATCHES_MAX = 12;

@@ -5,7 +5,7 @@ import { type JsonValue, type MessageInit, type WatchCreateRequest, WatchRequest
 import type { GrpcStream } from '../support/grpc-client.js';
 import { masked } from './answers.js';
 
-/** The timeout counts polls instead of time, because a busy machine may pause this process indefinitely. */
+/** Number of polls before giving up. A time limit would be unreliable, because a busy machine may stall this process. */
 const POLLS_MAX = 10_000;
 const POLL_MS = 1;
 const ASKED_SHOWN = 8;
@@ -113,7 +113,7 @@ export class WatchPair {
     return undefined;
   }
 
-  /** Drops lines that were compared. The last line stays, because it shows whether the watch has ended. */
+  /** Discards the events that were already compared, but keeps each watch's last entry, which shows whether the watch has ended. */
   #forget(): void {
     for (const { lines } of this.#logs) {
       for (const told of lines.values()) told.splice(0, told.length - 1);
@@ -121,8 +121,8 @@ export class WatchPair {
   }
 
   /**
-   * Waits until all watches on past revisions have caught up, because a compaction would cancel them and etcd serves them only every 100
-   * ms. `key` and `revision` identify the latest change.
+   * Waits until all watches that started at past revisions have caught up, so that a compaction cannot cancel them. etcd updates such
+   * watches only every 100 ms. `key` and `revision` identify the latest change.
    */
   async caughtUp(key: Uint8Array, revision: number): Promise<void> {
     for (const log of this.#logs) log.awaitNextWatch();

@@ -1,5 +1,5 @@
 /**
- * Three heavy but legitimate loads: slow watchers, reads that time out together, and concurrent large listings. Each function fails if a
+ * Three heavy but legitimate loads: slow watchers, mass read timeouts, and concurrent large range requests. Each function fails if a
  * call is refused, a watch ends or misses an event, or a connection closes.
  */
 import assert from 'node:assert/strict';

@@ -1,5 +1,5 @@
 /**
- * A latency probe that repeatedly puts and reads one small key from a separate process. When stopped, it reports its failures and its
+ * A latency probe that repeatedly writes and reads one small key from a separate process. When stopped, it reports its failures and its
  * median and worst latency.
  */
 import { type ChildProcess, fork } from 'node:child_process';

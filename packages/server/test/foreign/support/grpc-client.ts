@@ -3,9 +3,9 @@ import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } f
 import { GRPC_PREFIX_BYTES, type MessageInit, type Method } from '@quorate/proto';
 
 const CALL_TIMEOUT_MS = 30_000;
-/** Session memory limit. It must hold the unsent data of refused calls, or Node.js drops answers. */
+/** Memory limit of the HTTP/2 session. Unsent data of refused calls counts against it, and Node.js drops responses if it is exceeded. */
 const SESSION_MEGABYTES = 4_096;
-/** Large enough that flow control delays nothing that a test waits for. */
+/** Default flow-control window, large enough that it never delays a test. */
 const WINDOW_BYTES = 64 * 1024 * 1024;
 
 /** Result of a call: `code` 0 and a reply, or an error code and its message. */

@@ -1,4 +1,4 @@
-/** Members of a real etcd and of Quorate, started with the same flags. */
+/** Starts etcd and Quorate clusters with the same flags. */
 import { readFileSync } from 'node:fs';
 import { SERVICES, type StatusResponse } from '@quorate/proto';
 import { type EtcdFlags, EtcdServers, type ProcessMember, QUORATE_ETCD, waitUntil } from '@quorate/replica/testing';

@@ -1,4 +1,4 @@
-/** Programs that tests drive when they are installed (tools/install-test-tools.sh). */
+/** Finds the optional external programs that tests use. tools/install-test-tools.sh installs them. */
 import { existsSync } from 'node:fs';
 import { access, constants } from 'node:fs/promises';
 import path from 'node:path';
