@@ -57,8 +57,8 @@ export class Progress {
   /** In `snapshot`, the last index of the snapshot in flight; else 0. Invariant: pendingSnapshot < next. */
   pendingSnapshot = 0;
   /**
-   * True if the member has sent a message recently; the leader clears this flag every electionTicks. Starts as true, because a new member
-   * has had no time to answer.
+   * True if the member has sent a message recently; the leader clears this flag every electionTicks. The flag starts as true for a newly
+   * added member, which has had no time to answer. A newly elected leader sets it to false for all other members.
    */
   recentlyActive = true;
   /** Tick of the member's last message. Initially the tick at which this Progress was created. */

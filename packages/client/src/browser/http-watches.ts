@@ -62,7 +62,7 @@ export class HttpWatches {
     else this.#enqueue(subscriber);
   }
 
-  /** Sets the watch's start revision now, so that writes made while its stream is being opened are not missed. */
+  /** Starts the watch just after the store's current revision, so that it misses no write while it waits for a stream. */
   async #pinStart(subscriber: Subscriber): Promise<void> {
     this.#starting.add(subscriber);
     const request = { key: subscriber.request().key, countOnly: true, serializable: true };

@@ -12,7 +12,7 @@ export interface Codec<Input, Output> {
   absent?(): Promise<Output | undefined>;
   /** Validates an already decoded value, where possible. Rejects if decode() could never return `value`. */
   checkOutput?(value: unknown): Promise<void>;
-  /** Rejects if `next` reuses an already transformed field from `old`, because the schema would transform that field again. */
+  /** Rejects if `next`, the encoded new value, reuses a field from `old` that the schema would transform a second time. */
   checkUpdate?(old: unknown, next: Bytes): Promise<void>;
 }
 

@@ -15,7 +15,7 @@ export async function transformedTwice(
   const suspects = [...copiedAndChanged(old, JSON.parse(json), output, [])];
   if (suspects.length === 0) return undefined;
   try {
-    // Ignore fields that are random, and fields whose transform is idempotent (such as trimming a string).
+    // Ignore random fields, which differ between parses, and derived or normalized fields, which stop changing after one parse.
     const [again, further] = [await parse(json), await parse(JSON.stringify(output))];
     return suspects.find((path) => at(again, path) === at(output, path) && at(further, path) !== at(output, path));
   } catch {

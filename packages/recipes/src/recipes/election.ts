@@ -50,7 +50,7 @@ const CAUSES_MAX = 8;
 
 /**
  * Runs `work` each time this process becomes the leader. Resolves when `work` finishes while still leading, the signal is aborted, or the
- * store is closed. Rejects if `work` throws.
+ * store is closed. Rejects with the error that `work` throws, unless leadership was lost or the call was aborted first.
  */
 export async function lead(store: BasicStore, name: string, work: LeaderWork, options?: LeadOptions): Promise<void> {
   const { signal, deadlineMs, as = store.processName, ...turn } = optionsOf('lead', options, LEAD);

@@ -29,7 +29,7 @@ export interface WorkOptions {
   readonly parallel?: number;
   /** If this process dies, other workers take over its jobs after this many milliseconds. Default: 10,000. */
   readonly ttlMs?: number;
-  /** Timeout in milliseconds for the first contact with the store. After that, the worker retries indefinitely. Default: no limit. */
+  /** Timeout in milliseconds for the first contact with the store. The worker waits out later outages. Default: no limit. */
   readonly deadlineMs?: number;
   /** Stops the worker when aborted. If a handler throws after the abort, its job is requeued without using up an attempt. */
   readonly signal?: AbortSignal;
@@ -59,7 +59,7 @@ export async function work<Type>(
   }
 }
 
-/** Maximum number of ready jobs that a worker skips to avoid competing with other workers. */
+/** Maximum number of ready jobs that a worker skips after losing races for claims to other workers. */
 const SKIPPED_MAX = 64;
 
 class Worker<Type> {

@@ -19,7 +19,7 @@ export interface ScheduleOptions {
   readonly timeZone?: string;
   /** Milliseconds until another process takes over if this process dies. Default: 10,000. */
   readonly ttlMs?: number;
-  /** Timeout in milliseconds for the first contact with the store. After that, the schedule retries indefinitely. Default: no limit. */
+  /** Timeout in milliseconds for the first contact with the store. The schedule waits out later outages. Default: no limit. */
   readonly deadlineMs?: number;
   /** Ends the schedule in this process when aborted. */
   readonly signal?: AbortSignal;

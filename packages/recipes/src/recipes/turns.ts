@@ -43,8 +43,8 @@ export interface Turn extends AsyncDisposable {
   /** Revision at which the key was created. Increases with each new holder, so it can serve as a fencing token. */
   readonly revision: number;
   /**
-   * Aborted when this process releases the lock or its lease expires, always before another process can take over.
-   * If someone else deletes the key, the signal is aborted shortly afterwards.
+   * Aborted when this process releases the lock or its lease expires. On expiry, this happens before another process can take over, unless
+   * this process is paused (see lock.ts). If someone else deletes the key, the signal is aborted shortly afterwards.
    */
   readonly signal: AbortSignal;
   /** Hands over to the next waiter. If the store is unreachable, the handover happens after `ttlMs`. Idempotent; never rejects. */

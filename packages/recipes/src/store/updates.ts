@@ -65,7 +65,10 @@ interface Plain {
   readonly value?: Uint8Array;
 }
 
-/** Computes the new value for a put operation. Throws on invalid input, even if the operation is in a branch that would not run. */
+/**
+ * Computes the new value for a put operation. Throws on invalid input even in a branch that would not run, because the client cannot know
+ * which branch will run.
+ */
 function computed(put: Put, present: KeyValue | undefined): Uint8Array | undefined {
   const computation = COMPUTATIONS[put.change ?? 'SET'];
   if (computation === undefined) return undefined;
@@ -124,7 +127,10 @@ export class Updates {
     this.#leases = leases;
   }
 
-  /** Like Backend.txn(), but emulates extended put requests if the server lacks them. Passing `note` always forces the emulation. */
+  /**
+   * Like Backend.txn(), but emulates extended put requests if the server lacks them. A `note` forces the emulation, because servers do not
+   * support notes.
+   */
   async txn(request: MessageInit<TxnRequest>, call: CallOptions, note?: Note): Promise<TxnResult> {
     if (!hasExtensions(request)) return await this.#backend.txn(request, call);
     const left = budget(this.#backend.clock, call);

@@ -31,7 +31,10 @@ export interface FolderLock extends Tenure {
 export interface LockOptions {
   /** Called once if another process takes over the folder. The caller must then stop using the folder. */
   readonly lost?: (error: DiskError) => void;
-  /** Milliseconds to wait for another process to renew its lock file before taking over the folder. Default: 10 s. */
+  /**
+   * Milliseconds to wait for another process to renew its lock file before taking over the folder. The wait applies only if there is no
+   * other way to check whether that process is alive. Default: 10 s.
+   */
   readonly stillMs?: number;
 }
 

@@ -13,7 +13,10 @@ export interface KernelLock {
   release(): void;
 }
 
-/** Flags that make open() lock the file: UV_FS_O_EXLOCK on Windows, O_EXLOCK and O_NONBLOCK on macOS and the BSDs. */
+/**
+ * Flags that make open() lock the file: O_EXLOCK and O_NONBLOCK on macOS and the BSDs. Windows uses UV_FS_O_EXLOCK, which stops all others
+ * from opening the file.
+ */
 const LOCK_FLAGS = process.platform === 'win32' ? 0x1000_0000 : 0x20 | 0x4;
 /** Maximum length of a Unix socket path. Longer paths are silently truncated. */
 const SOCKET_PATH_BYTES_MAX = 103;

@@ -211,8 +211,8 @@ export class TcpNetwork implements Network {
   }
 
   /**
-   * Stops listening and receiving; safe to call twice. Frames already written to a socket get up to closeGraceMs to be sent, but frames
-   * still in a link's queue are dropped.
+   * Stops listening and receiving; safe to call twice. Each open link writes as many queued frames as its socket will take, and drops the
+   * rest. The sockets get up to closeGraceMs to send the written frames.
    */
   close(): Promise<void> {
     if (this.#state !== 'closed') {

@@ -135,7 +135,7 @@ function bytesOfAuthor(platform: Platform, { user, revision }: NamedAuthor): Uin
 
 /**
  * Copies an encoded command that has no author and appends `author`. The copy is a version 3 command. Converting it changes only the two
- * header bytes.
+ * header bytes, because all versions share a header layout and only version 3 sets TIMED.
  */
 export function withAuthor(platform: Platform, command: Uint8Array, author: NamedAuthor): Uint8Array {
   const suffix = bytesOfAuthor(platform, author);

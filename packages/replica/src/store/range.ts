@@ -40,7 +40,10 @@ function neverKept(): never {
   throw new Error('a range is read in one turn');
 }
 
-/** SLICE_STEPS and SLICE_BYTES limit each batch of a range read to about a millisecond of work. */
+/**
+ * Two limits keep each batch of a range read to about a millisecond: SLICE_STEPS counts walk steps, and SLICE_BYTES counts the bytes of
+ * returned keys and values.
+ */
 export const SLICE_STEPS = 1000;
 /** Number of steps up to which reading a range costs no more than an ordinary request. */
 export const FEW_STEPS = 128;

@@ -362,7 +362,7 @@ export class Wal {
     this.#writer.begin(at, recordBytes);
     if (offset === 0) this.#writer.segmentHeader(this.#segmentHeader());
     // Start each segment with the hard state, since earlier segments will be deleted. Do so even if a crash left the segment with only a
-    // header. A reset must precede the hard state, whose commit index would otherwise refer to missing entries.
+    // header. If the batch has a reset, the reset goes first; otherwise the hard state's commit index would refer to missing entries.
     const isReset = gathered[0]?.batch.reset !== undefined;
     if (offset <= SEGMENT_HEADER_BYTES && sequence > 1 && !isReset) this.#writer.hardState(this.#hardState);
     for (const { batch } of gathered) this.#encode(batch);

@@ -13,7 +13,7 @@ import { basicOf, type Callers, textOf } from './callers.js';
 export interface AuditEntry {
   /** Undefined for an anonymous caller. */
   readonly user: string | undefined;
-  /** The user name from a failed Basic login. Set only if that user exists. */
+  /** The user name from a Basic header whose password was wrong or was never checked. Set only if that user exists. */
   readonly claimedUser?: string | undefined;
   /** host:port of the client. */
   readonly address: string;

@@ -99,7 +99,7 @@ export class SnapshotReceiver {
     transfer.leaderlessTicks = leader === from ? 0 : transfer.leaderlessTicks + 1;
     // Raft would reject the snapshot if its index is already committed here or its term is stale.
     const isRefused = commit >= begin.metadata.index || term > begin.term;
-    // Keep the transfer as long as its sender is the leader. Long gaps between chunks are normal, because the sender is rate-limited.
+    // Keep any other transfer while its sender is the leader. Long gaps between chunks are normal, because the sender is rate-limited.
     if (!isRefused && transfer.leaderlessTicks < this.#options.giveUpTicks) return;
     this.#options.trace.event('snapshot-dropped', { from, index: begin.metadata.index, term: begin.term });
     // Any further chunks of the aborted transfer will be rejected.

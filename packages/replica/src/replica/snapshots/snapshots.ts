@@ -21,7 +21,8 @@ const GIVE_UP_ELECTIONS = 20;
 /** Upper bound of the random initial transfer id. Leaves room to count upwards without reaching 2^53. */
 const TRANSFER_ID_BOUND = 2 ** 52;
 /**
- * Each voter's snapshot threshold is 1/SNAPSHOT_STAGGER higher than the previous voter's, so that they take snapshots at different times.
+ * Each voter's snapshot threshold exceeds the previous voter's by 1/SNAPSHOT_STAGGER of the base threshold, so that the voters take
+ * snapshots at different times.
  */
 const SNAPSHOT_STAGGER = 8;
 

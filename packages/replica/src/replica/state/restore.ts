@@ -16,7 +16,10 @@ import { StateMachine } from './state-machine.js';
 const RESTORED_INDEX = 1;
 const RESTORED_TERM = 1;
 
-/** Builds the restored state, with all `members` as voters. If `raiseRevisionBy` is 0, revisions and history stay unchanged. */
+/**
+ * Builds the restored state, with all `members` as voters. `raiseRevisionBy` is passed to Store.raiseRevision(); if it is 0, revisions and
+ * history stay unchanged.
+ */
 export function restoredState(
   platform: Platform,
   saved: StateMachine,
