@@ -4,6 +4,7 @@ export { type ListenAddress, type Listening, listenAtHost, withPort } from './ad
 export { idsOf, restoredToken, type StaticIds } from './adapters/member-ids.js';
 export { hashPassword, isPassword, PasswordsBusyError } from './adapters/passwords.js';
 export { nodePlatform } from './adapters/platform.js';
+export { RareReports } from './adapters/rare-reports.js';
 export { systemClock, systemRandom } from './adapters/system.js';
 export { type Memory, memoryThere } from './arguments/memory-quota.js';
 export { readVarint, varintBytes, writeVarint } from './codec/integers.js';

@@ -13,7 +13,7 @@ import { FakeMember } from './fake-member.js';
 
 const open = (): Promise<FakeMember> => Promise.resolve(new FakeMember());
 
-test('a foreign Origin, a foreign Host and a missing certificate each get an audit line, and a redirect gets none', async (t) => {
+test('a foreign Origin, a foreign Host and a missing certificate each get one short audit line, and a redirect gets none', async (t) => {
   const ca = new TestCa(t);
   const { certFile, keyFile } = ca.issue('node', 'server');
   const auditLog = ca.write('audit.jsonl', '');
@@ -36,7 +36,9 @@ test('a foreign Origin, a foreign Host and a missing certificate each get an aud
 
   await httpCall({ address, method: 'POST', path: '//v3/kv/put' });
   const body = { key: 'YQ==', value: 'c2VjcmV0' };
-  await httpCall({ address, method: 'POST', path: '/v3/kv/put', body, headers: { origin: 'http://stranger.test' } });
+  for (const origin of ['http://stranger.test', 'http://stranger.test', 'http://other.test']) {
+    await httpCall({ address, method: 'POST', path: `/v3/kv/put/${'a'.repeat(5000)}`, body, headers: { origin } });
+  }
   await httpCall({ address, method: 'GET', path: '/key/a?token=secret', headers: { host: 'stranger.test' } });
   const socket = connect({ ...parseAddress(address), ca: ca.pair.cert }).on('error', () => {});
   t.after(() => socket.destroy());
@@ -48,11 +50,11 @@ test('a foreign Origin, a foreign Host and a missing certificate each get an aud
     .split('\n')
     .map((line) => JSON.parse(line) as AuditEntry);
   assert.deepEqual(
-    lines.map(({ call, about, outcome }) => [call, about, outcome]),
+    lines.map(({ call, outcome }) => [call, outcome]),
     [
-      ['POST /v3/kv/put', undefined, 'HTTP 403'],
-      ['GET /key', { key: 'a' }, 'HTTP 421'],
-      ['TLS handshake', undefined, 'it has no certificate'],
+      ['POST /v3/kv/put/'.padEnd(1024, 'a'), 'foreign Origin: http://stranger.test'],
+      ['GET /key/a', 'foreign Host: stranger.test'],
+      ['TLS connection', 'it has no certificate'],
     ],
   );
   for (const line of lines) assert.match(line.address, /^\S+:\d+$/);

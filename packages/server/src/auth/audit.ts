@@ -64,7 +64,7 @@ const ABOUT: ReadonlySet<string> = new Set([
   'createRequest',
 ]);
 /** Logged strings are truncated to TEXT_MAX characters, and lists to ITEMS_MAX items. */
-const TEXT_MAX = 1024;
+export const TEXT_MAX = 1024;
 const ITEMS_MAX = 100;
 /** Maximum characters buffered for a slow disk. Further lines are dropped and counted. */
 const WAITING_MAX = 16 * 1024 * 1024;

@@ -1,12 +1,15 @@
 /** Adds an audit log entry for each HTTP API request that writes data or is denied. */
-import { type Audit, aboutOf, whoOf } from '../auth/audit.js';
+import { RareReports } from '@quorate/replica/internal';
+import { type Audit, aboutOf, TEXT_MAX, whoOf } from '../auth/audit.js';
 import type { Callers } from '../auth/callers.js';
+import type { ForeignListener } from '../listen/early-answers.js';
+import { Peer } from '../listen/peer.js';
 import type { HttpRequest, HttpResponse } from '../listen/types.js';
 import { authorizationOf } from './caller-gate.js';
 import { decodeKeySegment } from './key-path.js';
 
 const KEYS = '/key/';
-const DENIED: ReadonlySet<number> = new Set([401, 403, 421, 429]);
+const DENIED: ReadonlySet<number> = new Set([401, 403, 429]);
 
 export async function audited(
   audit: Audit,
@@ -15,18 +18,8 @@ export async function audited(
   answer: Promise<HttpResponse> | HttpResponse,
 ): Promise<HttpResponse> {
   const response = await answer;
-  recordAnswer(audit, callers, request, response);
-  return response;
-}
-
-export function recordAnswer(
-  audit: Audit,
-  callers: Callers | undefined,
-  request: HttpRequest,
-  response: HttpResponse,
-): void {
   const { method, peer } = request;
-  if (method === 'GET' && !DENIED.has(response.status)) return;
+  if (method === 'GET' && !DENIED.has(response.status)) return response;
   const authorization = authorizationOf(request.headers);
   const caller = callers?.identify({ authorization, certificateName: peer?.certificateName });
   const [path = ''] = request.path.split('?', 1);
@@ -34,10 +27,26 @@ export function recordAnswer(
   audit.record({
     ...whoOf(callers, caller, authorization),
     address: peer?.address ?? '',
-    call: `${method} ${key === undefined ? path : '/key'}`,
+    call: `${method} ${key === undefined ? path : '/key'}`.slice(0, TEXT_MAX),
     about: key === undefined ? request.body && aboutOf(jsonOf(request.body)) : aboutOf({ key }),
     outcome: response.status < 300 ? 'ok' : `HTTP ${response.status}`,
   });
+  return response;
+}
+
+/** Records requests with a foreign `Origin` or `Host`. Any web page can send them, so each address gets one line a minute for each header. */
+export function auditedForeign(audit: Audit): ForeignListener {
+  const reports = new RareReports(() => performance.now());
+  return ({ method, url = '', socket }, header, value) => {
+    if (!reports.passes(`${socket.remoteAddress} ${header}`)) return;
+    const [path] = url.split('?', 1);
+    audit.record({
+      user: undefined,
+      address: new Peer(socket).address,
+      call: `${method} ${path}`.slice(0, TEXT_MAX),
+      outcome: `foreign ${header}: ${value}`.slice(0, TEXT_MAX),
+    });
+  };
 }
 
 function jsonOf(body: Uint8Array): unknown {

@@ -13,22 +13,31 @@ import type { HttpResponse } from './types.js';
 const METHODS = 'POST, GET, OPTIONS, PUT, DELETE';
 const HEADERS = 'accept, content-type, authorization';
 
+/** Called for a request that is refused because the value of this header is not listed. */
+export type ForeignListener = (incoming: IncomingMessage, header: 'Origin' | 'Host', value: string) => void;
+
 export class EarlyAnswers {
   readonly #origins: ReadonlySet<string>;
   readonly #hosts: OwnHosts;
+  readonly #onForeign: ForeignListener | undefined;
 
   /** `origins`: allowed CORS origins, such as `https://app.example.org`, or `*` for all. */
-  constructor(origins: readonly string[], hosts: OwnHosts) {
+  constructor(origins: readonly string[], hosts: OwnHosts, onForeign?: ForeignListener) {
     this.#origins = new Set(origins.map((origin) => origin.toLowerCase().replace(/\/$/, '')));
     this.#hosts = hosts;
+    this.#onForeign = onForeign;
   }
 
   /** Returns an early response, or undefined to pass the request to the API. Sets the CORS headers for an allowed origin. */
-  find({ method, url = '/', headers, socket }: IncomingMessage, outgoing: ServerResponse): HttpResponse | undefined {
+  find(incoming: IncomingMessage, outgoing: ServerResponse): HttpResponse | undefined {
+    const { method, url = '/', headers, socket } = incoming;
     const { origin, host = '' } = headers;
     if (origin !== undefined && this.#isListed(origin)) allowPage(outgoing, origin);
-    else if (origin !== undefined && !this.#isOwnPage(origin, host)) return answers.foreignPage(origin);
-    else if (!('encrypted' in socket) && !this.#hosts.isServed(host, () => isBrowser(headers))) {
+    else if (origin !== undefined && !this.#isOwnPage(origin, host)) {
+      this.#onForeign?.(incoming, 'Origin', origin);
+      return answers.foreignPage(origin);
+    } else if (!('encrypted' in socket) && !this.#hosts.isServed(host, () => isBrowser(headers))) {
+      this.#onForeign?.(incoming, 'Host', host);
       return answers.foreignHost(host);
     }
     if (method === 'OPTIONS') return answers.OPTIONS;

@@ -9,10 +9,10 @@ import type { TlsAcceptor, TlsAcceptorOptions } from '@quorate/replica/tls';
 import { type Address, parseAddress } from '../config/address.js';
 import { Connections, type ConnectionsOwner } from './connections.js';
 import { Deadlines } from './deadlines.js';
-import { EarlyAnswers, originForm } from './early-answers.js';
+import { EarlyAnswers, type ForeignListener, originForm } from './early-answers.js';
 import { type Exchange, NodeExchange } from './exchange.js';
 import { isBrowser, OwnHosts } from './own-hosts.js';
-import { keepCertificate, Peer } from './peer.js';
+import { keepCertificate } from './peer.js';
 import { headersOf, type PlainFields } from './plain-request.js';
 import * as answers from './responses.js';
 import type { HttpRequest, HttpResponse, RequestHandler } from './types.js';
@@ -53,8 +53,7 @@ export interface HttpServerOptions {
   readonly gateway?: (incoming: IncomingMessage, outgoing: ServerResponse) => boolean;
   /** Called with the result of every request. The status is 0 if the client disconnected before the response. */
   readonly observe?: (method: string, path: string, status: number, seconds: number) => void;
-  /** Called for a request that is refused because its `Origin` or `Host` is not listed. */
-  readonly onForeign?: (request: HttpRequest, response: HttpResponse) => void;
+  readonly onForeign?: ForeignListener | undefined;
   readonly onFault?: (error: unknown) => void;
   /** If unset, TLS connections are rejected. */
   readonly tls?: HttpTlsOptions | undefined;
@@ -117,7 +116,7 @@ export class HttpServer implements ConnectionsOwner {
     this.idleMs = this.keepAliveMs + KEEP_ALIVE_MARGIN_MS;
     const { origins = [], hosts = origins.includes('*') ? ['*'] : undefined } = options;
     this.#hosts = new OwnHosts(hosts, () => handler.advertisedAddresses());
-    this.#earlyAnswers = new EarlyAnswers(origins, this.#hosts);
+    this.#earlyAnswers = new EarlyAnswers(origins, this.#hosts, options.onForeign);
     this.#reads = new Deadlines(options.requestTimeoutMs, monotonicMs);
     this.#writes = new Deadlines(Math.min(options.requestTimeoutMs, options.writeTimeoutMs), monotonicMs);
     this.#connections = new Connections(this, options.http2);
@@ -233,16 +232,10 @@ export class HttpServer implements ConnectionsOwner {
     const entrance = this.#entrances.get(incoming.socket);
     const isServed = entrance?.serves?.(incoming.url) ?? true;
     const answer = isServed ? this.#earlyAnswers.find(incoming, outgoing) : entrance?.refusal;
-    if (answer === undefined) {
-      if (this.#options.gateway?.(incoming, outgoing) !== true)
-        this.exchange(new NodeExchange(this, incoming, outgoing));
-      return;
+    if (answer !== undefined) this.#answer(incoming, outgoing, answer);
+    else if (this.#options.gateway?.(incoming, outgoing) !== true) {
+      this.exchange(new NodeExchange(this, incoming, outgoing));
     }
-    if (isServed && answer.status >= 400) {
-      const { method = '', url: path, headers, socket } = incoming;
-      this.#options.onForeign?.({ method, path, headers, body: undefined, peer: new Peer(socket) }, answer);
-    }
-    this.#answer(incoming, outgoing, answer);
   }
 
   onOverflow(incoming: IncomingMessage, outgoing: ServerResponse): void {

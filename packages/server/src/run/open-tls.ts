@@ -61,7 +61,7 @@ export async function openTls(
     onExpiry: (expiry) => log.warn({ port: 'clients', ...expiry }, 'certificate-expires'),
     onRefused: (reason, remote) => {
       log.warn({ port: 'clients', remote, reason }, 'tls-refused');
-      audit?.record({ user: undefined, address: remote, call: 'TLS handshake', outcome: reason });
+      audit?.record({ user: undefined, address: remote, call: 'TLS connection', outcome: reason });
     },
   });
 }

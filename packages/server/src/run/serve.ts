@@ -14,7 +14,7 @@ import { ETCD_DEFAULTS } from '../etcd/settings.js';
 import { EtcdEndpoint } from '../etcd-transport/endpoint.js';
 import { Admission } from '../http-api/admission.js';
 import { HttpApi } from '../http-api/api.js';
-import { recordAnswer } from '../http-api/audited.js';
+import { auditedForeign } from '../http-api/audited.js';
 import type { MemberAccess } from '../http-api/member-status.js';
 import { HttpServer, type HttpServerOptions } from '../listen/server.js';
 import { Metrics } from '../metrics/metrics.js';
@@ -154,7 +154,7 @@ async function startWith(
     http2: (socket, head) => etcd.accept(socket, head),
     gateway: (incoming, outgoing) => etcd.gateway.handle(incoming, outgoing),
     observe,
-    onForeign: (request, response) => users.audit && recordAnswer(users.audit, users.callers, request, response),
+    onForeign: users.audit && auditedForeign(users.audit),
     onFault,
   });
   let taken: Address;
