@@ -29,6 +29,11 @@ test(`seeds 1 to ${SEEDS} run without a violation, and are different runs`, () =
   assert.equal(new Set(results.map(({ hash }) => hash)).size, SEEDS);
 });
 
+test('no member is forced while a learner that is being promoted still takes that member for the only voter', () => {
+  const { scenario, failure } = run({ seed: 1_798_231_190 });
+  assert.deepEqual([scenario.plan, failure], ['forced-member', undefined]);
+});
+
 test('a seed repeats its run event for event, with and without a timeline', () => {
   for (const seed of REPEATED) {
     const { hash, events, operations, lines } = run({ seed, linesMax: 50 });

@@ -39,9 +39,17 @@ export class Membership {
 
   /** Forces the member into a single-member cluster. This counts as a disk loss, because the original cluster loses the member's data. */
   force(member: Member): void {
-    if (!this.mayLose(member)) return;
+    if (!this.mayForce(member)) return;
     this.#change = { member, isLoss: true };
     member.force();
+  }
+
+  /**
+   * Whether the cluster survives if this member is forced. A learner with an old configuration may take the forced member for a majority,
+   * and stop when that member calls it removed. A promotion that is already in the log would then leave two voters missing.
+   */
+  mayForce(member: Member): boolean {
+    return this.mayLose(member) && this.#isKnown(this.#world.config?.learners ?? []);
   }
 
   damage(member: Member, kind: DamageKind): void {

@@ -8,7 +8,7 @@ export function* forcedMember(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
   const [victim, witness] = stage.shuffle([scene.leader, ...scene.others]) as [Member, Member];
-  if (!(yield* stage.until(() => stage.membership.mayLose(victim), 4))) return;
+  if (!(yield* stage.until(() => stage.membership.mayForce(victim), 4))) return;
   stage.membership.force(victim);
   stage.undoLater(() => {
     victim.wipe();
