@@ -79,7 +79,7 @@ export class Keyspace {
   delete(key: Key, head: Version, revision: number, order: number): void {
     this.record.read(head);
     this.bytes += VERSION_OVERHEAD_BYTES;
-    this.historyBytes += 2 * VERSION_OVERHEAD_BYTES + this.record.recordBytes + KEY_OVERHEAD_BYTES + key.length;
+    this.historyBytes += deletedBytes(key, this.record.recordBytes);
     this.leases.move(key, this.record.lease, NO_LEASE);
     const tombstone = this.versions.addTombstone(revision, order, head);
     this.changes.push(this.tree.locatedKey, tombstone, revision);
@@ -112,7 +112,7 @@ export class Keyspace {
   bury(key: Key, head: Version, revision: number, order: number): Version {
     this.#buried.read(head);
     const { recordBytes, lease } = this.#buried;
-    const historyBytes = 2 * VERSION_OVERHEAD_BYTES + recordBytes + KEY_OVERHEAD_BYTES + key.length;
+    const historyBytes = deletedBytes(key, recordBytes);
     this.bytes += VERSION_OVERHEAD_BYTES;
     this.historyBytes += historyBytes;
     this.chargedBytes += VERSION_OVERHEAD_BYTES;
@@ -174,4 +174,9 @@ export class Keyspace {
   keyValue(key: Key, version: Version): KeyValue {
     return this.record.keyValue(key, version, false);
   }
+}
+
+/** Memory that a deletion turns into history: the key, its last version and the tombstone. */
+function deletedBytes(key: Key, recordBytes: number): number {
+  return 2 * VERSION_OVERHEAD_BYTES + recordBytes + KEY_OVERHEAD_BYTES + key.length;
 }
