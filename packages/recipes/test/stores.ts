@@ -11,7 +11,7 @@ import { EtcdServers, QUORATE_ETCD, skipWithoutEtcd } from '@quorate/replica/tes
 
 export interface Opened {
   readonly store: Store;
-  /** The same store as seen by another process. For an in-process store, this may be the same object. */
+  /** Another process's view of this store. An in-process store may use one object for both. */
   readonly other: Store;
   close(): Promise<void>;
 }
