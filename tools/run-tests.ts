@@ -13,6 +13,8 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { precompile } from './precompile.js';
 
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
+const IS_CI = process.env['CI'] === 'true';
+const SEED_PROPERTIES = path.join(ROOT, 'tools', 'dist', 'seed-properties.js');
 /** Number of test processes that run at the same time: more than processors, because many tests wait for clusters and timers. */
 const FILES_AT_ONCE = availableParallelism() + 3;
 /** Timeout for one test file, in milliseconds. A file that exceeds it fails without stopping the run. */
@@ -139,7 +141,8 @@ function entryOf(group: readonly string[], scratch: string): string {
   if (group.length === 1) return first;
   const name = path.relative(ROOT, first).replaceAll(path.sep, '-');
   const entry = path.join(scratch, name.replace(/\.test\.js$/, '-and-others.test.mjs'));
-  writeFileSync(entry, group.map((file) => `import ${JSON.stringify(pathToFileURL(file).href)};\n`).join(''));
+  const modules = IS_CI ? [SEED_PROPERTIES, ...group] : group;
+  writeFileSync(entry, modules.map((file) => `import ${JSON.stringify(pathToFileURL(file).href)};\n`).join(''));
   return entry;
 }
 
@@ -166,7 +169,7 @@ let skipped = 0;
 const scratch = mkdtempSync(path.join(tmpdir(), 'quorate-tests-'));
 process.once('exit', () => rmSync(scratch, { recursive: true, force: true }));
 // Local runs use fewer rounds and precompiled programs. CI runs all rounds on the programs as shipped.
-if (process.env['CI'] !== 'true') {
+if (!IS_CI) {
   process.env['FEWER_ROUNDS'] ??= 'true';
   await precompile(scratch);
   process.env['PRECOMPILED_PROGRAMS'] = scratch;

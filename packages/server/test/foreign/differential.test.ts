@@ -9,6 +9,8 @@ import { isToolThere, optionalTool } from './support/tools.js';
 
 /** Number of requests in this test. Use differential/bin.ts for longer runs. */
 const REQUESTS = 800;
+/** A fixed seed, because the test also checks how many requests are refused. differential/bin.ts draws new seeds. */
+const SEED = 1;
 
 describe('beside a real etcd', () => {
   let systems: readonly ForeignSystem[] = [];
@@ -20,10 +22,9 @@ describe('beside a real etcd', () => {
 
   it('answers random requests, and sends watches of them, exactly as etcd does', async (t) => {
     if (!(await optionalTool(t, 'etcd'))) return;
-    const seed = Math.floor(Math.random() * 2 ** 31);
     const [etcd = '', quorate = ''] = systems.map(({ endpoints }) => endpoints);
-    const result = await new DifferentialSession(etcd, quorate, { seed, requests: REQUESTS }).run();
-    const replay = `node packages/server/dist/test/foreign/differential/bin.js --seed ${seed} --requests ${REQUESTS}`;
+    const result = await new DifferentialSession(etcd, quorate, { seed: SEED, requests: REQUESTS }).run();
+    const replay = `node packages/server/dist/test/foreign/differential/bin.js --seed ${SEED} --requests ${REQUESTS}`;
     assert.deepEqual(result.differences, [], `replay: ${replay}`);
     // Most requests should succeed, but some should be refused.
     assert.ok(result.refused > REQUESTS / 50 && result.refused < REQUESTS / 2, `${result.refused} refused`);
