@@ -6,10 +6,10 @@
  * Turns. A turn waits until the event loop has read everything that has arrived, and serves all of it together. While at most
  * one request is in progress, the turn runs at once (docs/decisions/0004-one-request-at-a-time.md).
  *
- * Time. Ticks are derived from the clock and the timer only wakes the driver, so a slightly late timer loses no ticks. An idle member
- * batches its ticks (upkeep/rest.ts), and runs the overdue ticks before it handles a frame. A long pause (a busy loop, a debugger) counts
- * as a single tick, because peers may well have been sending during the pause. Leases rely on the clock, not on ticks (read-index.ts in
- * packages/raft).
+ * Time. The driver reads the clock to count the ticks that are due. The timer only wakes the driver, so a slightly late timer loses no
+ * ticks. An idle member batches its ticks (upkeep/rest.ts), and runs the overdue ticks before it handles a frame. A long pause (a busy
+ * loop, a debugger) counts as a single tick. Otherwise the member would time out on peers whose messages it has merely not read yet.
+ * Skipping ticks cannot extend a leader's read lease, because that lease is measured by the clock (read-index.ts in packages/raft).
  *
  * Pauses. While a member was paused, another process may have taken over its data folder and identity. The member therefore runs no turn
  * and sends nothing until it has confirmed that it still owns the folder [D2].

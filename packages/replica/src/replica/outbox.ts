@@ -1,6 +1,7 @@
 /**
- * Encodes and sends a member's messages. Commit notices (upkeep/commit-notices.ts) and spare heartbeats (upkeep/spare-heartbeats.ts) are
- * delayed briefly, because they usually become redundant.
+ * Encodes and sends a member's messages. Two kinds of message are delayed briefly, because they usually become redundant: appends that
+ * carry only a commit index (upkeep/commit-notices.ts), and heartbeats to followers that a read's quorum probably does not need
+ * (upkeep/spare-heartbeats.ts).
  */
 import type { AppendMessage, HeartbeatMessage, MemberId, Message, Ready } from '@quorate/raft';
 import { PeerEncoder, type PeerMessage } from '../wire/index.js';

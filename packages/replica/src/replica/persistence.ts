@@ -37,7 +37,7 @@ export class Persistence {
     this.#owner = owner;
   }
 
-  /** Calls `durable` after the write, before any message is sent. */
+  /** Writes a Ready to the log. Calls `durable` once the write is on disk, before sending the messages that waited for it. */
   write(ready: Ready, durable: () => void): void {
     const { wal } = this.#owner;
     const unpersisted: Unpersisted = { id: ready.id, messages: ready.messagesAfterPersist, durable: true };

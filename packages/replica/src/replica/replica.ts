@@ -251,7 +251,8 @@ export class Replica implements NetworkInput {
     if (this.#halted) return;
     this.#peers.lost(peer);
     this.#raft.reportUnreachable(peer);
-    // If this member was removed, fail the requests that it forwarded to this peer. The peer would no longer answer queries about them.
+    // A peer does not answer a removed member's queries about lost replies. So if this member was removed, fail the requests that it
+    // forwarded to this peer.
     if (this.#state.directory.isRemoved(this.#options.memberId)) this.#requests.giveUp(peer);
     else this.#requests.disconnected(peer);
   }
@@ -263,7 +264,7 @@ export class Replica implements NetworkInput {
     if (!this.#hasToStop() && isNew) this.#updatePeers();
   }
 
-  /** Answers a membership query. `about` is the id that the querying process would use as a member. */
+  /** Answers a membership query. `about` is the member id that the querying process intends to use. */
   peerView(about: MemberId): PeerView {
     const heardOf = [...this.#peers.met, ...tracesIn(this.#raft)];
     return peerViewOf(this.#options, this.#state.directory, heardOf, about, this.reachedAt);
@@ -360,8 +361,8 @@ export class Replica implements NetworkInput {
   // ---- the turn --------------------------------------------------------------------------------------------------
 
   /**
-   * Requests a turn only if there is work to do, which is often not the case after a tick, heartbeat or completed write. Work that is not
-   * checked here, such as a received snapshot, requests its own turn.
+   * Requests a turn only if there is work to do. A tick, a heartbeat or a completed write often leaves none. Some work is not checked
+   * here, such as a received snapshot: the code that creates such work requests a turn itself.
    */
   #requestTurnIfDue(): void {
     const isDue = this.#raft.hasReady() || this.#reads.hasWaiting || this.#snapshots.hasSlice || this.watches.hasWork;

@@ -27,7 +27,10 @@ export class TurnMeter {
   snapshotBytes = 0;
   watchEvents = 0;
   keysSwept = 0;
-  /** Milliseconds spent waiting for the disk. Starts at -0 so that V8 stores a double and does not deoptimise on the first fraction. */
+  /**
+   * Milliseconds spent waiting for the disk. The initial value is -0, which V8 stores as a double. With 0, V8 would store an integer and
+   * deoptimise when the first fractional value is added.
+   */
   diskMs = -0;
   slowTotal = 0;
   #isRunning = false;

@@ -2,9 +2,10 @@
  * A map for dense, increasing integer keys, such as log indexes and request ids. It is stored as a ring buffer with a slot for every
  * number from the lowest key to the highest.
  *
- * A Map would keep dead values alive. V8 copies a changing Map to new tables, and one old table that was promoted to the old
- * generation keeps all later tables and their values reachable. At 20,000 puts/s each young collection then copied about 3 MB of
- * finished requests (docs/decisions/0011-garbage-collector.md).
+ * A built-in Map would keep deleted values alive. As a Map changes, V8 replaces its hash table, and each discarded table points to its
+ * replacement. Once a discarded table is in the old generation, it keeps all later tables and their values alive until a full collection.
+ * With a Map, at 20,000 puts/s, each young-generation collection copied about 3 MB of finished requests
+ * (docs/decisions/0011-garbage-collector.md).
  */
 import { assert } from './assert.js';
 

@@ -36,12 +36,12 @@ export interface ReplicaOptions extends HistoryOptions, QuotaOptions {
   /** URLs for clients; default: the URL of `clientAddress`. */
   readonly clientUrls?: readonly string[] | undefined;
   /**
-   * The data folder's instance id, set only if the member id was preassigned (static cluster or `member add`). The member id is bound to
-   * the first folder whose instance id is published. If this option is set, the member never replaces its recorded peer URLs with its own
-   * address.
+   * The data folder's instance id. Set only if the member id was assigned before the member first started (static cluster or `member
+   * add`). Several folders could then claim the same member id, so the cluster accepts only the first folder that publishes its instance
+   * id. A member with this option also keeps the peer URLs that the cluster has recorded for it, even if its own address differs.
    */
   readonly folderOfGivenId?: string | undefined;
-  /** Default LEARNERS_MAX. */
+  /** Maximum number of learners that can be added by peer URL. Default: LEARNERS_MAX. */
   readonly learnersMax?: number | undefined;
   /** Peers from the join response, used until the log contains a member list. */
   readonly initialPeers: readonly PeerAddress[];
@@ -57,7 +57,7 @@ export interface ReplicaOptions extends HistoryOptions, QuotaOptions {
   readonly snapshotBytesPerSecondMax: number;
   /** Protocol versions that this member supports. Default: VERSIONS. */
   readonly versions?: Versions | undefined;
-  /** See OpenOptions; default: the highest of `versions`. */
+  /** Upper limit for the cluster version (see OpenOptions). Default: the highest of `versions`. */
   readonly clusterVersionMax?: number | undefined;
   /** Overrides of REPLICA_LIMITS, for simulations. */
   readonly limits?: Partial<ReplicaLimits>;

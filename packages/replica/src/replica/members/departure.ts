@@ -41,7 +41,7 @@ export class Departure {
     this.tick(nowTick);
   }
 
-  /** Call it at each tick, and when this member may have lost leadership. */
+  /** Continues the leadership transfer of a stopping member. Call this at each tick, and whenever the member may have lost leadership. */
   tick(nowTick: number): void {
     const { raft } = this.#owner;
     if (raft.role !== 'leader') return;

@@ -26,7 +26,10 @@ export interface DirectoryMember {
   readonly peerAddress: string;
   /** host:port of the HTTP interface; '' until the member has published it. */
   readonly clientAddress: string;
-  /** The id of the data folder that joined under this member id; '' if another program added the member. */
+  /**
+   * Instance id of the data folder that uses this member id. Empty if the member was added on its behalf (for example by `member add`)
+   * and has not published an instance id.
+   */
   readonly instance: string;
   readonly promoteWhenCaughtUp: boolean;
   /** Peer URLs as configured, for example `http://10.0.0.1:2380`. Never empty. */
@@ -81,7 +84,10 @@ interface DirectoryRecord {
   readonly severed?: true;
 }
 
-/** The `context` of configuration changes made by `--force-new-cluster` (sole-member.ts). Ordinary removals have no `context`. */
+/**
+ * Marks a configuration change as made by `--force-new-cluster` (sole-member.ts). It is stored in the change's `context` field, which is
+ * empty for an ordinary removal.
+ */
 export const SEVERED_CONTEXT: Uint8Array = encodeMembers([]);
 
 /** First byte of a log entry that contains a Publication. Store commands start with a version byte instead. */

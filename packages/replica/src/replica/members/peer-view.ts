@@ -50,8 +50,8 @@ interface Traced {
 }
 
 /**
- * Returns the ids of members that must have run: this member voted for them, or its log has entries that they published. Includes
- * uncommitted entries, since the commit index may be stale after a restart.
+ * Returns the ids of members that must have run at some time. The evidence is this member's vote for a member, or a log entry in which a
+ * member published its addresses. Uncommitted entries count too, because the commit index may be stale after a restart.
  */
 export function tracesIn({ core: { log, vote } }: Traced): MemberId[] {
   const found = [vote];

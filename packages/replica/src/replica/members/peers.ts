@@ -48,7 +48,8 @@ export class Peers {
     this.#met.add(peer.id);
     this.#versions.set(peer.id, version);
     this.#contact(peer.id);
-    // Ignore an outdated address. The peer has not yet applied its own address change, but is reachable only at the new address.
+    // Ignore an address that the directory has since replaced. A peer reports its old address until it applies its own address change,
+    // although it is already reachable only at the new one.
     if (this.#outdated.get(peer.id)?.has(peer.address) === true) return false;
     if (this.#introduced.get(peer.id) === peer.address) return false;
     this.#introduced.set(peer.id, peer.address);
@@ -133,7 +134,9 @@ export class Peers {
     return this.#unreachable.has(id);
   }
 
-  /** Peers that have completed a handshake since this member started. A handshake proves that the peer had created its log. */
+  /**
+   * Peers that have completed a handshake since this member started. Each of them has run before or is running, and has created its log.
+   */
   get met(): ReadonlySet<MemberId> {
     return this.#met;
   }
@@ -159,8 +162,8 @@ export class Peers {
   }
 
   #moved(id: MemberId, from: string, to: string): void {
-    // If the peer's handshake reported the old address, forget that report. Keep any other address, which may be newer than the
-    // directory's.
+    // A handshake address overrides the directory, so forget it if it is the address that the peer has just left. Keep any other
+    // handshake address, because it may be newer than the directory's.
     if (this.#introduced.get(id) === from) this.#introduced.delete(id);
     const outdated = this.#outdated.get(id) ?? new Set();
     outdated.add(from);

@@ -1,5 +1,6 @@
 /**
- * The bodies of `forward` and `forward-reply` (docs/wire-format.md), with which a member forwards requests to the leader:
+ * Encodes the bodies of the `forward` and `forward-reply` messages (docs/wire-format.md). A member uses these messages to forward
+ * requests to the leader:
  *
  *     follower                              leader
  *     'command' + bytes             ->      proposes it

@@ -5,8 +5,8 @@
  * the forwarding member answers its client after applying that entry (forwards.ts). For any other request, the leader replies with the
  * result, which the forwarding member passes on once it has applied the corresponding entry.
  *
- * A request is retried only if it certainly had no effect: it was refused before being proposed, its entry was overwritten, or the leader
- * reports that the request never arrived and will be dropped if it does.
+ * A request is retried only if it certainly had no effect. That is so if it was refused before being proposed, or if its entry was
+ * overwritten. It is also so if the leader reports that the request has not arrived, because the leader then drops any late copy.
  */
 import { type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
 import type { Platform } from '../../seams/index.js';
@@ -60,7 +60,10 @@ const notLeader: Failure = failure(REPLY_REASONS.notLeader, 'rejected', 'this me
 const NO_BYTES = new Uint8Array(0);
 /** Number of election timeouts to wait for a forwarded command's reply before querying the leader, even on a healthy connection. */
 const LOST_ELECTIONS = 4;
-/** Sanity limit on how far a reported index may be ahead of the applied index. No in-memory log is this long; see NumberWindow. */
+/**
+ * Sanity limit on how far an index that the leader reports may be ahead of the applied index. No in-memory log is this long, and the
+ * NumberWindow of pending proposals needs a slot for every index in between.
+ */
 const ENTRIES_AHEAD_MAX: number = 2 ** 25;
 
 export interface RequestRouterOwner {
@@ -140,7 +143,8 @@ export class RequestRouter {
   /** Handles a forwarded request by proposing or refusing it. A request is never forwarded a second time. */
   receive(from: MemberId, forward: Forward): void {
     const { requestId } = forward;
-    // Drop duplicates. Also drop requests from removed members, whose ids are no longer tracked and so cannot be deduplicated.
+    // Drop duplicate requests. Also drop all requests from removed members: their request ids are no longer tracked, so duplicates could
+    // not be detected.
     if (this.#owner.isRemoved(from) || !this.#taken.take(from, requestId)) return;
     if (this.#owner.raft.role !== 'leader') {
       this.#taken.record(from, requestId, NEVER);
@@ -382,7 +386,8 @@ export class RequestRouter {
   }
 
   readonly #commandOwner: CommandOwner = {
-    // Retries with a copy of the data: the log or a frame may still use the original, and the next leader overwrites the timestamp.
+    // Retries with a copy of the data. The next leader overwrites the command's timestamp in place, while the log or a frame may still
+    // refer to the original bytes.
     resubmit: (request) => {
       // Do not retry a forwarded request here. The forwarding member may retry it too, which would apply it twice.
       if (request.isForwarded) {

@@ -3,12 +3,14 @@
  *
  *   waiting     not proposed: no leader is known, or the leader is handing leadership over
  *   forwarded   sent to the leader, which answers with its log position or its outcome
- *   proposed    in the log at an index and a term; the entry that is applied there decides
+ *   proposed    in the log at an index and a term; the outcome depends on which entry is applied at that index
  *   delayed     answered, but this member has not yet applied the entry that the answer depends on
  *
- * If the entry applied at a proposal's index is of another term, the proposal was overwritten. By log matching it can never
- * commit, so it had no effect and waits again. If this member cannot know the outcome (a snapshot skipped the index, no leader
- * is known for too long, the time ran out), it answers "outcome unknown" and never proposes the request again.
+ * If the entry applied at a proposal's index has a different term, the proposal was overwritten. Raft's log matching property guarantees
+ * that it can never commit, so the request had no effect and returns to `waiting`.
+ *
+ * Sometimes this member cannot know the outcome: a snapshot skipped the index, there was no leader for too long, or the request timed
+ * out. The member then answers "outcome unknown" and never proposes the request again.
  */
 import type { MemberId } from '@quorate/raft';
 import type { Response } from '../../store/index.js';
@@ -164,8 +166,8 @@ export class Requests {
   readonly #forwarded = new NumberWindow<Forwarded>();
   #delayed: Delayed[] = [];
   /**
-   * Outcomes by log index, cached only while recovering from lost replies. A forwarded command may be applied before the leader resends its
-   * log position.
+   * The outcomes of applied entries, by log index. They are cached only while this member recovers from lost replies, because it may then
+   * apply a forwarded command before it learns which log index the command has.
    */
   #outcomes: Map<number, Outcome> | undefined;
   #nextForwardId: number;

@@ -1,13 +1,13 @@
 /**
  * Takes snapshots of this member's own state, for its own restart.
  *
- * A snapshot is due when the log written since the last snapshot exceeds the size of that snapshot or of the current state. A restart
- * therefore replays about one snapshot's worth of log at most. Snapshots cause no more disk writes than the log does, or up to twice as
- * many while the state is growing.
+ * A snapshot is due when the log written since the last snapshot is larger than that snapshot, or larger than the current state. A
+ * restart therefore replays about one snapshot's worth of log at most. Snapshots normally write no more bytes to disk than the log does.
+ * While the state is growing, they write up to twice as many.
  *
- * The state is frozen in O(1) and written in slices, with a limit per tick, while writes go on. The file is finalised only when the log
- * up to its index is durable here: otherwise a crash could leave a snapshot ahead of its log. The log is released only after the
- * file is durable [B36] [B41] [B65].
+ * The state is frozen in O(1) and written in slices, with a byte limit per tick, while the member keeps serving writes. The file is
+ * finalised only when the local log is durable up to the snapshot's index. Otherwise a crash could leave a snapshot ahead of its log. The
+ * entries that the snapshot covers are deleted only after the file is durable [B36] [B41] [B65].
  */
 import type { Clock, Disk, DiskError, Platform, Tracer } from '../../seams/index.js';
 import { type FolderIds, type SnapshotFile, SnapshotWriter } from '../../wal/snapshot-file.js';

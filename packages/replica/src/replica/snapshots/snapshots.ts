@@ -237,9 +237,9 @@ export class Snapshots {
   #maybeTake(): void {
     const { store } = this.#owner.state();
     if (this.#taker.active || this.#receiver.active || this.#owner.state().appliedIndex <= this.index) return;
-    // Take a snapshot once the log outgrows the serialised state. Comparing with the in-memory size, which can be three times larger,
-    // would make restarts replay more log. Cap the threshold at the last snapshot's size, so that a growing state cannot postpone
-    // snapshots forever.
+    // Take a snapshot once the log is larger than the serialised state. The state's in-memory size would be a worse threshold: it can be
+    // three times larger, so restarts would replay more log. Cap the threshold at the last snapshot's size, so that a growing state
+    // cannot postpone snapshots forever.
     const bytes = Math.min(store.streamBytes, this.#newest?.bytes ?? 0);
     const dueBytes = Math.max(this.#options.snapshotLogBytesMin, bytes) * this.#patience();
     if (this.#owner.wal.bytesAfter(this.index) < dueBytes) return;

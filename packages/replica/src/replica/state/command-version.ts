@@ -1,4 +1,7 @@
-/** An entry's first byte is the cluster version that it requires. upkeep/cluster-version.ts raises the cluster's version. */
+/**
+ * Reads the cluster version that a log entry requires, which is the entry's first byte. upkeep/cluster-version.ts raises the cluster's
+ * version.
+ */
 import type { Versions } from '../../wire/versions.js';
 import { type Failure, failure } from '../common/failure.js';
 import { PUBLICATION_TAG } from '../members/directory.js';

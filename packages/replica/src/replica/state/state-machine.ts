@@ -1,8 +1,8 @@
 /**
  * The replicated state machine of a member: the key-value store and the directory of members, changed by log entries.
  *
- * It is deterministic: members that have applied the same entries have the same state. It knows its latest entry, and refuses
- * to repeat or skip one [B19] [B41] [B58].
+ * It is deterministic: members that have applied the same entries have the same state. It tracks the last applied entry, and refuses to
+ * apply an entry twice or to skip one [B19] [B41] [B58].
  */
 import {
   applyConfigChange,

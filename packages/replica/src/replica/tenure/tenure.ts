@@ -1,5 +1,6 @@
 /**
- * Maintains a member's claim to its data folder on shared storage, where kernel locks cannot keep other machines out.
+ * Maintains a member's claim to its data folder. The claim is a lock file, because on shared storage a kernel lock cannot keep other
+ * machines out.
  *
  * The member renews its claim periodically. Another process may take over the folder only after `stillMs` without a renewal (vigil.ts), so
  * each renewal guarantees ownership for a while. After a long pause, such as a suspended machine, the member must confirm that it still

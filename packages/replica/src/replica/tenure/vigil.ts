@@ -1,9 +1,9 @@
 /**
- * Takes over a data folder whose owner may have died on another machine. Watches the owner's claim, and revokes it if it is not renewed in
- * time.
+ * Takes over a data folder whose owner may have died on another machine. Watches the owner's lock file (its claim), and revokes it if it
+ * is not renewed in time.
  *
- * The owner may resume at any moment. So the claim is first revoked atomically, which blocks further renewals, and then read again. If that
- * read shows a last-moment renewal, the claim is restored.
+ * The owner may resume at any moment. So this process first revokes the claim atomically, which blocks further renewals, and then reads
+ * the claim again. If the owner renewed it at the last moment, this process restores the claim.
  */
 
 /** The lock files (claims) that other processes have created in a data folder. */

@@ -1,32 +1,36 @@
 /**
  * This member's estimate of cluster time, the clock used for lease expiry (docs/decisions/0009-cluster-time.md).
  *
- * The state machine has a time that only the stamps of applied commands advance. Between two stamps every member extrapolates that time
- * with its own monotonic clock:
+ * The leader stamps commands with the cluster time. The state machine's time advances only when it applies a stamped command. Between two
+ * stamps, every member extrapolates the state machine's time with its own monotonic clock:
  *
  *     now = the state's time after the last stamp applied here + the time since it was applied here
  *
- * A leader does not reset its estimate to its own stamps: a stamp is already old when it is applied, so each commit would set the
- * clock back. All other members adopt each stamp, even if their estimate goes backwards. A leader stamps nothing until it has applied an
- * entry of its own term, and therefore all entries of earlier terms.
+ * A follower resets its estimate to each stamp that it applies, even if the estimate goes backwards. A leader does not do so for its own
+ * stamps: a stamp is already old when it is applied, so each commit would set the clock back. A leader stamps nothing until it has
+ * applied an entry of its own term, and therefore all entries of earlier terms.
  *
- * Safety: no lease ends before its time to live has passed since the command that granted it was proposed. For a command X with a
- * time, let p(X) be the moment of its proposal and S(X) the state's time after it. Then for all X, and all Y after X in the log,
+ * Safety: a lease lasts at least its TTL, counted from the moment its grant was proposed. For a stamped command X, let p(X) be the real
+ * time at which X was proposed, and S(X) the state's time after X is applied. Then for every X, every later command Y, and every real
+ * time t:
  *
- *     (1)  S(Y) - S(X) <= p(Y) - p(X)          (2)  estimate(t) - S(X) <= t - p(X)   wherever X is applied
+ *     (1)  S(Y) - S(X) <= p(Y) - p(X)          (2)  estimate(t) - S(X) <= t - p(X)   on every member that has applied X
  *
- * Both follow by induction over the log. Leader L stamps Y.
+ * Both follow by induction over the log. To prove (1), let L be the leader that stamps Y. There are two cases:
  *
- * - X is of L's term: L's estimate has continued from S(X) since p(X), because no other command of that term changes it.
- * - X is of an earlier term: let Z be the last command with a time before L's term. L applied Z after p(Z), and took S(Z) as its
- *   estimate then. So S(Y) <= S(Z) + p(Y) - p(Z), and (1) for Z and X gives (1) for Y and X.
+ * - X is from L's term. L's estimate has advanced from S(X) with the clock since p(X), because L's own stamps never reset it.
+ * - X is from an earlier term. Let Z be the last stamped command before L's term. L applied Z after p(Z), and took S(Z) as its
+ *   estimate then. So S(Y) <= S(Z) + p(Y) - p(Z). Adding inequality (1) for X and Z gives inequality (1) for X and Y.
  *
- * (2) is the same for the moment t instead of p(Y). A lease granted by X ends by a Y with S(Y) >= S(X) + its time to live, so by (1) at
- * least that long after p(X). Clocks must run at the same rate, but need not agree: a clock that is slow by 0.1 % makes leases
- * last 0.1 % longer. All of this holds to the millisecond, the unit of stamps.
+ * The proof of (2) is the same, with t in place of p(Y). A lease granted by X can be expired only by a command Y with S(Y) >= S(X) + TTL.
+ * By (1), Y is proposed at least one TTL after X.
  *
- * Liveness: a change of leaders loses the time from a command's proposal until the next leader applies it. While no member runs,
- * time stops, and it resumes from the last stamp (see checkpoints in lessor.ts). Neither shortens a lease.
+ * Clocks must run at the same rate, but need not agree: a clock that is slow by 0.1 % makes leases last 0.1 % longer. All of this holds
+ * to the millisecond, the unit of stamps.
+ *
+ * Liveness: cluster time can fall behind real time in two ways. At a leader change, it loses the interval between the proposal of the
+ * last stamped command and the moment the new leader applied that command. And while no member runs, cluster time stops; it later resumes
+ * from the last stamp (see checkpoints in lessor.ts). Both can only make a lease last longer.
  */
 import type { Clock } from '../../seams/index.js';
 

@@ -1,10 +1,10 @@
 /**
- * The cluster's version: which commands may be in the log while members run different releases.
+ * Manages the cluster version, which determines the commands that may enter the log while members run different releases.
  *
  * Each command begins with the version that it requires. The replicated state records a version that all members support, and refusalOf()
  * rejects newer commands. The leader raises the cluster version once all members, including learners, support the next version:
  *
- *     last old member upgraded -> it introduces itself -> the leader proposes the raise -> applied: newer commands may be proposed
+ *     last old member upgraded -> its handshake reports the version -> the leader proposes it -> applied: newer commands are allowed
  *
  * Members report their versions in the handshake rather than in the log, because a member may be downgraded. The entry that raises the
  * version is a single byte: the new version. An older release can read the log up to that entry, and stops there [M8].

@@ -1,16 +1,17 @@
 /**
  * Commit notices: appends without entries, which carry only a newer commit index to a follower.
  *
- * A notice waits for a moment, because the next append carries the same index. Under load a follower then gets, and answers, one message
- * per round instead of two (docs/decisions/0012-commit-notices.md). The delay only affects watchers and serializable reads at the follower.
- * A follower's pending notice is flushed before any reply to its read index requests or forwarded requests.
+ * The leader delays a notice briefly, because its next append would carry the commit index anyway. Under load, a follower then handles
+ * one message per replication round instead of two (docs/decisions/0012-commit-notices.md). The delay only affects watchers and
+ * serializable reads at the follower. A follower's pending notice is flushed before any reply to its read index requests or forwarded
+ * requests.
  *
  *     waiting --(next append or snapshot to that member)--> dropped
  *     waiting --(an answer to that member)--> sent
  *     waiting --(two calls of sendOld())--> sent
  *
- * This is safe, because to Raft a delayed or dropped notice is a late or lost message. A notice may even be sent in a later term:
- * its entry and commit index stay true, and a follower refuses messages of an earlier term.
+ * This is safe, because to Raft a delayed or dropped notice is a late or lost message. A notice is harmless even if the term has changed
+ * by the time it is sent. The entries that it reports as committed stay committed, and a follower in the newer term rejects the message.
  */
 import type { AppendMessage, MemberId } from '@quorate/raft';
 

@@ -1,11 +1,11 @@
 /**
- * Spreads the election timeouts of the voters, so that one campaigns first and the others vote for it. Voters that campaign together split the
- * votes, and the next attempt is an election timeout away.
+ * Spreads the election timeouts of the voters, so that one campaigns first and the others vote for it. Voters that campaign together
+ * split the votes, and the next attempt is an election timeout away.
  *
- * After the loss of a leader, each voter has its own slot in the time after the election timeout. The slot order changes with each term,
- * because the voter in the first slot may be unable to stay leader. Slots can coincide: members may differ in what they have applied, and a
- * slot may be shorter than a tick. So only the first election attempt uses slots. Later attempts use random delays, which Raft needs to
- * guarantee progress.
+ * After the loss of a leader, each voter waits for the election timeout and then for its own time slot. The slot order changes with each
+ * term, because the voter in the first slot may be unable to stay leader. Two voters can still campaign together: each computes its slot
+ * from its own applied state, which may lag, and a slot may be shorter than a tick. So only the first election attempt uses slots. Later
+ * attempts use random delays, which Raft needs to guarantee progress.
  */
 import type { ConfigState, MemberId } from '@quorate/raft';
 import type { RandomStream } from '../../seams/index.js';

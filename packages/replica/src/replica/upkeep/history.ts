@@ -1,13 +1,14 @@
 /**
  * Decides when the leader compacts history, and at which revision.
  *
- * `periodic`: a superseded revision stays readable for the retention period, plus at most 10%. `revision`: the configured number of recent
- * revisions is kept. In both modes, revisions are kept while a watch needs them to catch up.
+ * In `periodic` mode, a superseded revision stays readable for the retention period, plus at most 10%. In `revision` mode, the configured
+ * number of recent revisions is kept. In both modes, revisions are kept while a watch needs them to catch up.
  *
- * A budget of memory limits the history in every mode, `off` included. Revisions that a watch needs are exempt until the history
- * exceeds WATCH_BUDGETS times the budget: a client that pauses for a moment must not lose its watch to a burst of writes.
+ * A memory budget also limits the history in every mode, even in `off`. Revisions that a watch needs are exempt until the history exceeds
+ * WATCH_BUDGETS times the budget: a client that pauses for a moment must not lose its watch to a burst of writes.
  *
- * Periodic samples map times and history sizes to revisions. Every member takes samples, in case it becomes the leader.
+ * To find the revision to compact at, the leader uses samples that record which revision was current at a given time or history size.
+ * Every member takes samples, in case it becomes the leader.
  */
 import type { HistoryOptions } from '../common/options.js';
 import type { NeededRevisions } from '../requests/admin.js';

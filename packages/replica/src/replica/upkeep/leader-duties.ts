@@ -104,8 +104,8 @@ export class LeaderDuties {
         this.#succeed(request, operation.member);
         break;
       case 'places':
-        // Only the leader's own queries get here, because the router answers those from peers. The result is empty, since the query asks
-        // about forwarded requests and the leader forwards none.
+        // The router answers a peer's `places` query itself, so this query came from the leader. It asks for the log positions of
+        // forwarded commands. A leader forwards none, so the answer is empty.
         this.#succeed(request, this.#options.memberId);
         break;
     }

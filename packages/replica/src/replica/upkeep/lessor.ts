@@ -2,12 +2,13 @@
  * Expires leases. The leader proposes the expiry, and the state machine compares the lease's deadline with the proposal's timestamp. A
  * lease therefore survives if its renewal is applied first.
  *
- * A leader that resumes from a pause, detected as a long gap between ticks, must not expire leases at once [B71]. If it was deposed, its
- * proposals cannot commit. Otherwise renewals may be waiting in its sockets, so it allows a grace period of one election timeout. A new
- * leader allows the same grace period, so that clients can find it.
+ * A leader that resumes from a pause, detected as a long gap between ticks, must not expire leases at once [B71]. If it was deposed
+ * during the pause, no harm is done, because its proposals cannot commit. If it is still the leader, unread renewals may be waiting in
+ * its sockets, so it allows a grace period of one election timeout. A new leader allows the same grace period, so that clients can find
+ * it.
  *
- * Only one proposal is in flight at a time, because two would list the same leases. Each batch is proposed as soon as the previous batch is
- * applied, so a mass expiry finishes quickly, in small entries that do not block other requests.
+ * Only one proposal is in flight at a time, because two would list the same leases. Each batch is proposed as soon as the previous batch
+ * is applied, so a mass expiry finishes quickly, in small entries that do not block other requests.
  *
  * While leases exist but no timestamped commands arrive, the leader checkpoints cluster time with an empty proposal every TIME_MARK_MS.
  * Restarting all members therefore extends leases by about TIME_MARK_MS at most.
@@ -85,7 +86,7 @@ export class Lessor {
     // Check that the lease is really gone: the store expires no leases while a corruption alarm is active.
     const hasEnded = first !== undefined && this.#owner.store().lease(first) === undefined;
     const nowMs = this.#owner.clock.nowMs();
-    // Continue with the next batch, unless the term changed or the process paused. In that case the next tick starts a grace period.
+    // Continue with the next batch. If the term has changed or the process was paused, stop instead: the next tick starts a grace period.
     if (hasEnded && this.#owner.leaderTerm() === this.#term && !this.#stoodStill(nowMs)) this.#endWhatIsDue(nowMs);
   }
 }
