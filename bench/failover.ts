@@ -4,11 +4,11 @@
  *
  *     node bench/dist/failover.js [--trials 10] [--kills 50]
  *
- * failover   kills the leader of three members (SIGKILL). One client writes all the time, and asks the next member after a refusal. Measures
- *            the time from the kill to the first acknowledged write that began after it.
- * kills      kills members of a cluster of five at random: a follower, the leader, a minority with the leader, or all. They are started again
- *            when writes succeed. After each trial and at the end, every member must return every acknowledged write, and the history must be
- *            linearizable.
+ * failover   Kills the leader of a three-member cluster with SIGKILL. One client writes continuously, and tries the next member after a
+ *            refusal. Measures the time from the kill until the cluster acknowledges a write that was sent after the kill.
+ * kills      Kills random members of a five-member cluster: a follower, the leader, the leader and a follower, or all members. Restarts
+ *            them once writes succeed again, or immediately if all were killed. After each trial and at the end, every member must return
+ *            every acknowledged write, and the history must be linearizable.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
@@ -23,7 +23,7 @@ const QUORATE = path.join(ROOT, 'packages', 'server', 'dist', 'programs', 'quora
 const RESULTS = path.join(ROOT, 'bench', 'results');
 /** Number of acknowledged writes to wait for, both before and after killing a member. */
 const WRITES = 40;
-/** Goal: writes succeed within a second in nine of ten trials. */
+/** Goal: in nine of ten trials, writes succeed again within a second of the kill. */
 const GOAL_MS = 1000;
 const GOAL_SHARE = 0.9;
 

@@ -4,8 +4,8 @@
  *
  *     node bench/dist/faults.js [--seconds 25] [--rows flap] [--seed 1]
  *
- * A client sends a write to every member each WRITE_EVERY_MS, without waiting for answers. So a gap shows how long the cluster cannot write,
- * and not how long a client waits before it tries another member. peer-links.ts cuts the links.
+ * A client sends a write to every member once per WRITE_EVERY_MS, without waiting for answers. A gap between acknowledgements therefore
+ * shows how long the cluster could not write, and includes no client failover time. The links are cut by peer-links.ts.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { Agent } from 'node:http';
@@ -26,7 +26,7 @@ const WRITE_TIMEOUT_MS = 2000;
 /** Duration of each leader fault, and of the fault-free period after it. */
 const FAULT_MS = 3000;
 const CALM_MS = 1000;
-/** Shortest and longest time for which a flapping link stays down or up. The default election timeout is between them. */
+/** Shortest and longest time that a flapping link stays down or up. The default election timeout lies within this range. */
 const FLAP_MS_MIN = 100;
 const FLAP_MS_MAX = 1000;
 

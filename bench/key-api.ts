@@ -1,9 +1,10 @@
 /**
- * `make bench`: measures the key API (POST /key, GET /key/...). Also prints the published figures of the Go demo that defined this API.
+ * Measures the key API (POST /key, GET /key/...). `make bench` runs this program. The API was first defined by a demo program written in
+ * Go, whose published figures are also printed. There are two benchmarks:
  *
- * 1. 100,000 sets and gets through the HTTP handlers in this process, without a socket and without Raft.
- * 2. Three members as processes. Clients `POST` to one member and `GET` from another: one client with a pause of a second after each set,
- *    as in the demo's load script, then one client and 64 clients without pauses.
+ * 1. Calls the HTTP handlers directly for 100,000 sets and gets, without a socket and without Raft.
+ * 2. Starts three member processes. Clients `POST` to one member and `GET` from another. First, one client pauses for a second after each
+ *    set, as the demo's load script does. Then one client runs without pauses, and finally 64 clients do.
  *
  * The single-client test without pauses also runs against a three-member etcd cluster, through its JSON gateway. etcd-server is installed
  * if it is missing, and left out if that fails.

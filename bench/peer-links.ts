@@ -23,7 +23,7 @@ export class PeerLinks {
   readonly #servers: Server[] = [];
   readonly #advertised = new Map<ProcessMember, string>();
   readonly #sockets = new Set<Socket>();
-  /** One callback per connection with buffered bytes. Each forwards the bytes unless its connection is still cut. */
+  /** Holds a callback for each connection that has buffered bytes. The callback forwards the bytes unless the link is still cut. */
   readonly #waiting = new Set<() => void>();
   #cut: Cut = NO_CUT;
 
@@ -54,7 +54,8 @@ export class PeerLinks {
 
   #accept(near: Socket, to: ProcessMember): void {
     const far = connect({ host: HOST, port: Number(to.peerAddress.split(':').at(-1)), noDelay: true });
-    // A connection opened for a query does not identify its sender. Block it while any link to the receiving member is cut.
+    // The sender is unknown until its handshake arrives, and a connection that only carries a query never names its sender. Block a
+    // connection from an unknown sender while any link to the receiving member is cut.
     let senders = [...this.#advertised.keys()].filter((member) => member !== to);
     near.once('data', (hello: Buffer) => {
       const sender = senders.find((member) => hello.includes(this.#advertised.get(member) as string));

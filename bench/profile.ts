@@ -4,15 +4,16 @@
  *
  *     node bench/dist/profile.js [--rows regex] [--seconds 3] [--with tls,users] [--out bench/results/profile]
  *
- * `--rows` selects rows by name and phase, such as "put, 64 in flight, fresh". To compare two versions of the code, write to two folders:
+ * `--rows` selects benchmarks (rows) by name and phase, such as "put, 64 in flight, fresh". To compare two versions of the code, give
+ * each its own `--out` folder. The folder receives these files, in which a "room" is a code area such as a package or folder:
  *
- *     <row>.txt                   the time in each room (a package or folder), and the tree of calls
- *     <row>-<member>.svg          the tree of calls as a flame chart
+ *     <row>.txt                   the CPU time of each code area, and the call tree
+ *     <row>-<member>.svg          the call tree as a flame chart
  *     <row>-<member>.cpuprofile   V8's profile, for the developer tools of browsers
- *     rooms.json, rooms.md        the rooms of all rows; also printed
+ *     rooms.json, rooms.md        the CPU time of each code area in all benchmarks; also printed
  *
- * The kernel counts the processor time of each thread. V8's samples only divide the main thread's time among the rooms. Sampling makes calls
- * a few percent slower than in `make bench-etcd`.
+ * Each thread's total CPU time comes from the kernel. V8's samples are used only to split the main thread's total among the code areas.
+ * Sampling makes calls a few percent slower than in `make bench-etcd`.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';

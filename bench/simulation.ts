@@ -3,16 +3,16 @@
  *
  *     taskset -c 0 node bench/dist/simulation.js [--seed 1] [--runs 200]
  *
- * Each seed generates a random scenario with faults. Every cluster has three members and six clients:
+ * Each seed generates a random scenario with faults. Every cluster has three members and six clients. Three configurations are measured:
  *
- * - default settings: the members' own defaults, and values of up to 256 bytes;
- * - drawn settings: the seed draws settings that make rare cases common, such as short heartbeats and small segments. A second of virtual
- *   time then has more work;
- * - busy: the same, with a pause of only 2 ms between two operations of a client.
+ * - default settings: the members use their default settings, and values have up to 256 bytes.
+ * - drawn settings: the seed picks random settings that make rare cases common, such as short heartbeat intervals and small log segments.
+ *   Each second of virtual time then takes more work to simulate.
+ * - busy: like drawn settings, but each client pauses for only 2 ms between operations.
  *
- * `speed` is virtual time divided by real time. `by CPU time` divides by the processor time of all threads instead, which excludes the load
- * of other processes. The first FIRST_RUNS runs are also shown separately, because V8 is still compiling. taskset (Linux) keeps V8's helper
- * threads on the same processor as the simulator.
+ * The `speed` column is virtual time divided by real time. The `by CPU time` column divides by the CPU time of all threads instead, so
+ * that other processes do not affect it. The first FIRST_RUNS runs are also shown separately, because V8 is still compiling during them.
+ * On Linux, `taskset` keeps V8's helper threads on the same processor as the simulator.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
@@ -27,7 +27,7 @@ const RESULTS = path.join(ROOT, 'bench', 'results');
 /** Number of runs until V8 has compiled most of the code. */
 const FIRST_RUNS = 40;
 
-/** Faults to leave out. Added members are never removed, so `add` could grow a cluster to nine members. */
+/** Faults that the benchmark disables. The `add` fault adds members that are never removed, so a cluster could grow to nine members. */
 const WITHOUT: readonly FaultName[] = ['add'];
 
 const CROWD = { members: 3, clients: 6 } as const;

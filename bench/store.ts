@@ -26,7 +26,7 @@ function residentMb(): number {
   return Math.round(process.memoryUsage.rss() / 1e6);
 }
 
-/** Returns a different key for each index. Their order looks random, but is the same in each run. */
+/** Returns a different key for each index. The sort order of the keys looks random, but is the same in each run. */
 function keyOf(index: number): string {
   const mixed = Math.imul(index ^ 0x9e3779b9, 0x85ebca6b) >>> 0;
   return `user/${mixed.toString(16).padStart(8, '0')}/${index.toString(10).padStart(KEY_BYTES - 14, '0')}`;

@@ -29,7 +29,7 @@ const GRANT = '/etcdserverpb.Lease/LeaseGrant';
 const REVOKE = '/etcdserverpb.Lease/LeaseRevoke';
 const SNAPSHOT = '/etcdserverpb.Maintenance/Snapshot';
 const LEASE = 7n;
-/** Minimum duration of a heavy read, which is repeated if it ends sooner. Small requests also continue this long after a deletion. */
+/** A heavy read is repeated until this much time has passed. After a mass deletion, the small requests continue for this long. */
 const HEAVY_MS_MIN = 2_000;
 /** Pause between two small requests. */
 const SMALL_PAUSE_MS = 1;
@@ -55,7 +55,10 @@ function one(name: string, rpc: string, message: Uint8Array): Heavy {
   return { name, run: async (ask) => ((await ask(rpc, message)) ? 0 : 1) };
 }
 
-/** Revokes a lease that holds a tenth of all keys, spaced `step` apart. A `stride` above 1 writes the keys in shuffled order. */
+/**
+ * Builds a heavy request that revokes a lease attached to a tenth of all keys. `step` is the distance between neighbouring leased keys. A
+ * `stride` above 1 makes the setup write these keys in shuffled order.
+ */
 function revocation(name: string, step: number, stride = 1): Heavy {
   const prepare = async (origin: string, keys: number): Promise<void> => {
     await callOnce(origin, GRANT, LeaseGrantRequest.encode({ ID: LEASE, TTL: 3_600 }));
@@ -167,7 +170,7 @@ async function main(): Promise<void> {
       keys: { type: 'string', default: '1000000' },
       rounds: { type: 'string', default: '3' },
       rows: { type: 'string', default: '' },
-      // Internal option that passes the job to the heavy client's process.
+      // Internal option. The parent process uses it to tell the child process which heavy request to send.
       order: { type: 'string' },
     },
   });

@@ -7,8 +7,9 @@
  *
  * `--with tls` encrypts both ports of both systems, and `--with users` makes all calls as a user.
  *
- * Each round starts each system from empty folders: once for each cold-start phase, and once for the remaining benchmarks. Those run
- * first on a fresh store, and then on a store filled by a burst of writes. All load goes to the leader.
+ * In each round, every phase that measures a just-started system gets its own cluster with empty data folders. The remaining benchmarks
+ * share one more cluster. They run first on its fresh store, and then on a store filled by a burst of writes. All load goes to the
+ * leader.
  *
  * Prints a table, and writes bench/results/etcd.json and etcd.svg. `--write` also inserts the table, the machine and the versions between
  * the two `measured` comments in a Markdown page.

@@ -27,7 +27,7 @@ export interface SummaryRow {
   /** Quorate's throughput divided by etcd's, for each round. */
   readonly ratios: readonly number[];
   readonly ratio: number;
-  /** Quorate's median 99th percentile divided by etcd's. */
+  /** Quorate's p99 latency divided by etcd's. Each system's p99 latency is the median over all rounds. */
   readonly p99Ratio: number;
 }
 

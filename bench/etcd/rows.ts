@@ -29,7 +29,7 @@ export interface Effort {
   readonly seconds: number;
   /** Rate from the previous run of this benchmark on the same cluster. When set, the warm-up is skipped. */
   readonly lastPerSecond?: number | undefined;
-  /** Runs the measured part of the load, without its warm-up. The caller measures processor time meanwhile, or takes a profile. */
+  /** The benchmark runs its load through this function after the warm-up, so that the caller can measure CPU time or take a profile. */
   readonly measured: (load: () => Promise<LoadResult>) => Promise<LoadResult>;
 }
 
@@ -40,7 +40,7 @@ export interface Row {
   readonly phase: Phase;
   /** Target ratio of Quorate's throughput to etcd's, if any. */
   readonly goal: number | undefined;
-  /** True if clients make no calls. The reported rate is then the number of idle members that one CPU could run. */
+  /** True if the benchmark makes no calls. Instead of calls per second, it reports how many idle members one CPU could run. */
   readonly isIdle?: boolean;
   run(origin: string, effort: Effort): Promise<LoadResult>;
 }
@@ -125,7 +125,7 @@ function h2loadGroup(kind: Kind, phase: Phase): Group {
   return { phase, rows, warmUp };
 }
 
-/** Approximate call rate of both systems right after startup. FIRST_PUTS multiplies it by `--seconds` to get its call count. */
+/** Approximate calls per second of both systems right after startup. It converts `--seconds` into the number of calls for FIRST_PUTS. */
 const FIRST_CALLS_PER_SECOND = 1_000;
 
 /** Measures put requests right after startup, without any warm-up. */
@@ -337,7 +337,7 @@ async function keepAlive(origin: string, seconds: number): Promise<LoadResult> {
 
 async function renewUntil(end: number, connection: LoadConnection, origin: string, ID: bigint): Promise<number[]> {
   const granted = framed(LeaseGrantRequest.encode({ ID, TTL: 600 }));
-  // After the warm-up the lease exists already, and this call is refused.
+  // Ignore the result: if the warm-up has already created the lease, the server refuses to grant it again.
   await new Promise<boolean>((resolve) => connection.call(headerBlock(origin, LEASE_GRANT), granted, resolve));
   const latencies: number[] = [];
   let answered: (() => void) | undefined;

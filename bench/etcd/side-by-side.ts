@@ -2,15 +2,17 @@
  * Measures the cost of a code change or a setting. Runs the benchmarks of main.ts on several builds or configurations ("sides"), and
  * prints each side's throughput relative to the first side.
  *
- *     node bench/dist/etcd/side-by-side.js ../before .                     another built clone, and this one
- *     node bench/dist/etcd/side-by-side.js etcd . etcd+tls .+tls           `+tls`, `+users` or `+tls,users` after a side adds these
- *     node bench/dist/etcd/side-by-side.js --pairs etcd . etcd+tls .+tls   the second side of each pair as a ratio to the first of that pair
+ *     node bench/dist/etcd/side-by-side.js ../before .                     compares this checkout with another built checkout
+ *     node bench/dist/etcd/side-by-side.js etcd . etcd+tls .+tls           `+tls`, `+users` or `+tls,users` enables these features
+ *     node bench/dist/etcd/side-by-side.js --pairs etcd . etcd+tls .+tls   compares side 2 with side 1, side 4 with side 3, and so on
  *     options: [--form short|long] [--rounds 3] [--repeats 3] [--seconds 0.3] [--rows put]
  *
- * On a shared machine, the speed drift within one minute exceeds the effect of most changes. To cancel the drift, all clusters stay up and
- * take turns: one is measured while the others are paused. A ratio is the geometric mean of the ratios of neighbouring
- * measurements, with its 95 % interval. Many rounds with `--repeats 1` compare new clusters, as main.ts measures them. Many short
- * repeats (`--repeats 40 --seconds 0.1`) compare warm clusters.
+ * The speed of a shared machine can drift more within one minute than most code changes affect it. To cancel the drift, all clusters stay
+ * up and take turns: one is measured while the others are paused. Each measurement is divided by the first side's measurement from the
+ * same turn. The table shows the geometric mean of these ratios, with its 95% confidence interval.
+ *
+ * To compare newly started clusters, as main.ts does, use many rounds with `--repeats 1`. To compare warm clusters, use many short
+ * repeats (`--repeats 40 --seconds 0.1`).
  */
 import path from 'node:path';
 import { parseArgs } from 'node:util';
@@ -47,7 +49,7 @@ if (first === undefined || sides.length < 2)
   throw new Error('name two sides or more: etcd, or folders of built clones');
 if (values.pairs && sides.length % 2 === 1) throw new Error('--pairs needs an even number of sides');
 
-/** Queue of callbacks that resume the clusters waiting for their turn to run. */
+/** The clusters take turns to run. Each waiting cluster has a callback in this queue, which gives the cluster its turn. */
 const waiting: (() => void)[] = [];
 const ownTurn = (): Promise<void> => new Promise((resolve) => void waiting.push(resolve));
 const passOn = (): void => waiting.shift()?.();

@@ -60,7 +60,7 @@ export async function spreadLoad(origin: string, next: () => Call, load: SpreadL
     for (;;) {
       let at = performance.now();
       if (load.perSecondMax !== undefined) {
-        // Measure from the time when the call was due: waiting for a slot, after a stall for example, is part of its latency.
+        // Measure latency from the call's scheduled start. If the call starts late, for example after a stall, that delay counts too.
         const due = begin + (started * 1000) / load.perSecondMax;
         started += 1;
         if (due - at > 1) await new Promise((resolve) => setTimeout(resolve, due - at));

@@ -35,7 +35,7 @@ export interface Usage {
 /** How clients reach the members of one system. */
 interface Access {
   readonly scheme: 'http' | 'https';
-  /** Token of the user who makes the calls; empty without users. */
+  /** Auth token of the user who makes the calls. Empty if authentication is disabled. */
   token: string;
 }
 
@@ -82,13 +82,13 @@ export class SystemMember {
     return pid;
   }
 
-  /** `state`: value of `--initial-cluster-state`; `existing` for a member that was added to a running cluster. */
+  /** Starts the member with `--initial-cluster-state` set to `state`. Pass `existing` for a member that joins a running cluster. */
   start(state: 'new' | 'existing' = 'new'): void {
     const [program = '', ...given] = this.#command;
     const args = given.map((arg) => (arg.startsWith(STATE_FLAG) ? `${STATE_FLAG}${state}` : arg));
     const log = openSync(this.#log, 'a');
     this.#process = spawn(program, args, {
-      // ask() needs a channel to the preloaded module.
+      // If the process preloads a module, open an IPC channel so that ask() can send messages to that module.
       stdio: ['ignore', log, log, ...(args.includes(PRELOAD_FLAG) ? (['ipc'] as const) : [])],
       env: { ...process.env, ETCD_UNSUPPORTED_ARCH: os.arch() },
     });

@@ -1,8 +1,8 @@
 /**
  * Turns a V8 CPU profile into a call tree, and counts the samples per code area ("room"): a package, a folder, or a part of Node.js.
  *
- * CPU time is estimated from sample counts. The intervals between samples would overstate it, because they include time spent waiting
- * for a CPU.
+ * CPU time is estimated from the number of samples. Adding up the intervals between samples would overstate the CPU time, because the
+ * intervals include time spent waiting for a CPU.
  */
 import type { Profiler } from 'node:inspector';
 
@@ -26,7 +26,7 @@ export const ROOMS = [
 ] as const;
 export type Room = (typeof ROOMS)[number];
 
-/** Maps a source file to its code area; the first match wins. An adapter belongs to the area that uses it. */
+/** Maps a source file to its code area; the first match wins. A file in `adapters/` counts toward the code area that uses the file. */
 const ROOM_OF_FILE: readonly (readonly [RegExp, Room])[] = [
   [/\/grpc\/dist\//, 'grpc'],
   [/\/proto\/dist\//, 'proto'],

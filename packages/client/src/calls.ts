@@ -57,7 +57,7 @@ export class Calls {
         ? undefined
         : (connection) => this.#authenticate(connection, { name: auth.user, password: auth.password }),
     );
-    // Each call adds an abort listener to `closing`, so `callsMax` also bounds the number of listeners.
+    // Each call adds an abort listener to the `closing` signal. The limit on concurrent calls (`callsMax`) also limits these listeners.
   }
 
   get origins(): readonly string[] {
@@ -206,7 +206,7 @@ export class Calls {
     } catch (error) {
       if (!(error instanceof AttemptFailure)) throw error;
       const { failure } = error;
-      // Only the auth token request was sent, so the original call cannot have been applied.
+      // The token request failed before the original call was sent, so the original call cannot have been applied.
       throw new AttemptFailure({ ...failure, stage: failure.stage === 'answered' ? 'answered' : 'unsent' }, connection);
     }
   }
@@ -226,7 +226,7 @@ export class Calls {
     }
   }
 
-  /** Throws if the call is canceled. Checks for expired leases first, because the call may be using a lease's abort signal. */
+  /** Throws if the call is canceled. First aborts the signals of expired leases, because one of them may be the call's abort signal. */
   #checkBeforeSending({ cancellation }: Bounds, connection: Connection): void {
     this.#leaseClock.endExpired();
     if (!cancellation.isCanceled) return;
@@ -307,7 +307,10 @@ export class Calls {
   }
 }
 
-/** Maximum retries with a new auth token. Without a limit, frequent changes to users could keep invalidating tokens forever. */
+/**
+ * Maximum retries with a new auth token. Each change to the users can invalidate the token, so without a limit a call could retry
+ * forever.
+ */
 const TOKEN_RENEWALS_MAX = 3;
 
 /** Starts a request on a connection. The connection may have closed since it was chosen. */

@@ -52,7 +52,7 @@ export class Client {
     return await this.#calls.call(method, request, taken);
   }
 
-  /** Calls any streaming method of etcd's API. Resolves when the stream is open. An open stream is never retried. */
+  /** Calls any streaming method of etcd's API. Resolves when the stream is open. If the stream fails later, it is not reopened. */
   async stream<Request, Response>(
     method: Method<Request, Response, 'server-stream' | 'duplex'>,
     options?: CallOptions,

@@ -22,8 +22,8 @@ import { runTxn, Txn } from './txn.js';
 
 export interface PutOptions extends CallOptions, PutSettings {
   /**
-   * Time to live of the key in milliseconds. Cannot be combined with `lease` or `keepLease`. etcd servers reject this option; with etcd,
-   * use the store returned by connect(), which emulates it.
+   * Time to live of the key in milliseconds. Cannot be combined with `lease` or `keepLease`. An etcd server rejects this option. To get a
+   * TTL with etcd, use the store returned by connect(), which emulates the option.
    */
   readonly ttlMs?: number;
 }

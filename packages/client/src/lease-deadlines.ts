@@ -90,7 +90,7 @@ export class LeaseDeadlines implements LeaseClock {
       } else this.#firstEndMs = Math.min(this.#firstEndMs, deadline.endsMs);
     }
     this.#setTimer();
-    // Update the count first: an abort listener may send a request, which re-enters this method.
+    // Update the count before aborting the signals. An abort listener may send a request, and sending calls this method again.
     this.#endedCount += ended.length;
     for (const id of ended) this.lose(id, 'the lease has not been renewed for its whole time to live');
     return this.#endedCount;

@@ -86,12 +86,13 @@ export class LeaseKeeper {
       if (this.#kept.size > 0) await pause(backoff.nextMs(!isOpen), cancellation);
     }
     clearInterval(timer);
-    // No lease can have been added since the loop ended, because there was no `await` in between. The next keep() restarts the loop.
+    // There is no `await` between the loop's last check and this line, so keep() cannot have added a lease unnoticed. The next keep()
+    // restarts the loop.
     this.#isRunning = false;
   }
 
   #tick(): void {
-    // Check the time first: a lease that expired while this process was paused must not be renewed.
+    // End expired leases first: a lease that expired while this process was paused must not be renewed.
     this.#deadlines.endExpired();
     const nowMs = performance.now();
     let patienceMs = Infinity;

@@ -17,7 +17,7 @@ export const operationsOf: Check<readonly Operation[]> = listOf((name, value) =>
 /** Builds a put operation from already validated arguments. */
 export const putOf: typeof putOfStore = asClient(putOfStore);
 
-/** Makes operations for transactions. Each list of operations may put a key only once. */
+/** Builds transaction operations. A list of operations must not contain two put operations for the same key. */
 export const op: Operations = {
   ...allAsClient(storeOp),
   txn: (conditions, success, failure = []) => ({

@@ -24,7 +24,10 @@ export interface ClientOptions {
   readonly callTimeoutMs?: number;
   /** Timeout for connecting to an endpoint. Default: 2,000 ms. */
   readonly connectTimeoutMs?: number;
-  /** How long a connection with active calls may be silent before it is pinged. Default: 10,000 ms. etcd requires 5,000 ms or more. */
+  /**
+   * The client pings a connection that has active calls but has received nothing for this long. Default: 10,000 ms. etcd servers require
+   * at least 5,000 ms.
+   */
   readonly keepAliveMs?: number;
   /** How long to wait for data after a ping before closing the connection. Default: 5,000 ms. */
   readonly keepAliveTimeoutMs?: number;

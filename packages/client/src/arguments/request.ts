@@ -13,7 +13,7 @@ interface Field {
   readonly bigint?: true;
 }
 
-/** Lazily built cache of each message's fields, indexed by property name. */
+/** Caches the fields of each message type, indexed by property name. A type is added on first use. */
 const fieldsByMessage = new Map<string, Readonly<Record<string, Field>>>();
 
 function fieldsOf(message: string): Readonly<Record<string, Field>> | undefined {

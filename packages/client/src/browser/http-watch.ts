@@ -132,7 +132,7 @@ class Inbox implements Subscriber {
   }
 
   receive({ header, created, events }: WatchResponse): void {
-    // Use the header's revision only if the response has no events, because the header can be ahead of the events.
+    // Prefer the last event's revision. The header's revision can be newer, so resuming from it could skip events.
     const revision = events.at(-1)?.kv?.modRevision ?? header?.revision ?? 0;
     if (created ? this.#isCreated : revision < this.#nextRevision) return;
     this.#isCreated = true;

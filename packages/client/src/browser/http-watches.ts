@@ -1,8 +1,9 @@
 /**
  * Multiplexes all watches of a store over one streaming request, because browsers allow only six HTTP/1.1 connections per server.
  *
- * fetch() cannot append to a request body, so adding a watch means opening a new request in which every watch resumes where it left off.
- * If an idle watch cannot resume because its revision has been compacted, the old request stays open as well.
+ * fetch() cannot append to a request body. To add a watch, this class therefore replaces the request with a new one, in which every watch
+ * resumes where it left off. An idle watch cannot resume if its revision has been compacted. In that case the old request stays open
+ * alongside the new one.
  */
 import {
   ETCD_ERRORS,
@@ -66,7 +67,7 @@ export class HttpWatches {
   async #pinStart(subscriber: Subscriber): Promise<void> {
     this.#starting.add(subscriber);
     const request = { key: subscriber.request().key, countOnly: true, serializable: true };
-    // If the read fails, the server picks the start revision, and the watch request reports any permanent error.
+    // Ignore a failed read: the server then picks the start revision. If the error is permanent, the watch request will report it.
     const response = await this.#calls.call(SERVICES['etcdserverpb.KV'].Range, request).catch(() => undefined);
     if (!this.#starting.delete(subscriber)) return;
     if (response?.header !== undefined) subscriber.startAt(response.header.revision + 1);
@@ -87,7 +88,9 @@ export class HttpWatches {
     }
   }
 
-  /** Merges the watches onto one stream. Watches added during a merge are batched into the next merge. */
+  /**
+   * Moves all watches onto one stream, where possible. Watches added while this method is running are handled together in its next pass.
+   */
   async #update(): Promise<void> {
     this.#hasChanged = true;
     // Collect the watches that start in the same tick.
@@ -96,7 +99,8 @@ export class HttpWatches {
     this.#isUpdating = true;
     while (this.#hasChanged && this.#cancelRetry === undefined) {
       this.#hasChanged = false;
-      // A watch without a start revision misses writes until its stream opens, so open the stream before checking for compaction.
+      // A watch without a start revision misses all writes until its stream opens. Open a stream for such watches right away, without
+      // waiting for the compaction check below.
       if ([...this.#waiting].some((one) => one.request().startRevision === 0)) await this.#open();
       const streams = [...this.#streams];
       const compacted = await Promise.all(
@@ -116,7 +120,7 @@ export class HttpWatches {
     return this.#waiting.size > 0 || streams.length > 1 || streams.some(({ isStale }) => isStale);
   }
 
-  /** Returns true if any of the stream's watches would resume from a compacted revision. Also true if the check fails temporarily. */
+  /** Returns true if any of the stream's watches would resume from a compacted revision, or if a transient error prevents the check. */
   async #mayBeCompacted({ subscribers, ended: { signal } }: Stream): Promise<boolean> {
     const [oldest] = Array.from(subscribers, (one) => one.request()).toSorted(
       (a, b) => a.startRevision - b.startRevision,
@@ -135,7 +139,8 @@ export class HttpWatches {
             (error instanceof StoreError && ['compacted', 'timeout', 'busy'].includes(error.code)) ||
             (error instanceof ClientError && isPassing(error)),
         );
-    // Probe the preceding revision first. The start revision may not exist yet, and a failed read shows up in the browser's console.
+    // Check the revision before the start revision first, which usually settles the question. The start revision may not exist yet, so
+    // reading it could fail, and browsers log every failed request to the console.
     return (await isGone(Math.max(1, oldest.startRevision - 1))) && (await isGone(oldest.startRevision));
   }
 
@@ -214,7 +219,8 @@ export class HttpWatches {
 
   #isTransient(subscriber: Subscriber, error: unknown): boolean {
     if (!(error instanceof StoreError)) return false;
-    // A `busy` error may be transient, because the server may still count the old stream's watches toward its limit.
+    // Retry after `busy` only if a server has accepted this watch before. The server may still be counting the watches of the old stream
+    // toward its watch limit.
     if (error.code === 'busy') return this.#established.has(subscriber);
     return (
       error.code === 'timeout' || (error instanceof ClientError && isPassing(error)) || this.#calls.renewsToken(error)

@@ -89,7 +89,10 @@ const GRPC_NAMES: ReadonlyMap<number, GrpcCodeName> = new Map(
 export interface CallFailure {
   readonly grpcCode: number;
   readonly message: string;
-  /** `unsent`: no server has the request. `sent`: a server may have it. `answered`: the error is the server's answer. */
+  /**
+   * How far the request got. `unsent`: it reached no server. `sent`: it may have reached a server. `answered`: a server responded with
+   * this error.
+   */
   readonly stage: 'unsent' | 'sent' | 'answered';
   readonly cause?: unknown;
 }

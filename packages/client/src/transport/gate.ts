@@ -31,7 +31,10 @@ export class Gate extends Duplex {
     socket.once('close', () => this.destroy());
   }
 
-  /** Whether buffered data can no longer be withdrawn. False during the `maySend` callback, which can still veto the write. */
+  /**
+   * Whether the gate holds data that it is too late to stop. Returns false while `maySend` runs, because that callback can still veto the
+   * write.
+   */
   get isBusy(): boolean {
     return !this.destroyed && !this.#isAsking && this.writableLength > 0;
   }

@@ -1,8 +1,8 @@
 /**
  * A gRPC call on an HTTP/2 stream. It sends frames, receives messages and always ends with exactly one status.
  *
- * A failed call counts as unsent, and is safe to retry, if none of its data was written, or if the server refused its stream or excluded it
- * in a GOAWAY (RFC 9113 section 8.7).
+ * A failed call counts as unsent, and is therefore safe to retry, in three cases: none of its data was written, the server refused its
+ * stream, or the server sent a GOAWAY that says it will not process the stream (RFC 9113 section 8.7).
  */
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from 'node:http2';
 import { GRPC_CODES } from '@quorate/proto';

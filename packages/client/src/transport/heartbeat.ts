@@ -12,8 +12,8 @@ export interface HeartbeatOwner {
 }
 
 /**
- * Number of liveness checks within the keep-alive interval or the ping timeout, whichever is shorter.
- * Time is counted in checks so that an event-loop stall cannot cause a timeout: see patience.ts.
+ * Number of liveness checks per keep-alive interval or ping timeout, whichever is shorter. The heartbeat counts these checks instead of
+ * reading a clock, so that an event-loop stall cannot cause a timeout. See patience.ts.
  */
 const CHECKS = 5;
 

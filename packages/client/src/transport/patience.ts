@@ -6,8 +6,8 @@
 const STEPS = 5;
 
 /**
- * A timeout that tolerates event-loop stalls: it counts STEPS intervals, and a stall of any length uses up only one interval. Returns a
- * function that cancels the timer.
+ * Starts a timeout that tolerates event-loop stalls. The duration is split into STEPS intervals, and a stall of any length uses up only
+ * one of them. Returns a function that cancels the timer.
  */
 export function afterListening(durationMs: number, callback: () => void): () => void {
   let left = STEPS;

@@ -26,7 +26,7 @@ export interface SessionOwner {
   readonly leaseClock: LeaseClock;
 }
 
-/** Tracks when the client's leases expire. Calls that were given a lease's signal must not be sent after expiry. */
+/** Tracks when the client's leases expire. A call that uses a lease's abort signal must not be sent after that lease has expired. */
 export interface LeaseClock {
   /** Whether the client has ever been granted a lease. */
   readonly hasLeases: boolean;
@@ -48,7 +48,7 @@ export class Request {
     this.#gate = gate;
   }
 
-  /** Whether the request must be treated as sent. Also true if its data is buffered in the Gate and can no longer be withdrawn. */
+  /** Whether the request counts as sent: its data has passed the Gate, or the Gate holds data that it is too late to stop. */
   get hasLeft(): boolean {
     return this.hasPassed || this.#gate?.isBusy === true;
   }
@@ -102,7 +102,8 @@ export class Session {
         this.#fail(new Error(`${origin} did not respond within ${settings.connectTimeoutMs} ms`)),
       );
       this.#socket.once(isSecure ? 'secureConnect' : 'connect', () => {
-        // With TLS 1.3, the server verifies the client certificate after this event. If the certificate is bad, the server disconnects.
+        // With TLS 1.3, the server verifies the client certificate after this event, and simply disconnects if the certificate is bad.
+        // Prepare the error for that case now.
         if (isSecure) this.#problem = new Error(`it closed the connection: ${CERTIFICATE_ADVICE}`);
         this.#begin(() => {
           stop();
@@ -118,7 +119,10 @@ export class Session {
     });
   }
 
-  /** Whether the session accepts new requests. Once the client has a lease, only sessions with a Gate (a lease expiry check) qualify. */
+  /**
+   * Whether the session accepts new requests. Once the client has a lease, a session without a Gate accepts none, because only the Gate
+   * checks for expired leases before each write.
+   */
   get isOpen(): boolean {
     const isSafe = this.#isGated || !this.#owner.leaseClock.hasLeases;
     return isSafe && this.#http2 !== undefined && !this.#http2.closed && !this.#http2.destroyed;
@@ -189,7 +193,7 @@ export class Session {
     const leasesEnded = this.#owner.leaseClock.endExpired();
     if (leasesEnded !== this.#leasesEnded) {
       this.#leasesEnded = leasesEnded;
-      // Include #waiting: a request that has already ended may still have data in the gate's buffer.
+      // Check #waiting as well as #requests, because a request that has already ended may still have data in the gate's buffer.
       const leaving = [...this.#waiting, ...this.#requests].filter(isLeaving);
       if (leaving.some((request) => request.isCanceled())) return false;
     }
