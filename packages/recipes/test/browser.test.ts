@@ -1,4 +1,4 @@
-/** The client in a real browser: a page of another origin uses a Quorate member. Skipped without Chromium. */
+/** Tests the client in a real browser, where a page makes cross-origin requests to a Quorate member. Skipped without Chromium. */
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
@@ -45,7 +45,7 @@ function pageOf(endpoint: string): string {
   </script>`;
 }
 
-/** The client and its dependencies in one file, as a bundler for web pages makes it. */
+/** Bundles the client and its dependencies into one script for the browser. */
 async function bundled(): Promise<string> {
   const build = await rolldown({ input: ENTRY, platform: 'browser' });
   const { output } = await build.generate({ format: 'esm', codeSplitting: false });

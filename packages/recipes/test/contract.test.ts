@@ -1,4 +1,4 @@
-/** The interface that all stores share: the same calls have the same results and the same errors. */
+/** Checks that every store implementation returns the same results and errors for the same calls. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { op, type Store, StoreError, type TxnResult, when } from '@quorate/recipes';

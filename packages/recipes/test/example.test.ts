@@ -41,7 +41,7 @@ class Together {
     return await ended;
   }
 
-  /** Returns the numbers of the processes that printed a matching line, oldest first. */
+  /** For each output line that matches `pattern`, returns the number of the process that printed it, in output order. */
   saying(pattern: RegExp): readonly number[] {
     return this.lines.flatMap((line) => (pattern.test(line) ? [Number(/process (\d)/.exec(line)?.[1])] : []));
   }

@@ -11,7 +11,7 @@ import { EtcdServers, QUORATE_ETCD, skipWithoutEtcd } from '@quorate/replica/tes
 
 export interface Opened {
   readonly store: Store;
-  /** Another process's view of this store. An in-process store may use one object for both. */
+  /** A second client of the same store, standing in for another process. For an in-process store, it may be the same object. */
   readonly other: Store;
   close(): Promise<void>;
 }

@@ -23,7 +23,10 @@ export interface Lease extends AsyncDisposable {
   readonly id: bigint;
   /** TTL granted by the store, in seconds. May be longer than requested. */
   readonly ttlSeconds: number;
-  /** Aborted when the lease is lost. On expiry, this happens before the store deletes the keys. Pass it to work that needs the lease. */
+  /**
+   * Aborted when the lease is lost. If the lease expires, the signal is aborted before the store deletes the lease's keys. Pass this
+   * signal to any work that depends on the lease.
+   */
   readonly signal: AbortSignal;
   timeToLive(options?: TimeToLiveOptions): Promise<TimeToLive>;
   /** Ends the lease, which deletes its keys. If the call fails, the lease ends after its time to live. */
@@ -68,8 +71,9 @@ export class Leases {
   }
 
   /**
-   * Like grant(), but reports an `unknown` outcome as `rejected`.
-   * This is safe as long as the caller has written nothing else: even if the lease was granted, it has no keys and simply expires.
+   * Like grant(), but if the outcome of the request is unknown, throws an error with the outcome `rejected`. A lease that was granted
+   * after all has no keys and simply expires. The caller must not have written anything yet, because `rejected` promises that nothing
+   * changed.
    */
   async unused(options: GrantOptions & { readonly ttlMs: number }): Promise<Lease> {
     try {

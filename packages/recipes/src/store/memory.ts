@@ -23,8 +23,8 @@ export class Memory {
   }
 
   /**
-   * Calls `write` with the current lease, and retries once with a new lease if the current lease no longer exists. `left` returns the
-   * call's remaining time and its signal.
+   * Calls `write` with the current lease, and retries once with a new lease if the current lease no longer exists. The `left` callback
+   * returns the caller's remaining timeout and abort signal.
    */
   async use<Result>(left: () => Bounds, write: (lease: bigint) => Promise<Result>): Promise<Result> {
     const period = this.#present();

@@ -115,7 +115,7 @@ const DELETE: Table<DeleteSettings> = { previous: flag };
 
 export interface Operations {
   readonly get: (key: Bytes) => Operation;
-  /** Reads a range. Without `key`, `prefix`, `from` and `to`: every key. */
+  /** Reads a range. If none of `key`, `prefix`, `from` and `to` is set, reads every key. */
   readonly range: <Given extends Selecting<Given, RangeSettings>>(settings?: Given) => Operation;
   readonly put: <Given extends PutSettings>(key: Bytes, value: Bytes, settings?: Given & Putting<Given>) => Operation;
   /** Adds `by`, default 1, to a number that is stored as text. A missing key counts as 0. */
@@ -162,8 +162,8 @@ export function putOf(
 }
 
 /**
- * Fields that make a put request invalid for etcd.
- * A server that lacks `ttlMs` or `change` then rejects the request instead of silently ignoring those features.
+ * A combination of fields that etcd rejects in a put request. The client adds it to puts that use Quorate's `ttlMs` or `change`
+ * extension. A server without these extensions then rejects the put, instead of silently ignoring the extension.
  */
 const REFUSED_ELSEWHERE = { lease: 1n, ignoreLease: true } as const;
 

@@ -33,8 +33,8 @@ const ASK_AGAIN_MS = 60_000;
 const PAUSE_MS_MAX = 50;
 
 /**
- * Tells a transaction to also save a computed value under another key. The result of operation `of` is appended to the value written by
- * operation `in`.
+ * Tells a transaction to save a copy of a computed value, such as the result of an increment, under another key. The `of` field is the
+ * operation that computes the value. The `in` field is the put whose value gets the copy appended.
  */
 export interface Note {
   readonly in: Operation;
@@ -128,8 +128,8 @@ export class Updates {
   }
 
   /**
-   * Like Backend.txn(), but emulates extended put requests if the server lacks them. A `note` forces the emulation, because servers do not
-   * support notes.
+   * Like Backend.txn(), but emulates extended put requests if the server lacks them. If `note` is given, always emulates them, because no
+   * server can copy a computed value to another key (see Note).
    */
   async txn(request: MessageInit<TxnRequest>, call: CallOptions, note?: Note): Promise<TxnResult> {
     if (!hasExtensions(request)) return await this.#backend.txn(request, call);
@@ -141,8 +141,8 @@ export class Updates {
         const isUnknown =
           error instanceof StoreError && error.outcome !== 'unknown' && UNKNOWN_TO_SERVER.test(error.message);
         if (!isUnknown) throw error;
-        // Remember that the server lacks the extensions, unless it only needs a newer cluster version. A new cluster reaches that version
-        // quickly, and asking again is harmless.
+        // Stop sending extended requests for a while, unless the server only refused because its cluster version is too low. A new
+        // cluster raises its version quickly, and another rejected request is harmless.
         if (!error.message.includes('cluster version')) this.#askAgainMs = this.#backend.clock.nowMs() + ASK_AGAIN_MS;
       }
     }

@@ -9,7 +9,7 @@ import type { Backend, Watch, WatchBatch, WatchEvent } from './backend.js';
 
 /** Without `key`, `prefix`, `from` and `to`, the watch reports every key. */
 export interface WatchOptions extends SelectionOptions {
-  /** First revision to report. Default: the next one after the watch has begun. */
+  /** First revision to report. By default, only changes made after the watch is established are reported. */
   readonly startRevision?: number;
   /** Whether events include the previous key-value pair. Default: false. */
   readonly previous?: boolean;

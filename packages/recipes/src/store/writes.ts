@@ -1,8 +1,8 @@
 /**
  * Fenced writes (`fence`) and idempotent writes (`once`). Both add conditions to the write's transaction.
  *
- * A fence compares the create revision of the lock's key, which no longer matches once the lock is lost. `once` requires that no marker key
- * exists for the given id, and writes the marker in the same transaction.
+ * A fenced write requires that the lock's key still has its original create revision. That condition fails after the lock is lost. An
+ * idempotent write requires that no marker key exists for its `once` id, and creates that marker key in the same transaction.
  */
 import { type CallOptions, callOf } from '../arguments/call-options.js';
 import { type Bytes, bytes, name, optionsOf, type Table, textOf, wholeNumber } from '../arguments/kinds.js';
@@ -53,8 +53,8 @@ export interface Transaction {
   readonly success: readonly Operation[];
   readonly failure: readonly Operation[];
   /**
-   * Result to save in the `once` marker, so that a retry can return it. Saved only if the condition `when` holds.
-   * `text` is either a literal string or an operation whose computed value is saved.
+   * A result to save in the marker key that deduplicates this write, so that a retry can return the same result. `text` is either the
+   * string to save, or an operation whose computed value is saved. If a `when` condition is given, the result is saved only if it holds.
    */
   readonly note?: { readonly text: string | Operation; readonly when?: Condition };
 }
@@ -110,7 +110,7 @@ export class Writes {
       const put = (text: string): Operation => op.put(mark, text, { lease });
       const noted = put(`${TRUE}${typeof note?.text === 'string' ? note.text : ''}`);
       const kept = note?.when === undefined ? noted : op.txn([note.when], [noted], [put(TRUE)]);
-      // The transaction's `failure` branch needs the `once` marker only if that branch modifies keys.
+      // Write the deduplication marker in the `failure` branch only if that branch modifies keys. A read-only branch is safe to repeat.
       const otherwise = failure.some(isWrite) ? [put(FALSE), ...failure] : failure;
       const guarded = this.#updates.txn(
         {

@@ -3,7 +3,7 @@
 export interface Element {
   readonly tag: number;
   readonly body: Buffer;
-  /** The element with its tag and length. */
+  /** The bytes of the whole element, including its tag and length. */
   readonly whole: Buffer;
 }
 

@@ -8,8 +8,8 @@ export type FileCallback = (error?: Error | null) => void;
 /** Maximum number of buffers per writev() call: IOV_MAX on Linux and macOS. */
 const CHUNKS_MAX = 1024;
 /**
- * Chunk size for filling a file with zeros. Each chunk is synced separately and followed by an equally long pause, so that a log sync
- * waits for at most one chunk.
+ * Chunk size for filling a file with zeros. Each chunk is synced separately, so that a concurrent sync of the log waits for at most one
+ * chunk. After each chunk, the writer pauses for as long as the chunk took to write and sync.
  */
 const ZEROS_BYTES: number = 1024 * 1024;
 

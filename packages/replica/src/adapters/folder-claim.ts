@@ -5,7 +5,8 @@
  *   lock-<process id>-<random digits>.held   the claim's lock in the kernel (kernel-lock.ts)
  *   lock-<process id>-<random digits>.taken  a claim that another process has taken away
  *
- * Version 0.1.0 uses the same file names and the first three JSON fields, so it respects claims made within its own container.
+ * Quorate 0.1.0 uses the same file names and understands the first three JSON fields. A 0.1.0 process therefore respects the claims of
+ * newer processes, provided that they run in the same container.
  */
 import { existsSync, readdirSync, readFileSync, statfsSync, unlinkSync } from 'node:fs';
 import { hostname } from 'node:os';

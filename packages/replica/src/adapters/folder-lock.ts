@@ -1,9 +1,9 @@
 /**
- * The lock of a data folder: at most one member uses the folder, across threads, processes, containers and machines.
+ * Locks a data folder, so that at most one member uses it. The lock works across threads, processes, containers and machines.
  *
  * A process first takes a kernel lock and writes its own lock file, called a claim (folder-claim.ts). It then checks all other claims. If
- * two processes start at the same time, at least the later one sees the other's claim, and gives up. Any process may remove the claim of a
- * process that has ended, because names of claims are never reused.
+ * two processes start at the same time, at least the later one sees the other's claim, and gives up. Any process may remove the claim of
+ * a process that has ended. File names are never reused, so this cannot remove a newer claim by mistake.
  *
  * Kernel locks are visible to all processes and containers on one machine, but not to other machines that share the folder. The holder
  * therefore also renews its claim (replica/tenure/tenure.ts). Another machine may revoke the claim only after `stillMs` without a renewal
@@ -183,8 +183,8 @@ class ClaimedFolder implements FolderLock {
 }
 
 /**
- * Calls `changed` as soon as the lock file is removed or renamed, without waiting for the next renewal. Only needed on Linux, where
- * version 0.1.0 deletes the lock files of other containers.
+ * Calls `changed` as soon as the lock file is removed or renamed, without waiting for the next renewal. This is only needed on Linux,
+ * where a Quorate 0.1.0 process in another container may delete this process's lock file.
  */
 function watchFor(folder: string, name: string, changed: () => void): FSWatcher | undefined {
   if (process.platform !== 'linux') return undefined;

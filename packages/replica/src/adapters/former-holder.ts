@@ -1,6 +1,6 @@
 /**
- * Takes over a data folder from processes that kernel locks cannot detect: those on another machine, or version 0.1.0 in another container.
- * Such a process may be merely paused, with a disk write still in flight.
+ * Takes over a data folder when kernel locks cannot show whether its previous owner is alive. That is the case if the owner ran on
+ * another machine, or ran Quorate 0.1.0 in another container. The owner may be merely paused, with a disk write still in flight.
  */
 import { constants, readdirSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { copyFile, open, rename, rm } from 'node:fs/promises';
@@ -49,15 +49,16 @@ export class FormerHolders implements ForeignClaims {
   }
 
   /**
-   * Replaces the newest log files with copies, so that late writes by the folder's former owners go to the unlinked originals. Also
-   * finishes this job for an earlier process that revoked the owners' lock files and then crashed.
+   * Replaces the newest log files with copies, so that late writes by the folder's former owners go to the unlinked originals. The files
+   * are also replaced if an earlier takeover revoked the owners' lock files but crashed before making the copies.
    *
-   * `confirm` rejects if this process has itself lost the folder meanwhile, so that a stale copy cannot replace the new owner's log.
+   * `confirm` is called before each replacement, and must reject if this process no longer owns the folder. Otherwise a stale copy could
+   * overwrite the next owner's log.
    */
   async shutOut(confirm: () => Promise<void>): Promise<void> {
     const taken = takenIn(this.#folder);
     if (taken.length === 0) return;
-    // Delete the revoked lock files now, because an NFS client with a cached handle could renew them even though revoking renamed them.
+    // Delete the revoked lock files now. Revoking only renamed them, so an NFS client with a cached file handle could still renew them.
     // Leave a marker file instead, to record that the log files have yet to be replaced.
     const mark = `${this.#ownClaim}${TAKEN_SUFFIX}`;
     writeFileSync(join(this.#folder, mark), '');

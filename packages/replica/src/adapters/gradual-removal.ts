@@ -1,8 +1,8 @@
 /**
  * Removes large files without stalling the disk: unlinks them immediately, then frees their space incrementally.
  *
- * A file system frees a file in one transaction, and discards each of its ranges on the disk. With a few hundred megabytes, every sync of the
- * log may wait for 50 to 300 ms. So the file is kept open, unlinked, and truncated step by step.
+ * When a file is deleted, the file system frees and discards all its blocks in one transaction. For a file of a few hundred megabytes,
+ * this can delay every log sync by 50 to 300 ms. To avoid that, this module keeps the unlinked file open and truncates it in small steps.
  *
  * Only unlinked files are truncated, so no reader sees a shortened file. After a crash the file system frees the rest. When the disk is
  * full, files are removed at once: the log needs the space for its next segment.

@@ -117,7 +117,7 @@ function groupsOf(part: string): readonly string[] {
   return part === '' ? [] : part.split(':');
 }
 
-/** Name and key id of a CA, exactly as its own certificate has them. */
+/** Extracts a CA's subject name and key id from its certificate, as raw bytes. */
 function signerOf({ raw }: X509Certificate): { readonly name: Buffer; readonly keyId: Buffer | undefined } {
   const signed = elementsOf(elementsOf(raw)[0]?.body ?? raw)[0]?.body ?? raw;
   // The first field is the version, then come serial number, algorithm, issuer, dates and subject.

@@ -27,8 +27,8 @@ export interface Restored {
 }
 
 /**
- * Derives a new token, so that a restored cluster's ids differ from the original's. Members restored from different snapshots or options
- * get different cluster ids, so that diverged states can never form one cluster.
+ * Derives the cluster token for a restored cluster, so that its ids differ from those of the original cluster. The token depends on the
+ * snapshot and the revision bump. Members restored to different states therefore get different cluster ids and cannot form one cluster.
  */
 export function restoredToken(token: string, restored: Restored): string {
   const { clusterId, memberId, term, index, bumpRevision } = restored;

@@ -47,7 +47,7 @@ const SMALL_BYTES_MAX = 4 * 1024;
 let block = new ArrayBuffer(BLOCK_BYTES);
 let blockUsed = 0;
 
-/** Returns a plain Uint8Array: slice() of a Buffer would not copy. */
+/** Allocates a plain Uint8Array rather than a Buffer, because Buffer's slice() does not copy. */
 function allocate(bytes: number): Uint8Array {
   // A negative or fractional size would make later allocations overlap.
   if (!Number.isSafeInteger(bytes) || bytes < 0) throw new RangeError(`${String(bytes)} is not a number of bytes`);

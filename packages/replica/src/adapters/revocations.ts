@@ -1,6 +1,6 @@
 /**
- * Reads revocation lists (RFC 5280, section 5), in PEM or DER. As in etcd, a certificate is revoked if its serial number is in the list: neither
- * issuer nor signature are compared, because the list comes from this machine's own folder.
+ * Reads revocation lists (RFC 5280, section 5), in PEM or DER. As in etcd, a certificate is revoked if its serial number is in the list.
+ * The list's issuer and signature are not checked, because the list is a trusted local file.
  */
 import { type Element, elementsOf, GENERALIZED_TIME, INTEGER, SEQUENCE, UTC_TIME } from './der.js';
 

@@ -14,7 +14,7 @@ const stream: RandomStream = {
   integer: (bound) => {
     // Invalid bounds also go to randomInt(), which throws for them.
     if (!Number.isSafeInteger(bound) || bound <= RANDOM_INT_MAX) return randomInt(bound);
-    // Draw 53 bits until the number is below the bound.
+    // The bound is too large for randomInt(), so draw random 53-bit numbers until one is below the bound.
     for (;;) {
       const drawn = randomInt(2 ** 21) * 2 ** 32 + randomInt(2 ** 32);
       if (drawn < bound) return drawn;

@@ -39,7 +39,7 @@ export function frameBatch(platform: Platform, frames: readonly QueuedFrame[]): 
     copiedBytes += FRAME_HEADER_BYTES;
     for (const chunk of chunks) if (chunk.length < COPY_BYTES_MAX) copiedBytes += chunk.length;
   }
-  // Buffer.allocUnsafe() may use Node's pool here, since the memory is free again once the socket has written it.
+  // It is fine to allocate from Node's shared Buffer pool here, because the buffer lives only until the socket has written it.
   const copied = Buffer.allocUnsafe(copiedBytes);
   const buffers: Uint8Array[] = [];
   let start = 0;

@@ -3,9 +3,9 @@
  *
  * 4 bytes magic, u32 length, u32 CRC-32 of the body, body of at most HANDSHAKE_BYTES_MAX bytes
  *
- * The body starts with the highest protocol version of the member and, from version 2 on, the lowest. The layout of this prefix never
- * changes, so any two members can find their highest common version. A version 1 member refuses newer hellos; the dialling member then
- * retries with a version 1 hello (tcp-link.ts).
+ * The body starts with the highest protocol version that the sender supports. Since version 2, the lowest supported version follows. The
+ * layout of this prefix never changes, so any two members can find their highest common version. A version 1 member refuses newer hellos;
+ * the dialling member then retries with a version 1 hello (tcp-link.ts).
  *
  * A process that has not joined a cluster yet sends a membership query instead, and gets the peer's view of the cluster (tcp-query.ts).
  *
@@ -31,7 +31,10 @@ export interface Hello {
   readonly address: string;
 }
 
-/** Why a connection was refused. `other-member` means that the wrong member was reached; see NetworkInput.refused() for the rest. */
+/**
+ * Why a connection was refused. `other-member` means that the address belongs to a different member than the one dialled.
+ * NetworkInput.refused() describes the other reasons.
+ */
 export type RefusalReason = 'version' | 'other-cluster' | 'other-member' | 'removed';
 
 export interface Answer {
@@ -87,8 +90,8 @@ export function encodeHello(platform: Platform, hello: Hello): Uint8Array {
 }
 
 /**
- * Decodes a hello message; throws a WireError if it is malformed. If the peer supports none of the protocol versions in `own`, returns
- * only the peer's versions.
+ * Decodes a hello message; throws a WireError if it is malformed. `own` is this member's range of protocol versions. If the peer supports
+ * none of them, the result contains only the peer's range.
  */
 export function decodeHello(
   platform: Platform,

@@ -9,11 +9,12 @@
  * be dropped, those in the socket cannot. When a dial fails, the waiting frames are dropped: Raft resends what matters, and a command must
  * not arrive minutes after its client gave up.
  *
- * A sender cannot tell that its peer is gone, because the kernel may keep accepting small writes for hours. So the receiver sends a
- * one-byte acknowledgement (a receipt), at most once per sweep. A sweep runs every keepaliveMs. Idle links send keepalives to prompt
- * receipts, and a link reconnects after several sweeps without a receipt.
+ * A sender cannot tell that its peer is gone, because the kernel may keep accepting small writes for hours. So the receiver acknowledges
+ * incoming data with one byte (a receipt), at most once every keepaliveMs. The sender checks its link at the same interval (a sweep). If
+ * the link is idle, it sends a keepalive for the receiver to acknowledge. After several checks without an acknowledgement, it reconnects.
  *
- * The timeout is counted in sweeps, not milliseconds, so that a process resuming from a pause reads pending receipts before timing out.
+ * This timeout counts checks rather than milliseconds. A process that resumes after a pause can thus read the pending acknowledgements
+ * before it times out.
  */
 import type { Socket } from 'node:net';
 import type { Channel, PeerAddress } from '../seams/network.js';

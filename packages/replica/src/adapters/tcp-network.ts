@@ -1,13 +1,15 @@
 /**
  * The real Network: TCP connections between members.
  *
- * Each member dials each peer once per channel, sends on that connection, and receives on those that its peers dial. So members need not agree
- * on who dials, each channel keeps its order, and each direction recovers by itself.
+ * Each member opens one connection per channel to each peer. It sends frames only on the connections that it opened, and receives frames
+ * on those that it accepted. Members therefore need not agree on who dials. Each channel stays ordered, and each direction reconnects
+ * independently.
  *
- * tcp-link.ts is an outgoing connection, tcp-inbound.ts an accepted one, tcp-handshake.ts their first messages, and tcp-framing.ts the frames.
- * docs/wire-format.md describes the bytes.
+ * See tcp-link.ts for outgoing connections, tcp-inbound.ts for accepted connections, tcp-handshake.ts for the handshake and
+ * tcp-framing.ts for framing. docs/wire-format.md describes the wire format.
  *
- * Frames sent within one turn leave together: send() queues them, and flush() runs in a microtask after the turn, or earlier.
+ * Frames sent in the same event loop turn are written as one batch. send() only queues a frame and schedules flush() as a microtask.
+ * Callers may also call flush() earlier.
  */
 import type { Server, Socket } from 'node:net';
 import type { Channel, Network, NetworkInput, PeerAddress } from '../seams/network.js';
@@ -29,13 +31,13 @@ export interface TcpNetworkOptions {
   readonly listenPort: number;
   /** host:port at which other members reach this one; default: where it listens. */
   readonly advertisedAddress?: string | undefined;
-  /** Returns this member's current address, which overrides `advertisedAddress` if defined. */
+  /** Returns this member's current address. Unless the result is undefined, it overrides `advertisedAddress`. */
   readonly presentAddress?: (() => string | undefined) | undefined;
   /** More addresses to listen on. */
   readonly alsoListen?: readonly HostPort[] | undefined;
   /** Answers queries from processes that are not members yet (tcp-query.ts); default: an empty answer. */
   readonly view?: ((about: number) => Uint8Array) | undefined;
-  /** Default: plain TCP. */
+  /** Creates the connections between members. Default: plain TCP. */
   readonly transport?: Transport | undefined;
   readonly clusterId: number;
   readonly memberId: number;

@@ -35,7 +35,7 @@ export function formatAddress({ host, port }: HostPort): string {
 }
 
 /**
- * Connects to `address`, without Nagle's delay, since frames are already sent in batches. Throws like parseAddress().
+ * Connects to `address`. Disables Nagle's algorithm, because frames are already batched. Throws a RangeError if the address is invalid.
  *
  * When dialling an unused local port, the kernel may pick that same port as the source, so the socket connects to itself. This function
  * resets a self-connection, because a normal close would leave the port blocked for a minute.

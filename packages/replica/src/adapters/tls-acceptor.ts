@@ -183,7 +183,8 @@ function judge(
 ): Certified | string {
   const ofMembers = members !== undefined && socket.authorized && isIssuedFor(socket, members);
   const isMember = ofMembers && mayServe(certificate) && refusalOf(socket, certificate, members) === undefined;
-  // A certificate is foreign if only the peer port trusts its CA. If both ports trust the CA, it counts as a client certificate.
+  // `isForeign` means that the peer port trusts the certificate's CA but this port does not. If both ports trust the CA, the certificate
+  // is checked like any client certificate.
   const isForeign = ofMembers && !isIssuedFor(socket, credentials);
   if (isForeign) return isMember || !credentials.requiresCertificate ? { name: undefined, isMember } : ONLY_CLIENTS;
   return (

@@ -19,7 +19,10 @@ export interface TlsOptions {
   readonly allowedNames?: readonly string[];
   /** Allowed host names. A certificate must be valid for one of them. Default: any host. */
   readonly allowedHosts?: readonly string[];
-  /** Whether a connection must come from one of the addresses or hosts in its certificate, if any are listed. Default: false. */
+  /**
+   * Whether an inbound connection must come from an IP address or host listed in the remote certificate. A certificate that lists none is
+   * accepted from anywhere. Default: false.
+   */
   readonly checkSource?: boolean;
   /** Whether to verify the server's certificate on outbound connections. Default: true. */
   readonly verifyServers?: boolean;

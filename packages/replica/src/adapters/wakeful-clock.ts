@@ -2,7 +2,10 @@
 import type { Clock } from '../seams/index.js';
 import { systemClock } from './system.js';
 
-/** Threshold above which a wall clock jump means that the machine was suspended. Smaller jumps may be drift or clock adjustments. */
+/**
+ * If the wall clock gains more than this many milliseconds on the monotonic clock between two readings, the machine is assumed to have
+ * been suspended. Smaller differences may be drift or clock adjustments.
+ */
 const LEAP_MS = 1_000;
 const wallMs = Date.now.bind(Date);
 

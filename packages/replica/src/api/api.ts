@@ -82,7 +82,10 @@ export interface RangeResult {
   readonly count: number;
 }
 
-/** Size and key count limits for one write. They are checked when the write is applied, so that all members reach the same result. */
+/**
+ * Limits that one write must respect: key size, value size and number of keys. They are checked when the write is applied, so that all
+ * members reach the same result.
+ */
 export interface Limits {
   readonly keyBytesMax: number;
   readonly valueBytesMax: number;
@@ -160,8 +163,9 @@ export interface JoinRequest {
   readonly peerAddress: string;
   readonly clientAddress?: string;
   /**
-   * Random id of the joining member's data folder. A known member that joins with a different `instance` has lost its data, so it gets a
-   * new member id in a single configuration change. Without `instance`, members are matched by name and address.
+   * Random id of the joining member's data folder. If an existing member joins again with a different `instance`, it has lost its data.
+   * The cluster then replaces its member id with a new one, in a single configuration change. Without `instance`, members are matched by
+   * name and address.
    */
   readonly instance?: string;
 }
@@ -228,17 +232,17 @@ export interface Cluster {
   /** Adds a learner. If `promoteWhenCaughtUp` is set, the learner is promoted to voter automatically. */
   add(request: JoinRequest & { readonly promoteWhenCaughtUp?: boolean }): Promise<JoinResult>;
   /**
-   * Adds a member by its URLs. Refused as `member-exists` (another member has one of the URLs), `too-many-learners`, `not-enough-started`,
-   * `unhealthy` or `invalid-argument`.
+   * Adds a member by its peer URLs. Can fail with `member-exists` (another member has one of the URLs), `too-many-learners`,
+   * `not-enough-started`, `unhealthy` or `invalid-argument`.
    */
   add(request: AddByUrls): Promise<JoinResult>;
-  /** Replaces a member's peer URLs. Refused as `member-not-found`, `member-exists` or `invalid-argument`. */
+  /** Replaces a member's peer URLs. Can fail with `member-not-found`, `member-exists` or `invalid-argument`. */
   update(id: number, peerUrls: readonly string[]): Promise<readonly MemberInfo[]>;
   /** Promotes a learner to voter. If the member is already a voter, does nothing, or fails with `not-a-learner` if `learnerOnly` is set. */
   promote(id: number, options?: { readonly learnerOnly?: boolean }): Promise<void>;
   remove(id: number, options?: RemoveOptions): Promise<void>;
   /**
-   * Hands leadership to `target`, by default to the voter with the longest log. Resolves once another member leads; refused as
+   * Hands leadership to `target`, by default to the voter with the longest log. Resolves once another member is the leader. Fails with
    * `bad-transferee` if the target is not a voter.
    */
   transferLeadership(target?: number): Promise<void>;
@@ -299,16 +303,19 @@ export interface StateSnapshot {
   release(): void;
 }
 
-/** Callbacks for a put request whose caller needs only the revision. Exactly one callback is called, once. */
+/**
+ * Callbacks for a put request whose caller needs only the revision. Each request results in exactly one call, to either put() or done().
+ */
 export interface PutWaiter {
   /** The put was applied at this revision. */
   put(revision: number): void;
-  /** Receives the failure or the full response. Called only if put() is not called. */
+  /** Called instead of put() if the request failed, or to deliver a response that holds more than a revision. */
   done(result: Result<StoreResponse>): void;
 }
 
 /**
- * Callback interface for servers that translate a protocol: no promise per call.
+ * A member's low-level interface, for servers that expose the member through a network protocol. It uses callbacks to avoid the cost of a
+ * promise per call.
  *
  * Each callback is called once, possibly before the call returns. After the member has stopped, every request fails as `stopped`.
  */
@@ -415,7 +422,7 @@ export interface MemberMetrics {
   readonly slowTurns: number;
   readonly peerBytesSent: Readonly<Record<number, number>>;
   readonly peerBytesReceived: Readonly<Record<number, number>>;
-  /** Undefined for a member without Raft. */
+  /** Counts and durations of the member's work. Undefined for a member that runs without Raft. */
   readonly work?: WorkMetrics | undefined;
   /** Peers that this member is connected to or is trying to reach. */
   readonly peers?: readonly PeerMetrics[] | undefined;
@@ -482,7 +489,7 @@ export interface PeerMetrics {
 
 export interface HistogramSnapshot {
   readonly bounds: readonly number[];
-  /** Cumulative count for each bucket bound, followed by the total count. */
+  /** For each entry of `bounds`, the number of observations up to that bound. One extra element at the end holds the total count. */
   readonly cumulative: readonly number[];
   readonly sum: number;
 }
