@@ -69,7 +69,10 @@ export class TestStore extends Store {
   }
 }
 
-/** Maximum time that close() waits for background work. Short enough for the test clock to advance automatically. */
+/**
+ * Maximum time that close() waits for background work. The test clock skips a wait this short by itself, so the test does not have to
+ * advance it.
+ */
 const LEAVING_MS = 100;
 const START_DATE_MS = Date.UTC(2030, 0, 1);
 

@@ -1,7 +1,7 @@
 /**
- * Selects the top N results of a range request that asks for any order other than ascending by key. The results form a heap whose root is
- * the worst result so far, and a better result replaces that root. Each call does one short step of filling or sorting, and only the
- * current top N take memory.
+ * Selects the first N results of a range request whose sort order is not ascending by key. The selected results form a heap with the worst
+ * result at its root, and a better candidate replaces that root. Only these N results take memory. Each method call does little work: it
+ * offers one candidate to the heap, or runs one step of the final sort.
  */
 import { compareBytes, unreachable } from './bytes.js';
 import type { ReadView } from './read-view.js';
@@ -114,8 +114,8 @@ export class Selection {
   }
 
   /**
-   * Whether the result in `slot` sorts before the result in `other`. Equal results stay in key order, as they do in etcd when there are at
-   * most 12 results.
+   * Whether the result in `slot` sorts before the result in `other`. Ties are broken by key order. etcd keeps that order too, but only
+   * when it sorts at most 12 results.
    */
   #isBefore(slot: number, other: number): boolean {
     let order = (this.#ranks[slot] as number) - (this.#ranks[other] as number);

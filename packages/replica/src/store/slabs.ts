@@ -1,13 +1,14 @@
 /**
- * Memory for records (record.ts). They are allocated one after another in slabs of up to 1 MiB, so a million values are a few hundred
- * objects to the garbage collector.
+ * Allocates memory for records (record.ts). Records are packed one after another into slabs of up to 1 MiB, so the garbage collector sees
+ * only a few hundred objects for a million values.
  *
- * Written bytes are never overwritten. So responses, events and frozen views may keep views into a slab, and the collector frees the slab
- * once no views remain. Copy long-lived data, because a view pins its whole slab.
+ * Written bytes are never overwritten. Responses, events and frozen views may therefore point directly into a slab, and the collector
+ * frees the slab once nothing points into it. Copy any data that you keep for long, because one reference keeps the whole slab in memory.
  *
- * Each slab counts the bytes that the present state and its history still need. At 0 the slab is dropped; at half or less it is sparse. The
- * sweep (compaction.ts) moves the records of sparse slabs into fresh ones, a few at a time, so no command waits for a defragmentation.
- * Slabs take less than twice the live bytes plus 1/RECLAIM_SHARE of all slab memory.
+ * Each slab counts its live bytes: those that the current state or its history still needs. A slab without live bytes is dropped. A slab
+ * that is at most half live is called sparse. The sweep (compaction.ts) moves records from sparse slabs into fresh ones, a few at a time,
+ * so no command waits for a defragmentation. Total slab memory stays below twice the live bytes, plus a margin of 1/RECLAIM_SHARE of the
+ * total.
  */
 import type { Platform } from '../seams/platform.js';
 
@@ -65,8 +66,9 @@ export class Slabs {
   }
 
   /**
-   * Preallocates slabs for loading about `bytes` of records. V8 runs a full garbage collection for every 64 MB of new arrays, which is
-   * cheap only while the keys are not yet on the heap. Overestimating is free, because the OS commits memory on first write.
+   * Preallocates slabs for loading about `bytes` of records. Every 64 MB of new arrays triggers a full garbage collection in V8, so it is
+   * cheaper to allocate them up front, before the keys fill the heap. Overestimating is free, because the OS commits memory on first
+   * write.
    */
   expect(bytes: number): void {
     for (let left = bytes; left >= this.slabBytes; left -= this.slabBytes) {

@@ -13,8 +13,8 @@
  *
  * Cluster version 1 uses format 2, which release 0.1.0 can read. Cluster version 2 uses format 3, and later versions use format 4.
  *
- * The encoding is canonical: every number has one form, and versions that compaction has dropped are left out whether the sweep has
- * removed them or not. A lease's keys are not written, because each key's newest version names its lease.
+ * The encoding is canonical: equal states give equal bytes. Every number has only one encoding, and compacted versions are left out even
+ * if the sweep has not freed them yet. A lease's keys are not written, because each key's newest version names its lease.
  *
  * A chunk may end after any key or version. This bounds the work per chunk, even with long histories, large values or many compacted keys.
  */
@@ -365,8 +365,8 @@ export interface HashInSlices {
 
 /**
  * Incrementally computes a CRC-32 of the key-values at a revision. Only entries that would survive a compaction at that revision are
- * hashed, so members with equal data agree regardless of earlier compactions. Use a frozen state unless hashing finishes within one event
- * loop turn.
+ * hashed, so members with equal data agree regardless of earlier compactions. If hashing spans several event loop turns, `state` must come
+ * from a frozen view.
  */
 export class StateHasher {
   readonly #platform: Platform;

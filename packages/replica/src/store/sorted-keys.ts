@@ -1,8 +1,8 @@
 /**
  * The keys of one lease: a set that stays sorted, so that ending a large lease needs no sort (scattered-deletion.ts).
  *
- * The keys are in short sorted arrays, so an insertion moves few of them. A Tree would do too, but most leases have one key, and a Tree takes
- * several times the memory for that.
+ * The set is split into short sorted arrays (blocks), so an insertion moves only a few keys. A Tree would also work, but most leases have
+ * just one key, and a Tree needs several times as much memory to hold a single key.
  */
 import { lowerBound } from './tree.js';
 import type { Key } from './types.js';

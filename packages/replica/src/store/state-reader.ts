@@ -68,7 +68,9 @@ export class StateReader {
   #leases = 0;
   #expected: Expectation = 'header';
   #key: Key = '';
-  /** Fields of the previously read version, used to validate the next older one. #newerNumber is 0 for a tombstone. */
+  /**
+   * Fields of the last version read, used to validate the next (older) version. #newerNumber is its version number, or 0 for a tombstone.
+   */
   #newerModRevision = 0;
   #newerCreateRevision = 0;
   #newerNumber = 0;
@@ -346,8 +348,8 @@ export class StateReader {
   }
 
   /**
-   * Throws unless this version is a valid predecessor of the newer version just read. Within a revision, a key's puts and deletes alternate
-   * in operation order.
+   * Throws unless this version can directly precede the newer version that was just read. If both have the same revision, one must be a
+   * put and the other a delete, and this version must have the lower `order`.
    */
   #checkOrder(modRevision: number, createRevision: number, number: number, order: number, isNewest: boolean): void {
     if (modRevision > this.#revision || createRevision < 2) {

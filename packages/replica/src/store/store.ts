@@ -8,8 +8,9 @@
  *     sweep(keys)        compaction.ts
  *     freeze()           snapshot.ts -> bytes -> loader.ts -> another store
  *
- * It uses no clock, disk, network or promise. Equal commands in equal order give equal revisions, responses, events and hashes on every
- * member, whatever the layout of slabs and tree, the progress of the sweep, or the snapshots loaded.
+ * The store is deterministic and uses no clock, disk, network or promise. The same commands in the same order give the same revisions,
+ * responses, events and hashes on every member. These results do not depend on memory layout, on the progress of the sweep, or on which
+ * snapshots a member has loaded.
  *
  * A refused command changes nothing. Nearly all refusals are decided before the first write; for the rest, writer.ts rolls the writes back.
  */
@@ -81,8 +82,8 @@ export interface StoreOptions {
    */
   readonly txnOperationsMax?: number;
   /**
-   * Memory limit for results buffered for slow readers; default 256 MiB. Slow readers are aborted when both the buffered results and the
-   * retained history exceed this limit.
+   * Memory limit for slow readers of a range, whose results the store buffers; default 256 MiB. The store aborts these readers if the
+   * buffered results exceed the limit and the retained history exceeds it too.
    */
   readonly slowReadersBytesMax?: number;
   /** Whether apply() returns events; default true. Turn it off while there are no watchers. */
@@ -100,8 +101,8 @@ export interface Applied {
 }
 
 /**
- * Bytes per key that the memory estimate counts but a snapshot does not need. Five bytes are subtracted for the key length and revision,
- * which a snapshot does store.
+ * Difference per key between the memory estimate and the size of a snapshot, in bytes. A snapshot omits the in-memory overhead, but spends
+ * about five bytes on the key's length and revision.
  */
 const OBJECT_BYTES = KEY_OVERHEAD_BYTES + VERSION_OVERHEAD_BYTES - 5;
 
@@ -131,7 +132,10 @@ export class Store {
   #compactRevision: number;
   /** Whether apply() returns events (see StoreOptions). May be changed between commands. */
   collectEvents: boolean;
-  /** Returns the watched parts of `range` as sorted, disjoint ranges; by default the whole range. Used only by lazy deletions. */
+  /**
+   * Returns the watched parts of `range` as sorted, disjoint ranges. The default treats the whole range as watched. Only lazy deletions
+   * call this.
+   */
   watchedWithin: (range: KeyRange) => readonly KeyRange[] = (range) => [range];
 
   /** Only Store.loader() passes `loaded`. */
@@ -146,7 +150,7 @@ export class Store {
     const { leases } = this.#keyspace;
     const { clusterVersion = FIRST_CLUSTER_VERSION, timeMs = 0, alarms = [], rights } = loaded ?? {};
     this.#control = new Control(leases, clusterVersion, timeMs, alarms, new Rights(platform, leases, rights));
-    // A snapshot does not contain what compaction has dropped, so the sweep has nothing to do up to that revision.
+    // A loaded snapshot contains no compacted versions, so the sweep has nothing to free up to the compacted revision.
     this.#sweeper = new Sweeper(this.#keyspace, this.#compactRevision);
     this.#txnOperationsMax = options.txnOperationsMax ?? TXN_OPERATIONS_MAX;
     this.#slowReadersBytesMax = options.slowReadersBytesMax ?? SLOW_READERS_BYTES_MAX;
@@ -257,8 +261,8 @@ export class Store {
   }
 
   /**
-   * Returns leases that have expired by `timeMs`, sorted by deadline. Stops once the leases found and their keys total `max`, so the
-   * result may omit leases that expired earlier.
+   * Returns leases that have expired by `timeMs`, sorted by deadline. The search stops after `max` items, counting each lease and each of
+   * its keys as one item. A result that is cut short does not necessarily contain the earliest deadlines.
    */
   leasesDue(timeMs: number, max: number): LeaseId[] {
     return this.#control.leases.due(timeMs, max);
@@ -575,7 +579,8 @@ export class Store {
    */
   sweep(keysMax: number): boolean {
     this.#deletions.expand(keysMax);
-    // A slow range reader must not pin history that was compacted after the read began.
+    // A slow range read keeps compacted history in memory if it began before the compaction. To free that history, buffer the read's
+    // remaining results, or abort the read if memory is short.
     for (const [walk, { compactRevision }] of this.#walks) {
       if (compactRevision >= this.#compactRevision) continue;
       const hasMemory = this.#aheadMemory.bytes <= this.#slowReadersBytesMax;

@@ -31,8 +31,7 @@ export interface Mark {
   /** Expands the deletion by one level: writes tombstones in a leaf, or marks the children of an inner node. */
   open(node: Node): void;
   /**
-   * The original node, which the marked node replaced. The original may have a deletion mark of its own. Range deletions do not set this
-   * field.
+   * The node as it was before this mark was added. It may carry the mark of an earlier deletion. Only scattered deletions set this field.
    */
   readonly source?: Node;
 }

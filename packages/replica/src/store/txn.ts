@@ -5,8 +5,8 @@
  * No branch may put a key twice, or put a key that it deletes [E11]. As in etcd there are two exceptions, which allow one revision to
  * change a key several times:
  *
- * - A branch's deletes are checked first, then its nested transactions, then its puts. So a nested transaction may put a key that a later
- *   nested transaction deletes.
+ * - A nested transaction may put a key that a later nested transaction deletes. This is because each put is compared only with the writes
+ *   collected so far. The check collects a branch's own deletes first, then its nested transactions in order, then its own puts.
  * - A delete whose `rangeEnd` is '\0' is exempt from the check.
  */
 import { compareBytes, unreachable } from './bytes.js';
@@ -45,8 +45,8 @@ function validateShape(operation: Operation, operationsMax: number): StoreErrorC
 }
 
 /**
- * A transaction's size is the length of its longest list: `compares`, `success` or `failure`. The size limit for a nested transaction is
- * `operationsMax` minus that size [E10].
+ * A transaction's size is the length of its longest list (`compares`, `success` or `failure`) and must not exceed `operationsMax`. Its
+ * nested transactions get a lower limit: `operationsMax` minus the size of the enclosing transaction [E10].
  */
 function validateTxnShape(txn: TxnOperation, operationsMax: number): StoreErrorCode | undefined {
   const operations = Math.max(txn.compares.length, txn.success.length, txn.failure.length);
@@ -132,7 +132,10 @@ export function choosePath(txn: TxnOperation, root: Node, record: RecordReader):
   return path;
 }
 
-/** Whether every key in the range satisfies the compare. For an empty range, a value compare fails and other fields count as 0 [E12]. */
+/**
+ * Whether every key in the range satisfies the compare. If the range has no keys, a compare of the value fails, and a compare of any other
+ * field treats that field as 0 [E12].
+ */
 function isSatisfied(compare: Compare, root: Node, record: RecordReader): boolean {
   if (compare.rangeEnd === undefined) {
     const version = newestVersion(root, compare.key);

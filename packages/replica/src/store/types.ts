@@ -43,11 +43,14 @@ export interface KeyRange {
 
 /** Extends a put with a computed value or a TTL. Requires cluster version 3. */
 export interface PutUpdate {
-  /** How to combine the current value with the put's `value`; the key keeps its lease. If undefined, `value` is stored as is. */
+  /**
+   * Computes the new value from the key's current value and the put's `value`. With a computation, an existing key keeps its lease. If
+   * undefined, the put stores `value` as is.
+   */
   readonly computation: Computation | undefined;
   /**
-   * The key's TTL in milliseconds, or 0 for none. The put implements the TTL by granting a lease with the id `lease`. If the key keeps its
-   * existing lease, the deadline does not change.
+   * The key's TTL in milliseconds, or 0 for none. To implement the TTL, the put grants a lease whose id is the put's `lease` field. A put
+   * with a computation ignores the TTL if the key already exists, so the key's deadline does not change.
    */
   readonly ttlMs: number;
 }

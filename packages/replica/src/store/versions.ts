@@ -1,6 +1,6 @@
 /**
- * Stores every version of every key in a table of typed arrays. A million versions take only 245 pages, whose contents the garbage
- * collector neither scans nor copies.
+ * Stores every version of every key in a table of typed arrays. A million versions take only 245 arrays (pages), and the garbage collector
+ * neither scans nor copies their contents.
  *
  * A Version is a handle: a small integer that names a row of the table. Rows are grouped in pages.
  *
@@ -10,17 +10,18 @@
  * A key's versions are linked through `previous`, newest first. A read at revision r uses the first version at or below r. A version's
  * other fields are in its record (record.ts). A delete leaves a tombstone, which has no record and stores its `order` in the offset field.
  *
- * A version does not change, with two exceptions: the sweep moves records to another slab, and cuts `previous` after the last version that
- * a reader can still ask for.
+ * Only the sweep modifies a version, and only in two ways. It may move the version's record to another slab, and it clears the `previous`
+ * link of the oldest version that a reader can still ask for.
  *
  * **Freeing rows.** A freed row is reused, so a stale handle would refer to another version. Two callers free rows:
  *
- * - Keyspace.restore(), which undoes a transaction, frees a key's newest version within the command that has made it. No view can be frozen
- *   and no sweep can run in between; responses and events contain bytes, not handles.
+ * - Keyspace.restore() undoes a transaction and frees the versions that it created. No other code can hold their handles: no view is
+ *   frozen and no sweep runs during a command, and responses and events contain bytes rather than handles.
  * - The sweep (compaction.ts) frees versions that no reader can reach, and tombstones once no frozen view refers to them.
  *
- * All other code keeps a handle only during one call, or keeps handles that are not freed: those that a frozen view can see, and the
- * sweep's own position in a chain. The index of changes may keep handles of freed rows, and never follows them: see isCurrentAt().
+ * Most code keeps a handle only during one call. Handles that a frozen view can see live longer, and so does the handle at which the sweep
+ * has paused; their rows are not freed meanwhile. The change index may hold stale handles, but never dereferences those: see
+ * isCurrentAt().
  */
 import type { Slab, Slabs } from './slabs.js';
 
@@ -86,7 +87,9 @@ const NO_PAGE: Page = new Page(0, 0);
 
 export class Versions {
   readonly #slabs: Slabs;
-  /** Pages indexed by number. #ints mirrors the pages' arrays to save readers an indirection. */
+  /**
+   * Pages indexed by number. #ints holds each page's array at the same index, so that a read does not have to go through the Page object.
+   */
   readonly #pages: Page[] = [NO_PAGE];
   readonly #ints: Int32Array[] = [NO_PAGE.ints];
   readonly #freeNumbers: number[] = [];
@@ -171,8 +174,9 @@ export class Versions {
   }
 
   /**
-   * Returns the next older version that survives a compaction at `compactRevision`, or NO_VERSION. A chain is visible down to its newest
-   * version at or below that revision. All history readers call this, so their results do not depend on the sweep's progress.
+   * Returns the next older version that survives a compaction at `compactRevision`, or NO_VERSION. A compaction hides every version that
+   * was replaced at or before that revision. All code that reads history calls this method, so results do not depend on whether the sweep
+   * has freed the hidden versions yet.
    */
   visibleBelow(version: Version, compactRevision: number): Version {
     return this.modRevision(version) <= compactRevision

@@ -45,8 +45,8 @@ export function refusal(code: StoreErrorCode): ErrorResponse {
 }
 
 /**
- * Maximum total size of the values that one command computes. It equals the largest put request that a client may send, so the response
- * with the values is not too large for the client.
+ * Maximum total size of the values that one command computes. The response contains these values, and must not become too large for the
+ * client. The limit therefore equals the size of the largest put request that a client may send.
  */
 export const COMPUTED_BYTES_MAX: number = 1.5 * 1024 * 1024;
 
@@ -167,7 +167,7 @@ export class Writer {
 
   #checkRange(operation: RangeOperation): ErrorResponse | undefined {
     if (isBelowAll(operation.revision, this.#compactRevision)) return refusal('compacted');
-    // The revision that this transaction will create counts as a future revision [B81].
+    // A range read may not ask for the revision that this transaction will create: that counts as a future revision [B81].
     return checkRevision(operation.revision, this.#revision, this.#compactRevision);
   }
 
@@ -248,7 +248,7 @@ export class Writer {
       if (response.kind === 'error') return response;
       responses.push(response);
     }
-    // As in etcd, a nested transaction reports revision 0, while its operations report their real revisions.
+    // As in etcd, a nested transaction's response has revision 0. The responses of the operations inside it have the real revision.
     const revision = depth === 0 ? this.revisionNow : 0;
     return { kind: 'txn', revision, succeeded: succeeded === true, responses };
   }
@@ -332,7 +332,8 @@ export class Writer {
   }
 
   /**
-   * Returns a lease that expires the key after `ttlMs`. If the key already has its own TTL lease, that lease is renewed to avoid a leak.
+   * Returns a lease that expires the key after `ttlMs`. If an earlier put with a TTL created the key's lease and no other key uses it,
+   * that lease is renewed, because a new lease would leave the old one behind without keys.
    */
   #lasting({ key, lease }: PutOperation, present: LeaseId, ttlMs: number): LeaseId {
     const { leases } = this.#keyspace;
@@ -350,8 +351,8 @@ export class Writer {
   }
 
   /**
-   * Whether `key` is the only key attached to the lease. Looks up the lease's other keys first, because a lazily deleted key stays attached
-   * until it is looked up, even if this command deleted it.
+   * Whether `key` is the only key attached to the lease. A lazily deleted key stays attached until a tree lookup reaches it, even if this
+   * command deleted it. This method therefore looks up each of the other keys before counting it.
    */
   #isSole(key: Key, lease: LeaseId): boolean {
     const { leases, tree } = this.#keyspace;
@@ -483,8 +484,9 @@ function taken(txn: TxnOperation, succeeded: boolean | undefined): readonly Oper
 }
 
 /**
- * Whether a negative revision in a transaction counts as compacted. Elsewhere a negative revision means the latest, but here etcd takes it
- * literally. Before the first compaction, -1 is accepted and reads the latest revision.
+ * Whether a range read in a transaction must fail as `compacted` because its revision is negative. Outside a transaction, a negative
+ * revision means the latest. Inside one, etcd compares it with the compacted revision like any other number. The only negative revision
+ * that passes is -1 before the first compaction, and it reads the latest revision.
  */
 function isBelowAll(revision: number, compactRevision: number): boolean {
   return revision < 0 && (compactRevision > 0 || revision < -1);

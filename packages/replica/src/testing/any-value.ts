@@ -155,8 +155,8 @@ export function spoilt<Value extends object>(value: Value, where: number, what: 
 }
 
 /**
- * Replaces one field of an object or list, at any depth, by another value, or omits or misspells it. `where` and `what` are numbers from 0 that
- * choose the field and the change. Frozen objects are not changed.
+ * Corrupts one field of an object or array, at any depth: replaces the field's value, removes the field, or misspells its name. `where`
+ * selects the field and `what` selects the change; both are non-negative integers. Frozen objects are not changed.
  */
 export function spoil(value: object, where: number, what: number): void {
   const fields = fieldsIn(value);

@@ -1,4 +1,7 @@
-/** Waits for conditions instead of fixed times. The timeout is generous, so that only a fault reaches it. */
+/**
+ * Lets tests wait for a condition instead of sleeping for a fixed time. The timeout is long, so that it expires only if something is
+ * broken.
+ */
 
 import { sleep } from '../adapters/timeouts.js';
 

@@ -54,7 +54,7 @@ async function isFree(port: number): Promise<boolean> {
   return true;
 }
 
-/** Undefined if the port is in use. */
+/** Starts a server on the port. Resolves with undefined if the port is in use. */
 function listenOn(port: number): Promise<Server | undefined> {
   return new Promise((resolve) => {
     const server = createServer();

@@ -6,8 +6,10 @@
 export type OperationKind = 'create' | 'put' | 'delete' | 'read';
 
 /**
- * `acknowledged`: executed as the answer says, even if there was nothing to do (a key to create existed, a key to delete did not). `refused`:
- * not applied. `unknown`: may have been applied, or may yet be.
+ * The outcome of a request:
+ * - `acknowledged`: the member executed it. This includes no-ops, such as creating a key that exists or deleting one that does not.
+ * - `refused`: it was not applied.
+ * - `unknown`: it may have been applied, or may still be applied later.
  */
 export type OperationOutcome = 'acknowledged' | 'refused' | 'unknown';
 

@@ -1,14 +1,14 @@
 /**
  * The simulated Disk: files in memory. Its owner provides a scheduler and random numbers, so a seed determines every delay and loss.
  * It simulates the faults that the Disk interface allows:
- * - crash: each sector that was not synced may be lost or not (memory-file.ts), and so may creations, renames and removals without
- *   syncDirectory()
- * - failed write: a part of the data is written
- * - failed sync: some data are lost for good, even if a later sync succeeds
+ * - crash: any unsynced sector may be lost (memory-file.ts). A file's creation, rename or removal may be lost too, unless syncDirectory()
+ *   followed it
+ * - failed write: only part of the data is written
+ * - failed sync: some data is lost for good, even if a later sync succeeds
  * - full disk: a write stores what fits, and fails
- * - latency: operations on different paths overtake each other
+ * - latency: operations on different paths may finish out of order
  * - hang: no operation ends before resume()
- * flipBit(), loseSector() and loseFile() damage durable data, which the interface does not allow.
+ * flipBit(), loseSector() and loseFile() go beyond these faults: they damage data that was already durable.
  * The disk throws if the caller modifies a chunk before `done` is called.
  */
 import { PathOrder } from '../adapters/path-order.js';

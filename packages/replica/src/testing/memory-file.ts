@@ -4,8 +4,8 @@
  * Each write since the last sync adds a version of every sector that it touches. After a crash, each sector has one of these versions or
  * its durable version, as with a page cache over a disk.
  *
- * Crashes are rare, so writes are stored whole and split into sectors only for a crash. If a file is truncated and extended again before a
- * sync, a crash may bring the truncated data back. This is harsher than real disks.
+ * Crashes are rare, so the file stores each write in one piece, and splits it into sectors only when a crash happens. If a file is
+ * truncated and extended again before a sync, a crash may bring the truncated data back. This is harsher than real disks.
  */
 import type { RandomStream } from '../seams/random.js';
 import { type Allocate, allocate, isAt } from './chunks.js';
@@ -108,7 +108,10 @@ export class MemoryFile {
   /** Content visible to reads, with the first #shownChanges changes applied. Built lazily from the durable content. */
   #shown: Image | undefined;
   #shownChanges = 0;
-  /** The readable content at the last sync, kept only if it differed from the durable content. Implies that #shown is set. */
+  /**
+   * The content that reads saw at the last sync. It is set only if a failed sync made it differ from the durable content. Whenever this
+   * field is set, #shown is set too.
+   */
   #base: Image | undefined;
 
   /** `allocateBytes` provides the memory for the content and for results of reads. */
@@ -148,8 +151,8 @@ export class MemoryFile {
 
   sync(): void {
     const end = Math.ceil(this.sizeBytes / MEMORY_SECTOR_BYTES);
-    // Persist only dirty sectors: data that an earlier sync failed to write is not retried. The size check can ignore unmerged writes,
-    // because they are merged before any truncation is synced.
+    // Persist only dirty sectors: data that an earlier sync failed to write is not retried. The test of #durable.end below can ignore the
+    // writes in #unmerged, because syncing a truncation always merges them into #durable first.
     if (this.#base === undefined && !this.#hasShrunk && this.#durable.end <= end) {
       this.#markDurable();
     } else {

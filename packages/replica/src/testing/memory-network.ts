@@ -2,14 +2,14 @@
  * The simulated Network for any number of members. Its owner provides a scheduler and random numbers, so a seed determines every delay and
  * loss.
  * It simulates the faults that the Network interface allows:
- * - delay: each frame has its own latency; channels overtake each other, but frames of one channel keep their order
+ * - delay: each frame has its own latency. Frames on one channel keep their order, but may overtake frames on other channels
  * - drop: a frame is lost, and its sender is not informed
  * - duplicate: a frame arrives again, later and out of order
  * - move: a member changes its address, and only peers that know the new address can reach it
- * - cut: one direction between two members fails, with the frames in flight; the sender learns that the peer is unreachable
- * - restart: frames to a member before its restart are not delivered after it
- * The network throws if a sender modifies a frame after sending it. Delivered frames are overwritten after the call, so a receiver must
- * copy them.
+ * - cut: a link fails in one direction and loses its frames in flight; the sender learns that the peer is unreachable
+ * - restart: a restarted member does not receive frames that were sent to it before the restart
+ * The network throws if a sender modifies a frame after sending it. It overwrites each frame once the receiver's handler returns, so the
+ * receiver must copy any bytes that it keeps.
  */
 import { FrameQueue, frameBytes, type QueueLimits } from '../adapters/frame-queue.js';
 import { CHANNELS, type Channel, type Network, type NetworkInput, type PeerAddress } from '../seams/network.js';
@@ -348,7 +348,9 @@ export class MemoryEndpoint implements Network {
   }
 }
 
-/** Whether a member with the versions `own` accepts a handshake that offers `offer`. The first release requires an exact match. */
+/**
+ * Whether a member that supports the versions `own` accepts a handshake with the versions `offer`. Release 0.1.0 requires an exact match.
+ */
 function reads(own: Versions, offer: Versions): boolean {
   const isFirst = own.highest === FIRST_VERSION.highest;
   return isFirst ? offer.highest === FIRST_VERSION.highest : commonVersion(own, offer) !== undefined;

@@ -1,6 +1,6 @@
 /**
- * A cluster of real processes on this machine, for tests and measurements. Members have temporary folders, free ports and env files like a
- * user's, and can be killed, paused, wiped and restarted.
+ * A cluster of real processes on this machine, for tests and measurements. Each member gets a temporary folder and free ports, and is
+ * configured through an env file, as in a real deployment. Members can be killed, paused, wiped and restarted.
  *
  *     const cluster = await ProcessCluster.start({ size: 3, command: () => [process.execPath, bin, 'serve'] });
  *     try {
@@ -10,7 +10,8 @@
  *       await cluster.stop();
  *     }
  *
- * Everything waits for conditions with generous timeouts. An error names the condition and ends with the members' last log lines.
+ * The methods wait for conditions rather than for fixed times. If a wait times out, the error names the condition and ends with the
+ * members' last log lines. The timeouts are generous.
  */
 import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -195,7 +195,7 @@ export class ProcessMember {
     );
   }
 
-  /** The last lines, each with the member's name. */
+  /** Returns the last log lines, each prefixed with the member's name. */
   logText(lines: number): string {
     return this.#lines
       .slice(-lines)
