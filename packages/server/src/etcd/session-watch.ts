@@ -3,8 +3,8 @@
  *
  * While catching up, a watch batches events as etcd does: up to GATHERED_REVISIONS_MAX revisions per response.
  *
- * One write may notify thousands of watches, and CPU cache misses dominate that cost. So the watch implements the sink interface itself
- * instead of using closures, and allocates nothing for events that it sends immediately.
+ * One write may notify thousands of watches, and most of that time goes to CPU cache misses. To touch less memory, the watch receives
+ * events through its own methods instead of closures, and allocates nothing for events that it sends immediately.
  */
 import { type WatchRequest, WatchResponse, Writer } from '@quorate/proto';
 import type { WatchEvent, Watcher, WatchOptions, WatchSink } from '@quorate/replica';
@@ -118,7 +118,10 @@ export class SessionWatch implements WatchSink {
     return true;
   }
 
-  /** Whether the send buffer is full, possibly from other watches on the connection. If so, queues this watch to be resumed. */
+  /**
+   * Whether the send buffer is full. If so, queues this watch to be resumed later. Other watches on the same connection may have filled
+   * the buffer.
+   */
   isFull(): boolean {
     if (!this.#stream.isFull) return false;
     this.#owner.awaitRoom(this);
@@ -190,8 +193,9 @@ export class SessionWatch implements WatchSink {
   }
 
   /**
-   * Encodes the fields that precede the events; protobuf merges concatenated encodings into one message. The bytes are valid until the next
-   * call. `hasMore`: whether more fragments follow.
+   * Encodes the fields of a response that precede its events. The caller can append the encoded events, because protobuf merges
+   * concatenated encodings into one message. The returned bytes are valid until the next call. `hasMore` says whether more fragments
+   * follow.
    */
   #head(revision: number, hasMore: boolean): Uint8Array {
     const { id } = this;

@@ -1,6 +1,7 @@
 /**
- * Streams a member's state for `etcdctl snapshot save` [E37]: 32 KiB chunks followed by their SHA-256. etcdctl requires the data before the
- * hash to be a multiple of 512 bytes, like an etcd database. So the state is padded with zeros, which readers ignore.
+ * Streams a member's state for `etcdctl snapshot save` [E37]: 32 KiB chunks followed by their SHA-256. etcdctl requires the data before
+ * the hash to be a multiple of 512 bytes long, as an etcd database is. So the state is padded with zeros, which are ignored when the
+ * snapshot is loaded.
  */
 import { createHash } from 'node:crypto';
 import type { SnapshotRequest, SnapshotResponse } from '@quorate/proto';
@@ -23,7 +24,7 @@ export function streamSnapshot(
   const send = (blob: Uint8Array): void => {
     sentBytes += blob.length;
     digest.update(blob);
-    // An estimate: the exact length is known only after encoding.
+    // The number of remaining bytes is an estimate, because the snapshot's exact length is known only after it has been encoded.
     const remainingBytes = Math.max(BLOB_BYTES, snapshot.bytesEstimate - sentBytes);
     blobs.send({ header: undefined, remainingBytes, blob, version });
   };
@@ -36,7 +37,7 @@ export function streamSnapshot(
       end();
       return;
     }
-    // Copy the bytes: sent bytes must not change, but the chunk's memory belongs to the snapshot.
+    // Copy the bytes, because they must not change once they are queued for sending, and the snapshot still owns the chunk's memory.
     for (let from = 0; from < chunk.length; from += BLOB_BYTES) send(chunk.slice(from, from + BLOB_BYTES));
     next = setImmediate(sendChunk);
   };

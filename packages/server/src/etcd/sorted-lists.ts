@@ -1,6 +1,7 @@
 /**
- * Limits the memory used for sorting range results. Each result takes about 30 bytes until the client has read the response. A request
- * waits if it would raise the total number of results above KEYS_MAX. Requests for ascending key order need no sorting and never wait.
+ * Limits the memory used for sorting range results. Each sorted key occupies about 30 bytes until the client has read the response. A
+ * request waits if the total number of sorted keys in memory would exceed KEYS_MAX. Requests for ascending key order need no sorting and
+ * never wait.
  */
 
 import type { ServedStore } from '@quorate/replica';
@@ -20,7 +21,10 @@ export class SortedLists {
   #keys = 0;
   readonly #waiting: Waiting[] = [];
 
-  /** Calls `then` once there is enough memory to sort the results, usually immediately. `then` must call `ended` to release the memory. */
+  /**
+   * Calls the callback `then` once there is enough memory to sort the results, which is usually immediately. The callback receives a
+   * function, `ended`, that it must call to release the memory.
+   */
   whenRoom(store: ServedStore, operations: readonly Operation[], then: (ended: () => void) => void): void {
     const keys = operations.reduce((sum, operation) => sum + keysToSort(store, operation), 0);
     if (keys <= SHORT_KEYS_MAX) {

@@ -112,8 +112,8 @@ export function putOperation(request: PutRequest): PutOperation {
 function updatingPut(request: PutRequest): PutOperation {
   const { key, value, prevKv: returnPrevious, change, ttlMs, ignoreValue, lease, ignoreLease } = request;
   if (ignoreValue) throw new Refused(invalidArgument('ignore_value excludes change and ttl_ms'));
-  // Accept a lease if ignore_lease is also set. Clients send this invalid pair on purpose, so that a real etcd rejects the request
-  // instead of ignoring the extension.
+  // Allow a lease if ignore_lease is also set. etcd forbids that combination, and Quorate's clients send it on purpose: a real etcd then
+  // rejects the request, whereas it would otherwise silently ignore the extension.
   if (lease !== 0n && !ignoreLease) throw new Refused(invalidArgument('lease excludes change and ttl_ms'));
   if (ttlMs < 0) throw new Refused(invalidArgument(`ttl_ms is ${ttlMs}; allowed: milliseconds from 0`));
   const update = updateOf({ change, ttlMs: safeInteger(ttlMs) });
@@ -177,12 +177,18 @@ function compareOf(compare: CompareMessage): Compare {
   }
 }
 
-/** As in etcd, a comparison with an unknown operator is true, unless it compares the value of a missing key. */
+/**
+ * Translates a comparison with an unknown operator. As in etcd, the comparison is true, except that comparing the value of a missing key
+ * is false.
+ */
 function unknownResult(range: Pick<Compare, 'key' | 'rangeEnd'>, isOfValue: boolean): Compare {
   return { ...range, target: 'version', result: 'greater', operand: isOfValue ? 0 : -1 };
 }
 
-/** As in etcd, an unknown target always compares equal. Expressed as `version > -1` (always true) or `version < -1` (always false). */
+/**
+ * Translates a comparison with an unknown target. etcd treats the two sides as equal, so the outcome depends only on the operator. The
+ * function returns `version > -1` (always true) for the operator `equal`, and `version < -1` (always false) for the others.
+ */
 function unknownTarget(key: Key, result: CompareResult): Compare {
   return { key, rangeEnd: undefined, target: 'version', result: result === 'equal' ? 'greater' : 'less', operand: -1 };
 }

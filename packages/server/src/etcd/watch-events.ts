@@ -10,7 +10,7 @@ export interface EncodedEvents {
   readonly bytes: number;
 }
 
-/** Cache of encodings, keyed by the event array that the hub shares among watchers. */
+/** Caches the encoding of each array of events. The watch hub passes the same array to many watchers, so they share one encoding. */
 const ENCODED = new WeakMap<readonly WatchEvent[], { plain?: EncodedEvents; previous?: EncodedEvents }>();
 
 export function encodedEvents(events: readonly WatchEvent[], withPrevious: boolean): EncodedEvents {

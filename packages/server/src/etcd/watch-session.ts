@@ -23,7 +23,7 @@ const EMPTY_RANGE = 'mvcc: watcher range is empty';
 const DUPLICATE_ID = 'mvcc: duplicate watch ID provided on the WatchStream';
 const NEGATIVE_START = 'etcdserver: mvcc: required revision has been compacted';
 const TOO_MANY = 'etcdserver: too many requests';
-/** Maximum number of ids reserved for compacted watches. The oldest id is released first. */
+/** Maximum number of ids that stay reserved after compaction has ended their watches. The oldest id is released first. */
 const ENDED_IDS_MAX = 10_000;
 /**
  * Maximum number of watches resumed per event loop turn. Any one watch may fill the send buffer again, so waking all of them would waste
@@ -45,7 +45,7 @@ export class WatchSession implements WatchOwner {
   #progressTimer: NodeJS.Timeout | undefined;
   #isClosed = false;
 
-  /** `fail` closes the session and ends the stream. */
+  /** `fail` is a callback that closes the session and ends the stream with an error. */
   constructor(etcd: EtcdOwner, watches: Duplex<WatchRequest, WatchResponse>, fail: (failure: RpcFailure) => void) {
     this.etcd = etcd;
     this.stream = watches;

@@ -9,8 +9,8 @@ import type { HttpRequest, HttpResponse } from '../listen/types.js';
 export const JOIN_TOKEN_HEADER = 'quorate-join-token';
 
 /**
- * Derives a token that is valid only for `GET /cluster/status`. Sending the join token itself could leak it, because a member's old address
- * may now belong to someone else.
+ * Derives a token that is valid only for `GET /cluster/status`. Status requests do not carry the join token itself, because they may go to
+ * a member's old address, which may now belong to someone else.
  */
 export function statusTokenOf(joinToken: string): string {
   return createHmac('sha256', joinToken).update('GET /cluster/status').digest('base64url');
@@ -23,7 +23,10 @@ export interface AdmissionOptions {
 }
 
 export class Admission {
-  /** Returns true to require credentials even if no token or certificates are configured, for example when authentication is on. */
+  /**
+   * A hook that returns true if joining requires credentials even though no join token or certificates are configured. This is the case
+   * while user authentication is enabled.
+   */
   demands: () => boolean = () => false;
   readonly #token: Buffer | undefined;
   readonly #statusToken: Buffer | undefined;

@@ -1,6 +1,6 @@
 /**
- * Routes HTTP API requests to their handlers, independently of sockets. Key requests are the hot path: they are matched first, with no URL
- * object, no table lookup and a single await.
+ * Routes HTTP API requests to their handlers, without depending on sockets. Key requests are the hot path, so the router matches them
+ * first. They need no URL object, no table lookup and only one await.
  */
 
 import type { ServedDoor } from '@quorate/replica';
@@ -91,7 +91,10 @@ export class HttpApi implements RequestHandler {
     return members.flatMap(({ clientAddress, clientUrls }) => [clientAddress, ...clientUrls]);
   }
 
-  /** `founders`: the cluster's founding members, published so that an interrupted founder can finish bootstrapping. */
+  /**
+   * Starts serving requests through the opened member. `founders` lists the members that created the cluster. The server publishes this
+   * list, so that a founder whose bootstrap was interrupted can fetch it and finish.
+   */
   attach(member: Member, founders?: readonly unknown[]): void {
     this.#member = member;
     const { callers, limits } = this.#options;
@@ -110,7 +113,7 @@ export class HttpApi implements RequestHandler {
     this.#newcomer = newcomer;
   }
 
-  /** From now on `/readyz` fails, so that load balancers send no new requests. Requests are still answered. */
+  /** Begins the shutdown: `/readyz` starts to fail, so that load balancers send no new requests. Other requests are still served. */
   beginStop(): void {
     this.#stopping = true;
   }

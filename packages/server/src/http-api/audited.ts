@@ -34,7 +34,10 @@ export async function audited(
   return response;
 }
 
-/** Records requests with a foreign `Origin` or `Host`. Any web page can send them, so each address gets one line a minute for each header. */
+/**
+ * Records requests whose `Origin` or `Host` header is not allowed. Any web page could flood the audit log with such requests, so at most
+ * one line per minute is written for each combination of client address and header name.
+ */
 export function auditedForeign(audit: Audit): ForeignListener {
   const reports = new RareReports(() => performance.now());
   return ({ method, url = '', socket }, header, value) => {

@@ -130,7 +130,8 @@ const TLS_REASONS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * A rejected client certificate can look like a reset, because in TLS 1.3 the client finishes the handshake before the server verifies it.
+ * Explains a connection reset, which may mean that the server rejected the client's certificate. In TLS 1.3 the client finishes its
+ * handshake before the server verifies the certificate, so the rejection may not show up as a handshake error.
  */
 const CUT_OFF = 'it closed the connection: it may need a certificate, or another one';
 

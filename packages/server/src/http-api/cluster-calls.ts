@@ -1,8 +1,8 @@
 /**
  * Handlers for cluster management. Routes under `/cluster` return JSON, with errors as `{"error": code, "message": text}`.
  *
- * `POST /register-follower` follows the key API instead: it returns text, and status 500 for every rejection. It switches to the JSON
- * format if the request has `Accept: application/json`, which Quorate members send.
+ * `POST /register-follower` is an exception: like the key API, it responds in plain text. It uses status 500 for every rejection. It
+ * switches to the JSON format if the request has `Accept: application/json`, which Quorate members send.
  */
 import { isNestedTooDeep } from '@quorate/proto';
 import type { Cluster, JoinRequest, Kv, Member, MemberInfo } from '@quorate/replica';
@@ -148,7 +148,10 @@ export class ClusterCalls {
     }
   }
 
-  /** Raises the store's revision, so that this cluster can take over another cluster's clients. See RaiseRevisionOperation. */
+  /**
+   * Raises the store's revision, so that clients that move here from another cluster never see the revision go backwards. See
+   * RaiseRevisionOperation.
+   */
   async raiseRevision(body: Uint8Array | undefined): Promise<HttpResponse> {
     const above = decodeObject(body)?.['above'];
     if (typeof above !== 'number' || !Number.isSafeInteger(above) || above < 0) {
@@ -174,7 +177,7 @@ export class ClusterCalls {
     }
   }
 
-  /** Ids take precedence over names that look like ids. */
+  /** Finds a member by its id or name. If the text matches both one member's id and another member's name, the id wins. */
   async #resolve(idOrName: string): Promise<Resolved> {
     const members = await this.#cluster.members();
     const member = findMember(members, idOrName);

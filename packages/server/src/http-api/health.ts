@@ -1,5 +1,5 @@
 /**
- * `/health`, `/livez` and `/readyz` with etcd's answers [E46], so that its probes and dashboards work.
+ * Serves `/health`, `/livez` and `/readyz` with the same responses as etcd [E46], so that probes and dashboards made for etcd work.
  *
  *     /livez?verbose     [+]serializable_read ok
  *                        ok
@@ -84,7 +84,10 @@ export interface HealthCounts {
 export class Health {
   #successes = 0;
   #failures = 0;
-  /** If set, the reason why a working member reports itself unhealthy, for example because an older cluster still lists it. */
+  /**
+   * If set, the member reports itself as unhealthy with this reason, even though it works. For example, an older cluster may still list it
+   * as a member.
+   */
   misplaced: string | undefined;
 
   /** All checks by type and name, including those that never ran. */

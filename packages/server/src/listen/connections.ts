@@ -41,8 +41,8 @@ export class Connections {
       headersTimeout: HEADERS_TIMEOUT_MS,
       // Disable node:http's timeout: gateway streams must stay open, and exchange.ts enforces a deadline on all other requests.
       requestTimeout: 0,
-      // This timeout includes KEEP_ALIVE_MARGIN_MS. Clients do not see the margin, because node:http rounds the Keep-Alive header down to
-      // whole seconds.
+      // This timeout includes KEEP_ALIVE_MARGIN_MS. The margin is less than a second, so it does not show in the Keep-Alive header, which
+      // node:http rounds down to whole seconds.
       keepAliveTimeout: owner.idleMs,
       noDelay: true,
     });

@@ -1,6 +1,6 @@
 /**
- * Deadlines that all have the same timeout: a linked list in the order of expiry, and one timer for the first. Adding and removing a
- * deadline allocates nothing, unlike a timer for each.
+ * Tracks deadlines that all have the same timeout. They form a linked list in order of expiry, and a single timer waits for the earliest
+ * one. Adding or removing a deadline allocates nothing, which makes this cheaper than one timer per deadline.
  */
 
 export interface Deadline {
@@ -48,7 +48,7 @@ export class Deadlines {
     this.#timer = undefined;
   }
 
-  /** Starts the timer. It keeps running even if the list becomes empty, so that each request does not need a new timer. */
+  /** Starts the timer. The timer is not cancelled when the list becomes empty, so that the next request can reuse it. */
   #arm(delayMs: number): NodeJS.Timeout {
     return setTimeout(() => this.#run(), delayMs).unref();
   }

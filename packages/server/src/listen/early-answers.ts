@@ -1,9 +1,10 @@
 /**
- * Responses sent before routing: rejections of cross-origin requests, replies to OPTIONS, and the path redirects of Go's servers.
+ * Responses sent before routing: rejections of cross-origin requests, replies to OPTIONS, and redirects to a normalized path, as in Go's
+ * HTTP servers.
  *
- * Any web page can send requests to any server that the browser reaches, some without a CORS preflight. The page's owner can also point its
- * host name at this server (DNS rebinding). So a request with an `Origin` header is served only if that origin is listed, or is this server
- * under one of its own names.
+ * A web page can send requests to any server that the browser can reach, and some of these requests need no CORS preflight. The page's
+ * owner can also point its host name at this server (DNS rebinding). So a request with an `Origin` header is served only if that origin is
+ * on the allow list or names one of this server's own hosts.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { hostOf, isBrowser, type OwnHosts } from './own-hosts.js';
@@ -13,7 +14,7 @@ import type { HttpResponse } from './types.js';
 const METHODS = 'POST, GET, OPTIONS, PUT, DELETE';
 const HEADERS = 'accept, content-type, authorization';
 
-/** Called for a request that is refused because the value of this header is not listed. */
+/** Called when a request is rejected because its `Origin` or `Host` header has a value that is not allowed. */
 export type ForeignListener = (incoming: IncomingMessage, header: 'Origin' | 'Host', value: string) => void;
 
 export class EarlyAnswers {

@@ -124,7 +124,8 @@ export class NodeExchange implements Exchange {
     this.#answered = true;
     this.#body = undefined;
     const outgoing = this.#outgoing;
-    // Also close if `100 Continue` was never sent: the next bytes could be either the body or a new request.
+    // Also close the connection if the client still waits for `100 Continue`. The client may or may not send the body now, so the server
+    // could not tell whether the next bytes are that body or a new request.
     const cutOff = isCutOff || this.#awaitsContinue;
     const headers: Record<string, string | number> = {
       'content-type': response.contentType,
@@ -178,7 +179,7 @@ export class NodeExchange implements Exchange {
   }
 }
 
-/** Calls the API and passes its answer to `send`, which may happen within this call. An exception becomes status 500. */
+/** Calls the API and passes its response to `send`, possibly synchronously. If the API throws, sends status 500. */
 export function ask(owner: ExchangeOwner, request: HttpRequest, send: (response: HttpResponse) => void): void {
   const fail = (error: unknown): void => {
     owner.onFault(error);

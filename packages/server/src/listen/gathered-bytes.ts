@@ -1,6 +1,6 @@
 /**
- * Joins the pieces of a body in one buffer that doubles as it grows. A list of pieces would cost about 100 bytes per byte if a client sent
- * one byte at a time. A body of one piece is not copied.
+ * Collects the chunks of a body in one buffer, which doubles in size when it is full. Keeping a list of chunks instead would waste memory:
+ * each chunk costs about 100 bytes, and a client could send one byte at a time. A body that arrives as a single chunk is not copied.
  */
 export class GatheredBytes {
   #only: Uint8Array | undefined;

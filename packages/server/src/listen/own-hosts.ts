@@ -40,8 +40,8 @@ export function hostOf(authority: string): string {
 }
 
 /**
- * Detects browsers by headers that a page cannot remove, and by their fixed `Accept-Encoding`. Node.js's fetch() looks similar, but sends
- * `Sec-Fetch-Mode` without `Sec-Fetch-Site`.
+ * Detects browsers by headers that a page cannot remove, and by their fixed `Accept-Encoding`. Node.js's fetch() sends similar headers. It
+ * does not count as a browser, because it sends `Sec-Fetch-Mode` without `Sec-Fetch-Site`.
  */
 export function isBrowser(headers: IncomingHttpHeaders): boolean {
   if (headers['sec-fetch-site'] !== undefined) return true;

@@ -28,7 +28,7 @@ export class Peer {
   }
 }
 
-/** Records the identity from the TLS handshake, for every Peer later created for the socket. */
+/** Stores the client's identity from the TLS handshake. Every Peer that is later created for this socket reports that identity. */
 export function keepCertificate(socket: Socket, who: Certified): void {
   certified.set(socket, who);
 }

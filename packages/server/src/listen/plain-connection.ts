@@ -33,7 +33,7 @@ export class PlainConnection {
   #isPipelined = false;
   #isHalfClosed = false;
 
-  /** Calls `onLeave` once: when node:http must take over the socket (`isOpen`), or after the socket has closed. */
+  /** `onLeave` is called once: with true if node:http must take over the open socket, or with false after the socket has closed. */
   constructor(owner: PlainConnectionOwner, socket: Socket, onLeave: (isOpen: boolean) => void) {
     this.#owner = owner;
     this.#onLeave = onLeave;
@@ -62,7 +62,7 @@ export class PlainConnection {
 
   readonly #onData = (bytes: Buffer): void => {
     if (this.#underWay !== undefined) {
-      // Pause the socket until the response is sent. Even EOF goes unnoticed until then.
+      // Pause the socket until the current response is sent. A paused socket reports nothing, not even that the client has closed it.
       this.#isPipelined = true;
       this.#putBack(bytes);
       return;

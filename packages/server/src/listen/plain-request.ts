@@ -2,10 +2,10 @@
  * Fast parser for the common case, a "plain" key request. A request is plain if
  *
  * - it arrived complete in a single chunk, and nothing follows it;
- * - its path is /key or begins with /key;
- * - all its header fields are listed here, and `connection` is absent or `keep-alive`.
+ * - its path begins with `/key`;
+ * - all its header fields match the FIELD pattern, and `connection` is absent or `keep-alive`.
  *
- * node:http reads all others, malformed ones included. A test compares the answers of both readers.
+ * node:http parses all other requests, including malformed ones. A test checks that both parsers lead to the same responses.
  */
 import type { Peer } from './peer.js';
 import type { HttpRequest } from './types.js';
@@ -16,8 +16,8 @@ const HEAD_BYTES_MAX = 4096;
 const HEAD_END = Buffer.from('\r\n\r\n', 'latin1');
 const REQUEST_LINE = /^(GET|POST|PUT|DELETE) (\/key[!-~]*) HTTP\/1\.1\r\n/;
 /**
- * Matches a header that does not affect key requests. The pattern allows only one space before the value, because ` *` would take quadratic
- * time on a long run of spaces.
+ * Matches a header that the fast parser accepts. The pattern skips at most one space before the value, because skipping any number of
+ * spaces would make it backtrack in quadratic time on a long run of them.
  */
 const FIELD =
   /(?:(host)|(content-length)|(connection)|content-type|user-agent|accept(?:-encoding|-language)?|cache-control|pragma|referer|sec-fetch-(?:mode|site|dest)): ?([ -~]*)(?:\r\n|$)/iy;

@@ -38,7 +38,7 @@ export const REGISTERED: HttpResponse = text(200, 'registered');
 export const KEY_EXISTS: HttpResponse = textError(409, 'key already exists');
 export const KEY_EMPTY: HttpResponse = textError(400, 'key is empty');
 export const BAD_BODY: HttpResponse = textError(400, 'Unable to decode body');
-/** Deliberately starts in lower case, unlike BAD_BODY, because clients match the exact text. */
+/** Unlike BAD_BODY, this message starts with a lower-case letter. Keep it that way, because clients match the exact text. */
 export const BAD_REGISTRATION_BODY: HttpResponse = textError(400, 'unable to decode body');
 export const REGISTRATION_FAILED: HttpResponse = textError(500, 'Registration of Follower failed');
 export const KEY_NOT_FOUND: HttpResponse = textError(404, 'key not found');
@@ -171,7 +171,7 @@ export function textOfError(error: unknown): HttpResponse | undefined {
   return TEXT_BY_CODE[error.code] ?? textError(status, error.message, status === 503 ? RETRY_SOON : undefined);
 }
 
-/** Like textOfError(), as JSON. */
+/** Maps an error to a JSON response. Returns undefined for an unexpected error, as textOfError() does. */
 export function jsonOfError(error: unknown): HttpResponse | undefined {
   if (!(error instanceof QuorateError)) return undefined;
   if (error.outcome === 'unknown') return jsonError(504, 'outcome-unknown', error.message);

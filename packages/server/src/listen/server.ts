@@ -47,9 +47,12 @@ export interface HttpServerOptions {
    * Milliseconds until an idle connection is closed. Default 75 s, because proxies usually close theirs after 60 s and should close first.
    */
   readonly keepAliveMs?: number;
-  /** Serves HTTP/2 connections; `head` is the data read so far. By default they are rejected as malformed requests. */
+  /** Serves an HTTP/2 connection. `head` is the data read so far. If this option is unset, HTTP/2 is rejected as a malformed request. */
   readonly http2?: (socket: Socket, head: Buffer) => void;
-  /** Called before the handler. Returns true to take over the request, and must then also handle `Expect: 100-continue`. */
+  /**
+   * Called before the API handler. If this function returns true, it has taken over the request, and must also handle `Expect:
+   * 100-continue` itself.
+   */
   readonly gateway?: (incoming: IncomingMessage, outgoing: ServerResponse) => boolean;
   /** Called with the result of every request. The status is 0 if the client disconnected before the response. */
   readonly observe?: (method: string, path: string, status: number, seconds: number) => void;
@@ -99,7 +102,7 @@ export class HttpServer implements ConnectionsOwner {
   readonly #reads: Deadlines;
   readonly #writes: Deadlines;
   #requestsUnderWay = 0;
-  /** Listening sockets in addition to the node:http server's own. */
+  /** Additional listening sockets. The first listening socket belongs to the node:http server. */
   readonly #furtherListeners: NetServer[] = [];
   /** Access rules for each connection that is restricted to certain paths. */
   readonly #entrances: WeakMap<Socket, Entrance> = new WeakMap();
@@ -188,9 +191,9 @@ export class HttpServer implements ConnectionsOwner {
   }
 
   /**
-   * Stops listening, and resolves when every request is answered and every connection is closed. For `lingerMs` connections stay open and
-   * answers carry `connection: close`, so that clients close first. Otherwise a request could race with the close, and its client would not
-   * know the outcome.
+   * Stops listening, and resolves when every request is answered and every connection is closed. Connections stay open for up to
+   * `lingerMs`, and responses carry `connection: close` so that the clients close first. If the server closed first, a client might be
+   * sending a request at that moment and would never learn its outcome.
    */
   async drain(lingerMs = 0): Promise<void> {
     this.closing = true;

@@ -167,7 +167,10 @@ export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
   ],
 ];
 
-/** Always exports both the success and failure series, because rate() needs a zero sample before the first failure. */
+/**
+ * Exports both the success and the failure series, even if they are still zero. Without an earlier sample of zero, Prometheus' rate()
+ * would miss the first failure.
+ */
 function bySuccess(count: CallCount, bounds: readonly number[], labels: Labels): readonly Sample[] {
   return [
     { value: count.succeeded.within(bounds), labels: { ...labels, success: 'true' } },

@@ -18,7 +18,7 @@ const ROUTES = [
 ] as const;
 const METHODS = ['GET', 'POST', 'PUT', 'DELETE', 'other'] as const;
 
-/** Bounds in seconds: from 0.1 ms, a local read, to 30 s, the default of ROUTER_REQUEST_TIMEOUT. */
+/** Histogram bucket bounds in seconds. They range from 0.1 ms (a local read) to 30 s (the default of ROUTER_REQUEST_TIMEOUT). */
 const BOUNDS: readonly number[] = [
   0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30,
 ];

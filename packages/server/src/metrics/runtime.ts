@@ -204,7 +204,7 @@ function virtualMemoryMax(): number {
   return limit === undefined ? 2 ** 64 : Number(limit);
 }
 
-/** Reads a counter from the two `IpExt:` lines: the first has the names, the second the values. */
+/** Reads a counter from Linux's netstat file. The file has two `IpExt:` lines: one with the counters' names and one with their values. */
 function octets(name: string): number {
   const [names = [], values = []] = contentOf('/proc/self/net/netstat')
     .split('\n')

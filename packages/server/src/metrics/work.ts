@@ -6,7 +6,7 @@ import type { HistogramSnapshot, PeerMetrics, WorkMetrics } from '@quorate/repli
 import { hexId, type MemberReading } from './member.js';
 import type { MetricRow, Sample } from './scraped.js';
 
-/** etcd's request names by command. `LeaseRenew` is Quorate's own: etcd does not replicate renewals. */
+/** Maps each log command to etcd's name for the request. `LeaseRenew` exists only in Quorate, because etcd does not replicate renewals. */
 const OPERATIONS: Readonly<Record<string, string>> = {
   put: 'Put',
   delete: 'DeleteRange',

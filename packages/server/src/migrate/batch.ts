@@ -1,8 +1,9 @@
 /**
  * Groups changes into transactions that have no duplicate keys and fit etcd's default operation and size limits.
  *
- * All changes in a transaction get the same revision. In a lock or election the key with the lowest revision wins, so a tie would produce
- * two winners. Such keys always have leases, so leased keys are batched together only if they shared a revision in the source.
+ * All changes in a transaction get the same revision. This matters for locks and elections: the key with the lowest revision wins, so a
+ * tie would produce two winners. Lock and election keys always have leases. Two leased keys therefore share a transaction only if they had
+ * the same revision in the source.
  */
 import type { Operation } from '@quorate/client';
 import type { Target } from './target.js';
@@ -64,7 +65,7 @@ export class Batch {
     this.#isOrdered ||= isOrdered;
   }
 
-  /** Call this after all changes of that revision were added. */
+  /** Marks a source revision as complete. Call this once all changes of `revision` have been added. */
   complete(revision: number): void {
     this.#revision = Math.max(this.#revision, revision);
   }

@@ -1,8 +1,9 @@
 /**
  * Computes which keys must be deleted or written to turn the target into a copy of the source.
  *
- * The oldest leased key under a prefix wins a lock or election, so leased keys must be created in source order. A target key can be missing
- * or out of order if its lease was lost or the source recreated it. That key and all newer leased keys are then recreated.
+ * The oldest leased key under a prefix wins a lock or election, so the target must create leased keys in the same order as the source did.
+ * A leased key can be missing from the target because its lease was lost, or be out of order because the source recreated the key. To
+ * restore the order, the migration recreates that key and all newer leased keys.
  */
 export interface SourceKey {
   /** Key in latin1. */

@@ -1,8 +1,9 @@
 /**
  * Mirrors the source's leases to the target, preserving their ids.
  *
- * A mirrored lease starts with a full TTL and is renewed as needed, so it never expires before the original. The mirror may outlive the
- * original by one polling interval. If the original is never renewed, the mirror outlives it by the original's age when it was copied.
+ * A mirrored lease starts with a full TTL and is renewed as needed, so it never expires before the original. It may expire up to one
+ * polling interval later than the original. If the original is never renewed, the delay instead equals the part of the TTL that had
+ * already elapsed when the lease was copied.
  *
  * When a lease expires in the source, the migration replays the deletion of its keys. The target's lease is left to expire.
  */
@@ -17,7 +18,7 @@ const AT_ONCE_MAX = 16;
 interface Mirrored {
   readonly id: bigint;
   grantedMs: number;
-  /** Time at which the lease ends in the target without a renewal. */
+  /** Time at which the lease will expire in the target unless it is renewed. */
   endsMs: number;
   lookMs: number;
 }

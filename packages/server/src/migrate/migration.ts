@@ -38,8 +38,8 @@ export interface MigrationOptions {
   readonly source: Client;
   readonly target: Client;
   /**
-   * Allows migrating into a non-empty target by deleting the keys that the source lacks. A number caps the deletions; `true` caps them at
-   * the source's key count. An empty source is always rejected.
+   * Allows migrating into a non-empty target by deleting the keys that the source lacks. A number sets the maximum number of keys to
+   * delete. `true` sets that maximum to the number of keys in the source. An empty source is always rejected.
    */
   readonly replaceTarget: boolean | number;
   /** Called before any key of the target is deleted. */
@@ -70,7 +70,10 @@ export interface MigrationResult extends Contents {
 
 const VALUES_AT_ONCE = 100;
 const LOOK_MS = 500;
-/** Safety margin for raising the target's revision, because clients may have seen slightly newer revisions of the source. */
+/**
+ * The target's revision is raised this far above the source's last known revision, because clients may have seen slightly newer revisions
+ * of the source.
+ */
 const REVISION_MARGIN = 1_000;
 /** Maximum number of restarts in a row without progress, after compactions or lost leases. */
 const RESTARTS_MAX = 20;
@@ -151,7 +154,7 @@ export class Migration {
     }
     for (const part of parts(others)) {
       await this.#copyPart(batch, part, revision);
-      // The last revision is not complete yet: the next part may contain more of its keys.
+      // Do not mark this part's last revision as complete, because the next part may contain more keys from the same revision.
       batch.complete((part.at(-1)?.modRevision ?? 1) - 1);
       await batch.flush();
       await this.#paced(pace, part.length);

@@ -1,6 +1,7 @@
 /**
- * The cluster that keys are copied to. Each transaction also writes a progress marker, on condition that the previous marker is unchanged.
- * So an attempt whose answer was lost is never applied twice or late, two migrations cannot mix, and the next run knows where to continue.
+ * Writes to the target cluster of a migration. Each transaction also updates a progress marker, and succeeds only if nothing else has
+ * changed the marker since the previous transaction. This keeps a retried or delayed transaction from being applied twice or out of order,
+ * and keeps two migrations from interleaving. The marker also tells the next run where to continue.
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -99,7 +100,8 @@ export class Target {
 
   /**
    * Writes a value that is too large to share a transaction with the progress marker. The marker is written before and after the value, to
-   * detect a concurrent migration. If a delayed attempt overwrites newer data, the final verification fails.
+   * detect a concurrent migration. The write itself is unconditional, so a delayed attempt could overwrite newer data. The final
+   * verification would detect that.
    */
   async applyAlone(put: MessageInit<PutRequest>): Promise<void> {
     await this.apply([], this.#revision);

@@ -1,6 +1,6 @@
 /**
- * Copies users and roles between clusters. The API does not expose password hashes, so each copied user gets a new password, except users
- * known to be passwordless. Running again adds missing entries and leaves existing passwords unchanged.
+ * Copies users and roles between clusters. The API does not expose password hashes, so each copied user gets a new password. Users that
+ * are known to have no password stay without one. A second run adds whatever is missing and leaves existing passwords unchanged.
  */
 import { randomBytes } from 'node:crypto';
 import { type Client, ClientError, type Permission } from '@quorate/client';

@@ -1,6 +1,6 @@
 /**
- * QUORATE_REMOVE_ABSENT_AFTER: the leader removes unresponsive members, one at a time, while the cluster is above its expected size.
- * Members that never return would otherwise still count towards the quorum size.
+ * Implements QUORATE_REMOVE_ABSENT_AFTER: the leader removes unresponsive members, one at a time, while the cluster is above its expected
+ * size. Members that never return would otherwise still count towards the quorum size.
  *
  *     expected 3, members node1 to node4, node4 is silent     remove node4
  *     expected 3, members node1 to node3, node3 is silent     wait for node3

@@ -2,17 +2,18 @@
  * Bootstraps a cluster without a designated founder. With `QUORATE_EXPECT=3`, three identically configured members discover each other
  * and create the cluster together.
  *
- * Founders are the first QUORATE_EXPECT addresses of SERVICE_RAFT_JOIN_ADDR; this member's own address is added if it is missing. Each
- * founder collects names and peer addresses of all founders, so that all write the same first entries (docs/decisions/0010). All other
- * members join.
+ * The members that create the cluster are called founders. They are the members at the first QUORATE_EXPECT addresses of
+ * SERVICE_RAFT_JOIN_ADDR. If that list is too short and omits this member, this member counts as a founder too. Each founder collects the
+ * names and peer addresses of all founders, so that they all write the same first log entries (docs/decisions/0010). All other members
+ * join the cluster afterwards.
  *
  *     node1 asks node2 and node3:   node2 is empty, node3 does not answer     wait: node3 may belong to a cluster
  *                                   node2 and node3 are empty                 create a cluster of all three
  *                                   node3 belongs to a cluster                join it
  *
  * The cluster id is derived from random instance ids in the founders' data folders. So every bootstrap creates a distinct cluster, and a
- * member that lost its folder no longer counts as a founder. An interrupted founder fetches the founder list from a peer that finished.
- * Once the cluster exists, only a majority of its members needs to be up.
+ * member that lost its folder no longer counts as a founder. If a founder is interrupted during the bootstrap, it later fetches the
+ * founder list from a founder that completed it. Once the cluster exists, only a majority of its members needs to be up.
  */
 import type { StaticCluster } from '@quorate/replica';
 import type { Answer } from './founding-quorum.js';
@@ -32,14 +33,17 @@ export interface FounderAnswer {
   readonly founder?: Founder | undefined;
   /** The founders of the responding member's cluster. Reported only while that cluster has no leader. */
   readonly founders?: readonly Founder[] | undefined;
-  /** Whether the responding member already belongs to a cluster, currently leaderless. */
+  /** Whether the responding member already belongs to a cluster, which has no leader at the moment. */
   readonly isMember?: boolean;
 }
 
 export class ExpectedMembers {
   readonly #expected: number;
   readonly #self: Founder;
-  /** The founder last seen at each join address, by index. Kept while the address is silent, because the founder may be starting. */
+  /**
+   * The founder that last answered at each join address, keyed by the address's index. An entry is kept if the address stops answering,
+   * because that founder may be busy starting.
+   */
   readonly #known = new Map<number, Founder>();
 
   constructor(expected: number, self: Founder) {
@@ -51,7 +55,8 @@ export class ExpectedMembers {
   learn(answers: readonly FounderAnswer[]): readonly Founder[] | undefined {
     const { instance } = this.#self;
     const written = answers.find(({ founders }) => founders?.some((founder) => founder.instance === instance));
-    // Adopt an existing founder list that includes this member. This is safe because a member with an empty folder has never voted.
+    // If a peer reports a founder list that includes this member, use that list. Starting with an empty log is safe, because this member
+    // has never voted: the list has its current instance id, so it has not lost its data folder.
     if (written !== undefined) return written.founders;
     for (const [position, { kind, founder }] of answers.entries()) {
       if (kind === 'self') this.#known.set(position, this.#self);
@@ -61,8 +66,8 @@ export class ExpectedMembers {
     const others = answers.length - (isListed ? 1 : 0);
     const isWholeList = others < this.#expected;
     const positions = answers.map((_, position) => position).slice(0, isWholeList ? undefined : this.#expected);
-    // If a member that is not a founder already belongs to a cluster, do not create a second cluster. The existing cluster is just waiting
-    // for its founders to return.
+    // Do not create a cluster if a member other than the founders already belongs to one. That cluster is only waiting for its founders to
+    // return, and a new one would split the members.
     if (answers.slice(positions.length).some(({ isMember }) => isMember === true)) return undefined;
     const listed = positions.map((position) => this.#known.get(position));
     const founders = isWholeList && !isListed ? [this.#self, ...listed] : listed;

@@ -4,7 +4,8 @@
  * This can happen if a member loses its data folder, cannot reach its peers, and creates a new cluster. When the peers return, both
  * clusters would serve clients. The check looks for a peer that has a different cluster id but lists this member's name or address.
  *
- * Only single-member clusters run this check, so outsiders cannot take a larger, working cluster out of service.
+ * A member that detects this conflict stops serving clients. Only single-member clusters run the check, so that an outsider cannot use a
+ * false report to take a larger, working cluster out of service.
  */
 import type { Member, MemberStatus } from '@quorate/replica';
 import { type MemberAccess, statusAt } from '../http-api/member-status.js';

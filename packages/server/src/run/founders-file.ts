@@ -1,6 +1,6 @@
 /**
- * Stores the list of founding members beside the log, so that an interrupted founder can fetch it later. The file is written before the
- * first log entry.
+ * Stores the list of founding members in a file next to the log. Another founder whose bootstrap was interrupted can later fetch the list
+ * from this member. The file is written before the first log entry.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';

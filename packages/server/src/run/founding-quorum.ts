@@ -1,8 +1,9 @@
 /**
  * Decides whether this member may create a cluster, based on one round of responses from the join addresses.
  *
- * A member cannot tell a first start from a lost data folder, and unreachable peers may belong to an existing cluster. Acknowledged writes
- * are stored on a majority, so creating a cluster is safe if a majority of the members report that they are empty.
+ * A member with an empty data folder cannot tell whether it is new or has lost its data, and unreachable peers may belong to an existing
+ * cluster. Such a cluster would have stored its acknowledged writes on a majority of the members. So creating a cluster is safe if a
+ * majority report that their folders are empty.
  *
  *     3 members, this one and node2 are empty, node3 is down     create the cluster
  *     3 members, this one is empty, node2 and node3 are down     unknown: both may belong to a cluster
@@ -19,7 +20,10 @@ export type Answer =
   /** The member is unreachable, timed out or is still loading its data, so it may belong to a cluster. */
   | 'unclear';
 
-/** Whether to create a cluster: yes (`found`), too few members responded (`unknown`), or a member's state is still unclear (`wait`). */
+/**
+ * The decision whether to create a cluster. `found` means create it. `unknown` means that too few members responded. `wait` means that the
+ * state of some member is still unclear.
+ */
 export type FounderVerdict = 'found' | 'unknown' | 'wait';
 
 export function judgeFounder(answers: readonly Answer[]): FounderVerdict {

@@ -51,7 +51,7 @@ const ATTEMPT_TIMEOUT_MS = 5000;
 /** Minimum request timeout, even past the deadline. Otherwise the last attempt would time out and hide the real error. */
 const ATTEMPT_TIMEOUT_MIN_MS = 500;
 
-/** Time to wait for other members to start, since they may have the data of an existing cluster. */
+/** Time to wait for other members to start before creating a cluster, because they may hold the data of an existing cluster. */
 const WAIT_FOR_OTHERS_MS = 5000;
 
 const WAITING_FOR_OTHERS =
@@ -68,7 +68,7 @@ export class JoinError extends Error {
 type Attempt =
   | { readonly kind: 'joined'; readonly result: JoinResult }
   | (FounderAnswer & { readonly reason: string })
-  /** Retrying would not help. */
+  /** The join request was rejected, and retrying would not help. */
   | { readonly kind: 'refused'; readonly reason: string };
 
 /** Resolves when the member may open. Rejects with a JoinError, or with the signal's reason. */

@@ -1,4 +1,4 @@
-/** Listens on every address for clients and operators. An error names the setting, the address, and what to do. */
+/** Opens the listeners for clients and operators. If one fails, the error names the setting and the address, and suggests a fix. */
 import type { Address } from '../config/address.js';
 import type { Config } from '../config/settings.js';
 import type { HttpServer } from '../listen/server.js';

@@ -156,14 +156,14 @@ function pause(): void {
 
 const STANDARD_ERROR = 2;
 
-/** Standard error, without blocking if the system allows it. */
+/** Returns a file descriptor for standard error. The descriptor is non-blocking if the system allows it. */
 export function standardError(): LineTarget {
   const isTerminal = isatty(STANDARD_ERROR);
   const isStream = isTerminal || isPipeOrSocket();
   if (process.platform === 'win32' || !isStream) return { fd: STANDARD_ERROR, blocks: true };
   const own = openAgain(isTerminal);
   if (own !== undefined) return { fd: own, blocks: false };
-  // Node.js makes the descriptor of a pipe or socket non-blocking when it creates the stream, but not that of a terminal.
+  // Accessing process.stderr makes Node.js switch a pipe or socket to non-blocking mode. A terminal stays in blocking mode.
   process.stderr.on('error', () => {});
   return { fd: STANDARD_ERROR, blocks: isTerminal };
 }

@@ -94,7 +94,8 @@ export class MemberWatch {
     const sizes = { storeBytes, quotaBytes };
     if (!isFull) this.#log.info(sizes, 'the store has room again');
     else {
-      // If the store is full well below its quota, the cause is the JavaScript heap, which holds keys and leases and has its own limit.
+      // If the store reports that it is full while it is well below its quota, then the JavaScript heap is full. The heap holds the keys
+      // and leases, and has a separate limit.
       const more = storeBytes < HEAP_SIGN * quotaBytes ? MORE_HEAP : MORE_MEMORY;
       const advice = `delete keys or compact, or ${more}`;
       this.#log.warn({ ...sizes, advice }, 'the store has reached its quota: writes that need more memory are refused');

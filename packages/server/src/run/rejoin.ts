@@ -1,5 +1,5 @@
 /**
- * QUORATE_REJOIN: when a removed member restarts, it rejoins the cluster with an empty data folder.
+ * Implements QUORATE_REJOIN: when a removed member restarts, it rejoins the cluster with an empty data folder.
  *
  * This helps orchestrators that are unaware of removals: after scaling down and up, Kubernetes restarts a pod on its old volume. The old
  * folder is renamed and kept until the next rejoin.

@@ -46,12 +46,14 @@ export interface OpenMemberOptions
   extends Omit<OpenOptions, 'join' | GivenOption>,
     Required<Pick<OpenOptions, GivenOption>> {
   readonly peer: PeerOptions & { readonly advertise: string };
-  /** Whether a member with an empty folder may create a cluster. If `join` is set, its result decides instead. */
+  /** Whether a member with an empty data folder may create a cluster. Ignored if `join` is set, because the result of `join` decides. */
   readonly found: boolean;
   /** Called to join a cluster if the data folder is empty. Undefined if no join addresses are configured. */
   readonly join: ((request: JoinRequest) => Promise<JoinResult | NewCluster>) | undefined;
   readonly log: Log;
-  /** @deprecated A copy of the quota and of the options set by etcd's flags, for callers that merge them into their own options. */
+  /**
+   * @deprecated Repeats the quota and the options that come from etcd's flags. Only for callers that merge these into their own options.
+   */
   readonly place?: Partial<OpenOptions>;
 }
 
@@ -89,7 +91,7 @@ export function accessOf(server: RunningServer): MemberAccess {
   return accesses.get(server) ?? {};
 }
 
-/** Gives access to the member for components that start earlier than the member does. Empty until the member is open. */
+/** Holds the member once it is open. Components that are created before the member use this object to reach it later. */
 interface Opened {
   member?: Member;
 }
