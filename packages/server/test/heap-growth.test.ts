@@ -1,4 +1,4 @@
-/** The flag that bounds how V8 grows the heap. */
+/** Tests how the server adjusts V8's --heap-growing-percent flag to the size of the heap. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { GROWTH_BYTES, HeapGrowth } from '../src/runtime/heap-growth.js';

@@ -41,7 +41,7 @@ async function run(program: string, args: readonly string[], cwd: string): Promi
   return stdout;
 }
 
-/** The path of a program that npm has linked. npx would need half a second more for each call. */
+/** Returns the path of a program in node_modules/.bin. Tests run it directly, because npx would add half a second to each call. */
 function linked(at: string, name: string): string {
   return path.join(at, 'node_modules', '.bin', process.platform === 'win32' ? `${name}.cmd` : name);
 }
@@ -56,7 +56,8 @@ async function install(name: string, what: string): Promise<string> {
 }
 
 /**
- * Fills the clone's node_modules. Third-party packages are symlinked, and workspace links are copied so that they point into the clone.
+ * Fills the clone's node_modules with symlinks to this repository's third-party packages. The workspace packages are relative symlinks
+ * already, so they are copied unchanged and then point into the clone.
  */
 function linkModules(to: string): void {
   const from = path.join(ROOT, 'node_modules');

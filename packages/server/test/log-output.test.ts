@@ -49,8 +49,8 @@ function fits(descriptor: number, bytes: Buffer): boolean {
 }
 
 /**
- * Starts a process that logs `lines` lines, prints "goes on", and then logs once per line of standard input. `lostMin` is the minimum
- * number of lines that will be dropped.
+ * Starts a process that writes `lines` log lines. It prints "goes on" once the count of dropped lines has reached `lostMin` and stopped
+ * growing. The process also logs a line whenever it receives input.
  */
 function logging(
   t: TestContext,

@@ -39,7 +39,7 @@ class Scene {
     });
   }
 
-  /** Advances time and runs the check every three seconds, while the members in `hears` keep sending. */
+  /** Advances time in steps of three seconds. Each step counts one message from each member in `hears`, and then runs the check. */
   pass(seconds: number, ...hears: readonly number[]): void {
     for (let passed = 0; passed < seconds; passed += 3) {
       this.nowMs += 3000;

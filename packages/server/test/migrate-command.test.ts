@@ -134,7 +134,7 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
   test('copies values of any size and keys of any bytes', async () => {
     await withBoth(async ({ source, target, migrate }) => {
       const { Put } = SERVICES['etcdserverpb.KV'];
-      // The largest value that etcd accepts: its limit covers the whole request in the log.
+      // This is the largest value that etcd accepts. It is a little below etcd's 1.5 MiB limit, which applies to the whole request.
       const largest = { key: Buffer.from('largest'), value: Buffer.alloc(1_572_864 - 40, 7) };
       await source.call(Put, largest);
       const keys = [Buffer.from([0]), Buffer.from([0, 0]), Buffer.from([0x61, 0, 0xff]), Buffer.from([0xff, 0xff])];

@@ -1,4 +1,7 @@
-/** Tests `quorate migrate` between in-process servers. It must preserve key creation order, and refuse before deleting anything. */
+/**
+ * Tests `quorate migrate` between in-process servers. A migration must preserve the order in which keys were created. If it refuses to
+ * run, it must do so before it deletes any key.
+ */
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { Client, type KeyValue } from '@quorate/client';
@@ -29,7 +32,7 @@ function otherEtcd(door: MemberDoor): MemberDoor {
 }
 
 interface Pair {
-  /** The member that `target` calls. */
+  /** The member that the `target` client is connected to. */
   readonly member: Member;
   readonly source: Client;
   readonly target: Client;

@@ -123,7 +123,7 @@ describe('a token', () => {
       assert.equal(here.userOf(auth, token), 'anna');
     }
     assert.equal(there.userOf(auth, token), undefined);
-    // The token still works with a copy of the key, as after receiving a snapshot from another member.
+    // The token must still work when the signing key is replaced by an equal copy. That happens when a member installs a snapshot.
     assert.equal(here.userOf({ ...auth, tokenKey: Uint8Array.from(auth.tokenKey) }, token), 'anna');
     nowMs += 1001;
     assert.equal(here.userOf(auth, token), undefined);
@@ -230,7 +230,8 @@ test('failed logins make the next ones wait, for one user at one address only', 
   failures.failed('root', '10.0.0.1');
   assert.equal(failures.waitMs('root', '10.0.0.1'), 0);
   for (let attempt = 0; attempt < 30; attempt += 1) failures.failed(`user ${attempt}`, '10.0.0.1');
-  // Other users may share the address, so their logins are delayed instead of refused.
+  // After many failed logins from one address, further logins from it are delayed. They are not refused, because innocent users may share
+  // that address.
   assert.deepEqual([failures.waitMs('root', '10.0.0.1'), failures.pauseMs('10.0.0.1')], [0, 1000]);
   assert.equal(failures.pauseMs('10.0.0.2'), 0);
 });

@@ -39,7 +39,7 @@ const QUICK = { runs: '60', otherRuns: '20', seconds: '30' };
 
 interface Values {
   readonly wanted: readonly Mutant[];
-  /** Limits on the search for each mutant. `runsMax` applies only to mutants that break safety; the others use `otherRuns`. */
+  /** Limits on the simulation runs per mutant. `limits.runsMax` applies to mutants that break safety, and `otherRuns` to all others. */
   readonly limits: Limits;
   readonly otherRuns: number;
   readonly jobs: number;

@@ -178,7 +178,8 @@ export const storage: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica('wal/log', 'this.#syncUnsynced((error) => {', '((next) => next(undefined))((error) => {'),
-      // This mutant also writes commit indexes without a sync. Normally, a member leaves unsynced data in its log only when it shuts down.
+      // This mutant also writes commit indexes without a sync, because the bug needs unsynced data at the end of the log. A correct member
+      // leaves such data only when it shuts down.
       inReplica(
         'replica/persistence',
         'this.#lazyHardState = ready.hardState ?? this.#lazyHardState;',

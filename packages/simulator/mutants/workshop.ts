@@ -1,6 +1,5 @@
 /**
- * A private copy of the compiled packages in a temporary folder, in which mutants are planted one after the other. The working tree does
- * not change.
+ * Copies the compiled packages to a temporary folder, and applies one mutant at a time to that copy. The working tree does not change.
  *
  *     <temporary>/packages/raft, replica, simulator ...     compiled, with their tests
  *     <temporary>/node_modules/@quorate/*                   links to these

@@ -53,7 +53,7 @@ describe('a copy of a data folder', () => {
     expectStatus(await member.call({ method: 'GET', path: '/key/c' }), 200);
   });
 
-  // This test runs last, because afterwards the other members may know only the copy's address for this member.
+  // This test must run last, because the other members may end up using the copy's address instead of the original's.
   it('that runs beside the original is named in the log of the others', async () => {
     await takeCopy();
     const [httpPort = 0, peerPort = 0] = await freePorts(2);

@@ -1,4 +1,7 @@
-/** While all members are down, the founding member loses its data and then creates a second cluster. It must detect the original one. */
+/**
+ * Tests a founding member that loses its data while all members are down, restarts alone, and creates a second cluster. When the other
+ * members return, it must notice that the original cluster still exists.
+ */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { expectStatus, startCluster } from './support.js';

@@ -1,5 +1,6 @@
 /**
- * Checks the rule `rights`: members execute a command if and only if its author has permission at the command's log index.
+ * Checks that members execute a command if and only if the user who sent it has permission at the command's log index. Violations are
+ * reported under the rule name `rights`.
  *
  * The model keeps users and roles in plain lists and checks permissions key by key. It applies the committed log to StoreModel, skipping
  * unauthorized commands. A member that decides differently ends up with a different revision or different keys.
@@ -29,7 +30,7 @@ import { require } from './violation.js';
 export const RIGHTS = 'rights';
 /** The keys and range bounds used in runs with authentication. */
 export const AUTH_KEYS = ['a', 'b', 'c', 'd', 'e', 'f'] as const;
-/** Sample keys for permission checks: each of AUTH_KEYS, plus one key in the gap after it. */
+/** The keys on which the model checks permissions: each key in AUTH_KEYS, and one key that sorts directly after each of them. */
 const POINTS = AUTH_KEYS.flatMap((key) => [key, `${key}\0`]);
 
 interface Mark {

@@ -1,17 +1,17 @@
 /**
  * Checks each member's view against the cluster's actual state. The simulation sees all logs, so it detects an error as soon as it
- * occurs, even if no client ever notices.
+ * occurs, even if no client ever notices. The rules, by name:
  *
- *   committed index     a member's commit index names an entry that some leader has committed by reaching a quorum
+ *   committed index     a member's commit index covers only entries that some leader has committed with a quorum
  *   committed entry     a member never drops a committed entry
  *   early durability    a member's persisted index advances only when one of its writes completes
  *   matched log         a follower in the leader's term has all entries up to its match index on disk
  *   configuration       the Raft core and the state machine have the same configuration
- *   farewell            members that acknowledged a leader's removal still know of it after a restart
+ *   farewell            a member that has acknowledged a leader's removal as committed still knows this after a restart
  *   honest vote         a member votes only for candidates whose log is at least as up to date as its own
  *   fit to campaign     a candidate has applied every committed configuration that it knows, and the start of its log is durable
  *   newest snapshot     an older snapshot never replaces a member's newest one
- *   kept for transfer   a leader that is sending a snapshot to a responsive member retains the entries after that snapshot
+ *   kept for transfer   while a leader sends a snapshot to a responsive member, it keeps the log entries that follow the snapshot
  *   fresh read          a linearizable read sees everything that any leader had committed when the read began
  *   at most once        no client write is committed at two indexes
  */
@@ -55,7 +55,10 @@ export class Claims {
   readonly #committed: number[] = [];
   #highestCommit = 0;
   readonly #writes = new Map<string, number>();
-  /** Log index of a leader's removal or demotion, keyed by each member that has acknowledged persisting that entry. */
+  /**
+   * Maps a member to the log index of a leader's removal or demotion, once that member has confirmed that it knows the change is
+   * committed. After a restart, the member's commit index must be at least this index.
+   */
   readonly #farewells = new Map<MemberId, number>();
   /** Called when a leader has committed entries. */
   onCommit: (leader: MemberId, term: number) => void = () => {};

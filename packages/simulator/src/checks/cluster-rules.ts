@@ -6,9 +6,9 @@
  *   leader completeness    a leader has every entry that an earlier term committed
  *   state machine safety   the entry applied at an index is the same at every member, across restarts
  *   commit of own term     a leader counts replicas only to commit entries of its own term (Raft paper 5.4.2, figure 8)
- *   durable quorum         committed entries are durable at a majority of each half of the leader's configuration
+ *   durable quorum         committed entries are durable on a majority of voters (on both majorities in a joint configuration)
  *   kept promises          everything that a member considered durable survives its restart
- *   early promise          no vote and no acknowledgement is sent before it is durable
+ *   early promise          a member sends a vote or acknowledges entries only after it has made them durable
  *   monotonic              term, commit index, applied index and revision never decrease while a process runs
  *
  * claims.ts checks each member's view of itself and of its peers.
@@ -66,7 +66,8 @@ interface Watched {
 }
 
 /**
- * Average number of log entries that checkState() may read per step. It reads every entry in memory, so it runs less often on long logs.
+ * Budget for checkState(), in log entries read per step on average. Each call reads all entries in memory, so the longer the log is, the
+ * less often checkState() is called.
  */
 const FULL_CHECK_ENTRIES = 8;
 /**
@@ -159,8 +160,9 @@ export class ClusterRules {
   }
 
   /**
-   * Called when a member's process ends. `withinCall` means that it crashed mid-step, so more may be durable than was last recorded.
-   * Clients and watchers may have seen entries applied in that step, so these count as committed even if no other member applies them.
+   * Called when a member's process ends. `withinCall` means that it crashed in the middle of a step, so its disk may hold more than the
+   * checker has recorded. Entries that it applied during that step count as committed even if no other member applies them, because
+   * clients and watchers may have seen them.
    */
   forget(id: MemberId, withinCall: boolean): void {
     const watched = this.#watched.get(id);
@@ -198,7 +200,7 @@ export class ClusterRules {
     watched.before = after;
   }
 
-  /** Checks that a message depends only on durable state if the member sends it without waiting for a disk write. */
+  /** Checks the messages that the member may send without waiting for a disk write. They must depend only on durable state. */
   #checkPromises(id: MemberId, { core }: Raft): void {
     const { messages } = core;
     if (messages.length === 0) return;
@@ -298,7 +300,10 @@ export class ClusterRules {
     );
   }
 
-  /** Raft paper 5.4.2: a leader commits only entries that a majority has on disk. */
+  /**
+   * Checks a leader's new commit index. The entry there must be from the leader's own term (Raft paper 5.4.2), and a majority must have it
+   * on disk.
+   */
   #checkCommit(id: MemberId, watched: Watched, raft: Raft): void {
     if (raft.role !== 'leader' || raft.commit <= watched.commitSeen) return;
     const index = raft.commit;

@@ -80,7 +80,7 @@ export function describeOperation(operation: Operation): string {
   return `c${client} ${invokedMs.toFixed(3)}-${end} via ${via}: ${kind} ${key}${wanted}: ${answer}`;
 }
 
-/** Shortens a value to its unique prefix by removing the padding. */
+/** Removes the trailing "x" padding from a value, which leaves the value's unique prefix. */
 export function brief(value: string | null | undefined): string {
   return typeof value === 'string' ? value.replace(/x+$/, '') : String(value);
 }

@@ -1,9 +1,10 @@
 /**
- * Checks leases against simulation time. The members' clocks run at most `clockSkew` faster or slower.
+ * Checks the timing of leases against the simulation's clock. A member's clock may run faster or slower than that clock, by at most
+ * `clockSkew`. The rules, by name:
  *
- *   too early     a lease never expires less than one TTL after its last renewal was requested
+ *   too early     a lease lasts at least one TTL from the time when its last renewal was requested
  *   cluster time  the timestamps of commands A and B differ by at most the time from A's request to B's commit
- *   standstill    a paused leader processes renewals that arrived in time before it ends any lease [B71]
+ *   standstill    when a paused leader resumes, it must not expire a lease whose renewal arrived in time during the pause [B71]
  *
  * The model (oracle.ts) checks that a lease ends in one revision together with its keys. swarm/lease-finale.ts checks that every lease
  * eventually expires.
@@ -47,8 +48,9 @@ export class LeaseRules {
   /** Leases that have expired. */
   readonly #expired = new Map<LeaseId, Extended>();
   /**
-   * The smallest lead of cluster time over the fastest clock so far, in milliseconds, measured when each command was requested. If the
-   * lead is larger when a later command is applied, cluster time has run too fast.
+   * Used to detect that cluster time runs too fast. A command's lead is its timestamp minus the time on the fastest possible clock, in
+   * milliseconds. This field holds the smallest lead so far, reading that clock when each command was requested. No later command may have
+   * a larger lead at the time when it is applied.
    */
   #leastLead = Number.POSITIVE_INFINITY;
 

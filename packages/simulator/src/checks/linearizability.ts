@@ -3,16 +3,18 @@
  * taking effect at one instant between its start and end. Keys are independent, so each key is checked separately.
  *
  * The algorithm is Lowe's just-in-time variant (2017) of Wing and Gong (1993), with memoisation. It scans the history chronologically and
- * tracks all possible configurations. A configuration is the key's value plus the pending operations that have taken effect. When operation
- * X ends, each configuration without X is extended with pending operations until it includes X, or is dropped if that is impossible. If no
- * configuration remains, the history is not linearizable.
+ * tracks all possible search states, called configurations. A configuration consists of the key's value and the pending operations that
+ * have already taken effect. When an operation ends, it must have taken effect in every configuration. If a configuration lacks it,
+ * the search applies further pending operations to reach it, or drops the configuration if that is impossible. If no configuration
+ * remains, the history is not linearizable.
  *
  * Three rules keep the number of configurations small, however many operations are pending:
  *
  * - A read or a failed swap is applied as soon as it matches the key's value. It changes nothing, so no valid order is lost.
- * - A write with an unknown outcome need never take effect, so it matters only if its value was observed. The search tries the write only
- *   just before an operation that observed its value, and discards the write once all those observers have ended.
- * - If two configurations differ only in that one has applied additional writes of unknown outcome, that one is redundant and is dropped.
+ * - A write with an unknown outcome may never have taken effect, so it matters only if some operation observed its value. The search
+ *   applies the write only directly before such an operation, and discards the write once all such operations have ended.
+ * - Suppose configurations A and B are equal, except that B has applied additional writes of unknown outcome. Then B is redundant and is
+ *   dropped, because A can still apply those writes.
  *
  * Rejected operations have no effect and are ignored. Observing the value of a rejected write is therefore a violation.
  */
@@ -43,7 +45,10 @@ interface Step {
   readonly findsNot: number | undefined;
   /** The value after the operation. */
   readonly leaves: number;
-  /** Label shared by interchangeable steps of unknown outcome, so that the search tries only one of them. Undefined for unique steps. */
+  /**
+   * Steps of unknown outcome that are interchangeable get the same label, so that the search tries only one of them. The label is
+   * undefined for all other steps.
+   */
   readonly alike: string | undefined;
 }
 
@@ -66,8 +71,8 @@ export function checkKey(history: readonly Operation[]): KeyVerdict {
 interface Moment {
   readonly atMs: number;
   /**
-   * Orders simultaneous events: steps begin first (0), then end (1), and steps of unknown outcome are discarded last (2). Operations that
-   * merely touch in time thus count as concurrent, and no step is discarded too early.
+   * Breaks ties between events at the same time: 0 is the start of a step, 1 is its end, and 2 discards a step of unknown outcome. With
+   * this order, two operations count as concurrent if one starts exactly when the other ends, and no step is discarded too early.
    */
   readonly order: 0 | 1 | 2;
   readonly position: number;
@@ -164,8 +169,8 @@ class Search {
   }
 
   /**
-   * Returns the next search states. Each applies one pending operation of known outcome, preceded by any unknown-outcome writes needed to
-   * explain its response.
+   * Returns the configurations that result from applying one more pending operation whose outcome is known. If the current value does not
+   * explain that operation's response, writes of unknown outcome are applied first to produce a value that does.
    */
   #continuations(current: Configuration): readonly Configuration[] {
     const next: Configuration[] = [];
@@ -319,8 +324,8 @@ function neededUntil(steps: readonly Step[]): (step: Step) => number {
     if (finds !== undefined) byValue.set(finds, Math.max(operation.endedMs, untilMs(finds)));
     else if (findsNot !== undefined) anyMs = Math.max(anyMs, operation.endedMs);
   }
-  // A swap of unknown outcome can take effect only if the key has the expected value. So keep the write of that expected value for as long
-  // as the swap's new value may still be observed.
+  // A swap of unknown outcome can take effect only after some write has stored the value that the swap expects. So that write must be kept
+  // for as long as an operation may still observe the swap's new value.
   const swaps = steps.filter(({ isKnown, finds }) => !isKnown && finds !== undefined);
   for (let isNew = true; isNew; ) {
     isNew = false;

@@ -142,7 +142,10 @@ export class Oracle {
 
   // ---- event history ---------------------------------------------------------------------------------------------
 
-  /** Returns the events in a key range between two revisions, in order. `previous` is set even if that version has been compacted. */
+  /**
+   * Returns the events in a key range between two revisions, in order. Each event includes the key's previous version (`previous`), even
+   * if the store has compacted that version.
+   */
   history(range: KeyRange, from: number, to: number): ModelEvent[] {
     const found: ModelEvent[] = [];
     for (let i = this.#firstAt(from); i < this.#events.length; i += 1) {
@@ -165,7 +168,10 @@ export class Oracle {
 
   // ---- reads -----------------------------------------------------------------------------------------------------
 
-  /** Checks a read against the model. Call it only after the step that answered the read, because the model may lag until then. */
+  /**
+   * Checks a read against the model. Call it only after the member has finished the step in which it answered the read. Until then, the
+   * model may lag behind the member.
+   */
   read(read: RangeRead): void {
     this.#reads.push(read);
     const mark = this.#marks[read.index];

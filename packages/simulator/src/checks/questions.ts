@@ -1,9 +1,12 @@
 /**
  * Records the requests of StoreClients and matches them to log entries. Each command may appear in the log only once.
  *
- * Each put, delete, transaction or compaction request carries a request number in its `keysMax` limit, which is too large to have any
- * effect. Lease operations have no such field, so they are matched in order to the requests of the same kind that were not refused. This
- * works because one client sends all requests for a lease, one at a time, and abandons the lease after an unknown outcome.
+ * To identify a put, delete, transaction or compaction in the log, this file stores a unique request number in the command's `keysMax`
+ * limit. The number is so large that the limit never applies.
+ *
+ * Lease commands have no such field. Instead, a lease command in the log is matched to the oldest unmatched request of the same kind for
+ * that lease, skipping refused requests. This works because one client sends all requests for a lease, one at a time, and abandons the
+ * lease after an unknown outcome.
  */
 import type { Command, LeaseId, WriteLimits } from '@quorate/replica/internal';
 import { Violation } from './violation.js';

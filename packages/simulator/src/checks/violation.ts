@@ -12,7 +12,7 @@ export function require(condition: boolean, rule: string, detail: () => string):
   if (!condition) violated(rule, detail());
 }
 
-/** Throws a Violation. Used on hot paths to avoid the closure that require() needs for its message. */
+/** Throws a Violation. Hot paths call this directly, because the require() helper above needs a closure to build the message. */
 export function violated(rule: string, detail: string): never {
   throw new Violation(rule, detail);
 }

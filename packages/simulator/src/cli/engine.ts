@@ -3,8 +3,8 @@
  *
  * A simulation calls thousands of small functions, none of them very often. Two of V8's defaults suit this workload poorly:
  *
- * - The optimising compiler competes for CPU and took a fifth to a third of the time, mostly to inline functions. The code is hardly
- *   slower with less inlining.
+ * - By default, the optimising compiler uses a fifth to a third of the CPU time, mostly to inline functions. Lower inlining limits
+ *   reduce that cost and hardly slow the code down.
  * - The live heap is small, so V8 does a full GC every few runs. Collecting a run's closures also discards their compiled code, which
  *   must then be recompiled. Letting the heap grow faster makes full GCs rare.
  */

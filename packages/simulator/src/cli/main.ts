@@ -67,7 +67,10 @@ const OPTIONS = {
 } as const satisfies ParseArgsConfig['options'];
 
 const MINUTE_MS = 60_000;
-/** Minimum milliseconds between progress lines. The interval grows to PROGRESS_SHARE of the elapsed time, so long runs print few lines. */
+/**
+ * Minimum milliseconds between progress lines. Long runs print less often: they wait for the fraction PROGRESS_SHARE of the time elapsed
+ * so far, if that is longer.
+ */
 const PROGRESS_MS = 5_000;
 const PROGRESS_SHARE = 1 / 30;
 

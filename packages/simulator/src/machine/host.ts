@@ -1,6 +1,6 @@
 /**
- * One member's process, across restarts. It drives a Raft core (see the README of @quorate/raft) and applies committed entries to the
- * user's state machine. Completed disk writes survive a crash.
+ * Simulates one member, including its crashes and restarts. It drives a Raft core (see the README of @quorate/raft) and applies committed
+ * entries to the user's state machine. Completed disk writes survive a crash. The member works in three kinds of step:
  *
  *   turn    takes one Ready: sends its messages, starts its write, queues its committed entries
  *   write   completes the oldest disk write and sends the messages that were waiting for it
@@ -127,7 +127,10 @@ export class Host {
 
   // ---- inputs ----------------------------------------------------------------------------------------------------
 
-  /** Runs a callback in the member's process. The callback is deferred while the process is paused, and dropped if `life` has ended. */
+  /**
+   * Runs a callback in the member's process. If the process is paused, the callback waits until it resumes. `life` identifies the process
+   * that the callback was meant for: if that process has crashed, the callback is dropped.
+   */
   enter(run: () => void, life: number = this.#life): void {
     if (life !== this.#life || !this.isRunning) return;
     if (this.#isPaused) {
@@ -148,7 +151,8 @@ export class Host {
         done({ kind: 'refused', leader: this.member.raft.leader });
         return;
       }
-      // Refuse any earlier proposal at this index. Had that proposal been committed, this leader's log would already contain it.
+      // An earlier proposal may still be pending at this index, so refuse it. It has not been committed so far, because a leader's log
+      // contains every committed entry, and this index was free.
       this.#refuse(result.index);
       this.#pending.set(result.index, { term: result.term, done });
     });

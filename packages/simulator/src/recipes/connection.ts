@@ -1,9 +1,9 @@
 /**
- * A client process's connection to the simulated cluster. It talks to one member at a time and implements the parts of MemberDoor that a
- * store needs.
+ * Connects a client process to the simulated cluster, through one member at a time. It implements the parts of the MemberDoor interface
+ * that a Store needs.
  *
- * If a call times out or its member dies, the outcome is unknown and the next call picks a member again. Watches resume after the last
- * revision that they reported.
+ * If a call times out or the member dies, the call's outcome is unknown, and the next call chooses a member afresh. Watches resume after
+ * the last revision that they reported.
  */
 import type { MemberDoor } from '@quorate/replica';
 import {
@@ -69,8 +69,8 @@ export class Connection
 
   execute({ operation }: Command, done: Answer<Response>): void {
     const isWrite = operation.kind === 'put' || operation.kind === 'txn';
-    // Give each write a unique `keysMax` limit, too large to have any effect. This lets the `at most once` check tell writes apart in the
-    // log.
+    // Make each write unique in the log, so that the `at most once` check can detect duplicates. The unique number goes into the `keysMax`
+    // limit, and is so large that the limit never applies.
     const limits = { keyBytesMax: NO_LIMIT, valueBytesMax: NO_LIMIT, keysMax: NO_LIMIT + this.#owner.nextNumber() };
     const data = encodeCommand(this.#world.platform, { operation, limits: isWrite ? limits : undefined });
     this.#ask(

@@ -48,7 +48,10 @@ export function update(setting: Setting): Crew {
   };
 }
 
-/** Writes a key idempotently. `kind` selects a put, an increment whose result is checked, or an append in a transaction. */
+/**
+ * Writes a key idempotently. `kind` selects the write: 0 is a put, 1 an increment (whose result is checked), and 2 a transaction that
+ * appends to the value.
+ */
 async function writeOnce(store: Store, name: string, kind: number): Promise<void> {
   if (kind === 0) await store.kv.put(name, '', { once: name });
   else if (kind === 1) {

@@ -37,7 +37,10 @@ const CREWS: Readonly<Record<RecipeName, (setting: Setting) => Crew>> = {
 
 export const RECIPE_NAMES = Object.keys(CREWS) as readonly RecipeName[];
 
-/** Minimum election timeout in milliseconds. A run spans many lease TTLs, so shorter timeouts would make it slow to simulate. */
+/**
+ * Minimum election timeout in milliseconds. A run must last for many lease TTLs, and with a shorter timeout it would take too many ticks
+ * to simulate that time.
+ */
 const ELECTION_MS_MIN = 100;
 const PLAN_CHANCE = 0.5;
 /** Fraction of runs in which clock drift may exceed what leases tolerate. */

@@ -23,11 +23,11 @@ const TYPES = ['read', 'write', 'readwrite'] as const;
 const ENDS = [undefined, ...AUTH_KEYS.slice(1), '\0'] as const;
 
 /**
- * Probability that a member proposes a request even though its local permission check fails. The request may still succeed if the log
- * holds a permission grant that the member has not yet applied.
+ * Probability that a member proposes a request although its own permission check has failed. Such a request can still succeed, because the
+ * log may already contain an entry that grants the permission and that the member has not applied yet.
  */
 const UNJUDGED_CHANCE = 0.3;
-/** Probability that an auth change is made as the root user, instead of internally by the member. */
+/** Probability that the root user is the author of an auth change. Otherwise the author is SYSTEM, meaning the member itself. */
 const ROOT_CHANCE = 0.3;
 const SWITCH_CHANCE = 0.1;
 
