@@ -1,4 +1,4 @@
-/** A member in this process, as programs use it. */
+/** Tests an embedded member through the API that programs use. The member runs in the test's own process. */
 import assert from 'node:assert/strict';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
@@ -220,7 +220,7 @@ describe('a cluster of one', () => {
   it('lets the event loop run while the program reads in a loop without a pause', () =>
     withMember({ dir: folder() }, async ({ kv }) => {
       await kv.put('a', 'b');
-      // After enough consecutive reads, the member handles each read without waiting for the event loop.
+      // Warm up with enough consecutive reads that the member starts to answer reads without waiting for the event loop.
       for (let reads = 0; reads < 100; reads++) await kv.get('a');
       const loop = { hasGoneOn: false };
       setImmediate(() => {

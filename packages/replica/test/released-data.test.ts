@@ -1,6 +1,6 @@
 /**
- * Opens data folders that version 0.1.0 has written. Each file in `fixtures` is one folder: JSON in gzip, with the content of each file in
- * Base64 under its path.
+ * Tests opening data folders written by version 0.1.0. Each file in `fixtures` holds one folder as a gzipped JSON object. The object maps
+ * each file's path to its content in Base64.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -31,8 +31,8 @@ async function withFolder(fixture: string, run: (folder: string) => Promise<void
 }
 
 /**
- * The fixture comes from a member that was killed after 400 puts to key/0 to key/99, a delete of key/7, a restart, and puts to later/0
- * to later/19. It contains a snapshot, three log segments and a stale lock file.
+ * The member that wrote this fixture made 400 puts to the keys key/0 through key/99, and deleted key/7. It then restarted, wrote the keys
+ * later/0 through later/19, and was killed. The fixture contains a snapshot, three log segments and a stale lock file.
  */
 test('[D1] a killed member of version 0.1.0 restarts with all its data', () =>
   withFolder('member-0.1.0.json.gz', async (dir) => {
@@ -54,7 +54,7 @@ test('[D1] a killed member of version 0.1.0 restarts with all its data', () =>
     }
   }));
 
-/** In this fixture, a reset record and some entries come before the hard state, which has term 9. */
+/** This fixture's log holds a reset record and some entries, and only then a hard state record (with term 9). */
 test('[D1] a log of version 0.1.0 opens when entries come before the hard state', () =>
   withFolder('reset-log-0.1.0.json.gz', async (dir) => {
     const disk = new FileDisk(dir);

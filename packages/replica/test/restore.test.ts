@@ -1,4 +1,4 @@
-/** Backups: a state is saved while the member serves, inspected, and restored into a new cluster. */
+/** Tests backups: saving a snapshot from a running member, inspecting the snapshot, and restoring it into a new cluster. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -224,7 +224,7 @@ describe('a restored folder', () => {
     const left = folder();
     async function* source(): AsyncGenerator<Uint8Array> {
       yield whole.subarray(0, -1);
-      // Copy the files as a killed process would leave them, without a live lock on the folder.
+      // Copy the folder as a process killed during the restore would leave it. Skip the lock file, because its owner is still running.
       cpSync(dir, left, { recursive: true, filter: (file) => !path.basename(file).startsWith('lock-') });
       yield whole.subarray(-1);
     }

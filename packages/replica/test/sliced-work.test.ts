@@ -39,7 +39,7 @@ test('an aborted range reads no further', async () => {
   await nextPass();
   caller.abort();
   for (const { status } of await Promise.allSettled(ranges)) assert.equal(status, 'rejected');
-  // Tasks run round-robin, so any cancelled task that was still queued would delay this one by a slice.
+  // Check that the cancelled tasks have left the queue. Tasks take turns, so each leftover task would delay this new one by a slice.
   const passes = await passesUntil(slicedWork.run(() => false));
   assert.ok(passes <= 2, `${passes} passes for others`);
   await member.close();

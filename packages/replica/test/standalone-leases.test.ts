@@ -1,4 +1,4 @@
-/** A store in memory ends every lease that is due, however many there are. */
+/** Tests that a standalone in-memory store revokes all expired leases, even if very many expire at once. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Standalone } from '../src/member/standalone.js';

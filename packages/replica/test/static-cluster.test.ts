@@ -1,4 +1,7 @@
-/** Tests clusters configured with a static member list, as in etcd. Covers bootstrap, joining, lost data folders and a sole survivor. */
+/**
+ * Tests clusters configured with a static member list, as in etcd. Covers bootstrap, joining, lost data folders, and recovering a cluster
+ * from its last remaining member.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -18,7 +21,7 @@ const MEMBER_IDS = [900_150_130_033_546, 4_346_866_036_667_896];
 
 let clusters = 0;
 
-/** Members that run in this process, each with a folder that stays after a stop. */
+/** A group of members that run in this process. A member keeps its data folder when it is stopped. */
 class StaticMembers {
   readonly #members: StaticMember[];
   readonly #folder: string;
@@ -220,7 +223,7 @@ describe('a static cluster', () => {
         now.map(({ name }) => name),
         ['node1'],
       );
-      // Restart with and without `force`, which no longer makes a difference.
+      // The member is already a cluster of its own, so a restart must give the same result with and without `force`.
       for (const force of [true, false]) {
         await cluster.stop('node1');
         const again = await cluster.start('node1', { force });

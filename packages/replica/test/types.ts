@@ -1,6 +1,6 @@
 /**
- * Calls that must compile and calls that must not. This file is compiled with the repository's settings, and by types.test.ts without
- * exactOptionalPropertyTypes, like most programs. It never runs.
+ * Type tests: calls that must compile, and calls that must not. This file never runs, but is compiled twice. The build uses the
+ * repository's settings. types.test.ts turns off exactOptionalPropertyTypes, because most programs do not enable it.
  */
 import type { Kv, Member, RangeOptions } from '@quorate/replica';
 

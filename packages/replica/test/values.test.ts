@@ -145,7 +145,7 @@ describe('commands', () => {
     for (const [message, command] of wrong) {
       await assert.rejects(member.kv.execute(command as Command), { ...INVALID, message });
     }
-    // Fields whose type allows false or undefined may be absent.
+    // A command may omit any field whose type allows false or undefined.
     const short = { operation: { kind: 'delete', key: 'a' } } as unknown as Command;
     assert.deepEqual(await member.kv.execute(short), { kind: 'delete', revision: 1, deleted: 0, previous: [] });
     await member.close();

@@ -38,7 +38,7 @@ class Follower {
   readonly #cluster: VirtualCluster;
   #lease = 1n;
   #asked: { readonly atMs: number; readonly answer: Answer }[] = [];
-  /** Members that have had the lease since their last start. */
+  /** Running replicas whose store has contained the current lease at some point. A restart creates a new replica. */
   readonly #holders = new Set<Replica>();
 
   constructor(seed: number) {

@@ -22,7 +22,7 @@ function restart(member: VirtualMember, versions: Versions, clusterVersionMax?: 
   member.start();
 }
 
-/** The beginning of a snapshot. */
+/** Returns the first chunk of a snapshot of the store. */
 function streamOf(store: Store): Uint8Array {
   return store.freeze().chunks().next(1024) ?? new Uint8Array(0);
 }

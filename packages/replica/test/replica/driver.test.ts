@@ -1,4 +1,4 @@
-/** The driver's ticks, and the errors that it catches. */
+/** Tests when the driver runs a member's ticks, and how it handles errors thrown by the member. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { EscapedError, type HaltReason } from '../../src/replica/driver.js';
@@ -50,7 +50,7 @@ describe('ticks', () => {
     const replica = follower.replica ?? assert.fail();
     assert.ok(replica.ticksTogether > 0, 'the follower rests');
     const frame = replica.frame.bind(replica);
-    /** Milliseconds by which the follower's ticks lag behind the clock, at each frame. */
+    /** For each frame that the follower receives, how many milliseconds its ticks lag behind the clock at that moment. */
     const lagsMs: number[] = [];
     replica.frame = (...input) => {
       lagsMs.push(cluster.nowMs - ticksOf(follower) * TICK_MS);

@@ -1,4 +1,4 @@
-/** Delays of campaigns: see upkeep/election-delay.ts. */
+/** Tests how long each voter waits before it starts an election. See upkeep/election-delay.ts. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { electionDelays } from '../../src/replica/upkeep/election-delay.js';
@@ -6,7 +6,10 @@ import { randomOf } from './virtual-cluster.js';
 
 const config = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
-/** Returns 50 pairs of election delays for two voters. The voters get the same time slot, because their applied terms differ. */
+/**
+ * Returns 50 pairs of election delays for two voters. Each voter normally has its own time slot, chosen from its position among the voters
+ * and its applied term. Here the applied terms differ in such a way that both voters get the same slot.
+ */
 function draws(electionTicks: number, hasLeader: boolean): readonly (readonly [one: number, other: number])[] {
   const random = randomOf(1);
   const one = electionDelays(

@@ -23,7 +23,7 @@ import { noTrace } from '../../src/seams/index.js';
 const CLUSTER = 77;
 const plan = { clusterId: CLUSTER, memberId: 1, size: 3 };
 
-/** Returns the view of a member that has not yet bootstrapped the cluster. */
+/** Returns the status (PeerView) that a member reports to its peers before it has bootstrapped the cluster. */
 function founder(memberId: number, clusterId = CLUSTER): PeerView {
   return { isMember: false, clusterId, memberId, members: [], isRemoved: false };
 }

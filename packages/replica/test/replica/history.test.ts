@@ -77,7 +77,7 @@ describe('history by time', () => {
     const history = keeper({ historyMode: 'periodic', historyRetentionMs: 1_000 });
     let compactRevision = 0;
     for (let nowMs = 0; nowMs <= 5_000; nowMs += 10) {
-      // Revision r is superseded at 100 * r ms.
+      // The revision rises by one every 100 ms, so revision r stops being the current one at 100 * r ms.
       const view = { revision: 1 + Math.floor(nowMs / 100), compactRevision, historyBytes: 0 };
       history.sample(view, nowMs);
       const due = history.due(view, nowMs, NOBODY);

@@ -1,4 +1,4 @@
-/** One client deletes thousands of keys: all members agree, watchers see every event, and nobody waits. */
+/** Tests deleting thousands of keys at once. All members must agree, watchers must see every event, and other writes must not stall. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type LeaseId, type Operation, putOf, type StoreEvent } from '../../src/store/index.js';
@@ -82,7 +82,7 @@ describe('a large deletion', () => {
     const [follower] = followers as [VirtualMember];
     follower.kill();
     fill(leader);
-    // Time for the leader to drop the beginning of its log.
+    // Give the leader time to drop the beginning of its log, so that the follower will need a snapshot.
     cluster.run(500);
     leader.ask(EVERYTHING);
     for (let number = 0; number < 50; number++) leader.put(name(number * 50), 'again');

@@ -1,4 +1,4 @@
-/** Leases in a cluster end when their time is over and never before, whoever leads. */
+/** Tests that leases in a cluster expire when their TTL has passed and never earlier, even if the leader changes. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ReplicaDoor } from '../../src/member/door.js';
@@ -237,7 +237,7 @@ describe('leases that expire together', () => {
       assert.equal(leader.put('other', 'x').kind, 'put');
       slowestMs = Math.max(slowestMs, cluster.nowMs - askedMs);
     }
-    // Expiry would take longer than this if each batch of leases waited for a tick.
+    // The leader must expire the batches of leases back to back. Waiting for a tick between batches would exceed this time limit.
     assert.ok(cluster.nowMs - beganMs < 500, `${cluster.nowMs - beganMs} ms`);
     assert.ok(slowestMs < 50, `a put took ${slowestMs} ms`);
     assert.equal(leader.store.keyCount, 1);

@@ -1,4 +1,4 @@
-/** When the leader ends expired leases: not right after it was elected, and not right after it was paused. */
+/** Tests when the leader revokes expired leases. It must not do so right after its election, or right after it resumes from a pause. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { ClusterTime } from '../../src/replica/upkeep/cluster-time.js';

@@ -1,4 +1,7 @@
-/** A peer that sends a decodable but invalid frame loses its connection or its request. Nothing else is affected. */
+/**
+ * Tests frames that can be decoded but have invalid content. The receiver closes the sender's connection or rejects the request, and
+ * nothing else is affected.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type Entry, encodeConfigChange } from '@quorate/raft';

@@ -81,7 +81,7 @@ function remove(view: ClusterView, id: number, isStrict = false): string {
   return plan.kind === 'refused' ? plan.failure.code : plan.kind;
 }
 
-/** Plans an update of the peer URLs. Returns the member data to publish as JSON, or the error code if the update is refused. */
+/** Plans an update of a member's peer URLs. Returns the member's new data as JSON, or the error code if the update is refused. */
 function update(id: number, peerUrls: string[]): string {
   const plan = planUpdate(cluster(), id, peerUrls);
   return plan.kind === 'refused' ? plan.failure.code : JSON.stringify(plan.publication);

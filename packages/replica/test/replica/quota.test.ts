@@ -1,4 +1,7 @@
-/** Tests the store's quota: its share of the heap, how it grows for larger stores, and that an alarm precedes the first refusal. */
+/**
+ * Tests how the store's quota depends on the available memory, and how it grows if the store is already larger. Also checks that the alarm
+ * is raised before the first write is refused.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { nodePlatform } from '../../src/adapters/platform.js';

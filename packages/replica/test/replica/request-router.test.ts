@@ -48,7 +48,10 @@ function leader(propose: () => number): RequestRouterOwner['raft'] {
   return raft as unknown as RequestRouterOwner['raft'];
 }
 
-/** Returns the leader's replies to a forwarded request. The sender is not receiving the log, so the leader must send the response. */
+/**
+ * Returns the leader's replies to a forwarded request. The member that forwarded it is not receiving log entries, so it cannot compute the
+ * response by applying the command. The leader must therefore send the response.
+ */
 function answerOf(valueCount: number, kind: keyof typeof FORWARD_KINDS): readonly ForwardReply[] {
   const sent: PeerMessage[] = [];
   const requests = new Requests();

@@ -1,4 +1,4 @@
-/** When a member takes a snapshot of its own state: often enough for a quick start, and rarely enough for the disk. */
+/** Tests when a member takes a snapshot. Snapshots must be frequent enough to keep restarts fast, but must not overload the disk. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { putOf } from '../../src/store/index.js';
@@ -17,7 +17,7 @@ describe('a snapshot is due', () => {
     assert.ok(laggard && other);
     cluster.network.partition([[laggard.id], [sender.id, other.id]]);
     for (let i = 0; i < 200; i += 1) sender.ask(putOf(`key${i}`, VALUE));
-    // A restarted sender holds only the entries after its snapshot, which are not enough to catch up the lagging follower.
+    // Restart the sender, so that it holds only the entries after its snapshot. It must then send the lagging follower a snapshot.
     sender.kill();
     sender.start();
     cluster.until(() => sender.replica !== undefined && cluster.leader !== undefined);

@@ -151,7 +151,7 @@ describe('a snapshot that is being sent', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
     let chunks = 0;
-    // The connection breaks after ten chunks, for a while.
+    // Simulate a temporary outage: deliver the first ten chunks and drop the rest.
     pair.run((message) => message.kind !== 'snapshot-chunk' || ++chunks <= 10);
     assert.deepEqual(pair.outcomes, []);
     const before = chunks;
@@ -243,7 +243,7 @@ describe('a snapshot that is being sent', () => {
       assert.equal(pair.receiver.active, false);
       pair.scheduler.drain();
       assert.deepEqual(pair.disk.list('snapshots'), []);
-      // Later chunks are refused, and begin no transfer.
+      // The receiver refuses the chunks that arrive later, and does not start a new transfer for them.
       pair.ticks(RESEND_TICKS);
       pair.run();
       assert.deepEqual(pair.outcomes, [`${RECEIVER} failed`]);
@@ -311,7 +311,8 @@ describe('a snapshot that is being sent', () => {
     const outcomes: string[] = [];
     const sent: [number, PeerMessage][] = [];
     const sender = new SnapshotSender({
-      // At this rate one chunk takes longer than RESEND_TICKS, so resends to the silent member could use up all the bandwidth.
+      // At this rate, sending one chunk takes longer than the resend interval (RESEND_TICKS). Resending to the member that never answers
+      // could therefore use up all the bandwidth.
       bytesPerTickMax: CHUNK_BYTES / 40,
       chunkBytes: CHUNK_BYTES,
       firstTransferId: 7,

@@ -1,4 +1,7 @@
-/** Under load, the leader confirms reads with only the fastest quorum. It asks the other members as soon as that quorum is late. */
+/**
+ * Under load, the leader confirms reads by sending heartbeats only to the fastest followers, just enough for a quorum. If their answers
+ * are late, it sends heartbeats to the other followers too.
+ */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { ELECTION_MS, VirtualCluster } from './virtual-cluster.js';
@@ -10,7 +13,7 @@ function quickCluster(size: number): VirtualCluster {
   return cluster;
 }
 
-/** Sends `together` reads to the leader, and returns the milliseconds until all are answered. */
+/** Sends the leader a number of concurrent reads (`together`), and returns the milliseconds until all are answered. */
 function read(cluster: VirtualCluster, together = 2): number {
   let done = 0;
   for (let left = together; left > 0; left--) {

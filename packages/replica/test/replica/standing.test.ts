@@ -1,4 +1,4 @@
-/** When a member must stop: it was removed, or its votes are lost. */
+/** Tests when a member must stop itself: after its removal from the cluster, or after it has lost its record of how it voted. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type ConfigState, EMPTY_CONFIG } from '@quorate/raft';
@@ -19,7 +19,10 @@ function configOf(voters: readonly number[], learners: readonly number[] = []): 
   return { ...EMPTY_CONFIG, voters, learners };
 }
 
-/** Builds a state in which all `ids` once were members and those in `config` still are. `instance` identifies member 1's data folder. */
+/**
+ * Builds a cluster state. `ids` lists everyone who has ever been a member, and `config` holds the current members. `instance` identifies
+ * the data folder of member 1.
+ */
 function stateOf(config: ConfigState, ids: readonly number[] = [1], instance = 'folder'): State {
   const members = ids.map((id) => ({
     id,

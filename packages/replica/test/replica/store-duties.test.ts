@@ -1,4 +1,4 @@
-/** The leader's own proposals for the store: alarms at the quota and compactions, also with slow watchers. */
+/** Tests the commands that the leader proposes by itself: quota alarms and compactions. Includes compaction with slow watchers. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Alarm, Response } from '../../src/store/index.js';

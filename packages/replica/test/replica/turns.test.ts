@@ -36,7 +36,7 @@ test('a read ends at its deadline, even with a leader that never receives its re
   const [follower] = cluster.followers;
   assert.ok(follower?.replica);
   const leader = cluster.theLeader;
-  // Each direction has its own connection: the leader's heartbeats still arrive.
+  // Cut only the direction from the follower to the leader. The leader's heartbeats still arrive, over a separate connection.
   cluster.network.cut(follower.id, leader.id);
   let code: string | undefined;
   follower.replica.read((result) => {

@@ -66,7 +66,7 @@ export class VirtualCluster {
 
   readonly after = (delayMs: number, run: () => void): void => {
     const atMs = this.nowMs + delayMs;
-    // Most events are due soon, so a search from the end is quick.
+    // Keep the events sorted by time. Search for the insertion point from the end of the list.
     let at = this.#events.length;
     while (at > 0 && (this.#events[at - 1]?.atMs ?? 0) > atMs) at -= 1;
     this.#events.splice(at, 0, { atMs, run });

@@ -167,7 +167,7 @@ const anyLease = fc.oneof(
   { weight: 1, arbitrary: fc.constantFrom(...LEASES) },
 );
 
-/** Command timestamps. Most fall within 20 seconds, so that they cross lease deadlines; they may also go backwards. */
+/** Generates command timestamps, in no particular order. Most lie in the first 20 seconds, where most lease deadlines also lie. */
 const anyTime = fc.oneof(
   { weight: 6, arbitrary: fc.integer({ min: 0, max: 20_000 }) },
   { weight: 1, arbitrary: fc.constantFrom(0, 60_000, TIME_MS_MAX / 2) },

@@ -79,7 +79,7 @@ function refusalOf(store: Store, one: AuthChange): string | undefined {
   return response.kind === 'error' ? response.code : undefined;
 }
 
-/** A store with authentication, where `anna` has these permissions. Lease 7 has the key `a`. */
+/** Returns a store with authentication enabled, in which `anna` has the given permissions. The key `a` is attached to lease 7. */
 function guarded(permissions: readonly Permission[]): Store {
   const store = new Store(platform);
   const leased = putOf('a', Uint8Array.of(1), { lease: 7n });

@@ -67,7 +67,7 @@ test('without authentication a snapshot has nothing about the users of changes',
   change(store, { change: 'disable' });
   const disabled = serialise(store.freeze()).length;
   store.apply({ operation: putOf('a', new Uint8Array(0)), limits: undefined });
-  // The snapshot grows only by the entry itself (key, revision and record), with no bytes for an author.
+  // With authentication disabled, the put adds only its own 7 bytes to the snapshot (key, revision and record), and none for an author.
   assert.deepEqual([disabled - before, serialise(store.freeze()).length - disabled], [0, 7]);
 });
 
@@ -103,7 +103,8 @@ test('many changes of users are found again, the oldest are dropped, and blocks 
 
 test('the oldest entry left may be one without a user', () => {
   const authors = new Authors(platform);
-  // This name fills a whole block. Every block but the first then holds an entry without a user, followed by one with this user.
+  // This user name is long enough to fill a block of the author history. So every block after the first holds two entries: one without a
+  // user, and then one with this user.
   const anna = { user: 'a'.repeat(4096), revision: 1 };
   const last = 1200;
   for (let revision = 2; revision <= last; revision += 1) authors.note(revision, revision % 2 === 0 ? anna : SYSTEM);

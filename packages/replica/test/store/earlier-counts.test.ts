@@ -26,7 +26,7 @@ test('pages at an earlier revision have the count of that revision, whatever is 
     else apply(store, txn([], [put(`a${key()}`, 'v'), del(key()), del(key())]));
   };
   for (let i = 0; i < KEYS; i++) change();
-  // Frozen views provide the expected counts, because they count by visiting every key.
+  // Take the expected counts from frozen views of the store. A frozen view is a reliable reference, because it counts the keys one by one.
   const views = [0, 1, 2].map(() => {
     for (let i = 0; i < 700; i++) change();
     return store.freeze();
@@ -43,7 +43,7 @@ test('pages at an earlier revision have the count of that revision, whatever is 
       }
     }
   };
-  // In the first rounds, there are more changes than a single read is allowed to examine.
+  // In the first rounds, the number of changes since the requested revision exceeds what a single read may examine.
   for (let round = 0; round < 20; round++) {
     expectCounts();
     for (let i = 0; i < 50; i++) change();

@@ -47,7 +47,7 @@ const leaf = (n: number): TxnOperation => {
   return { kind: 'txn', compares: [], success, failure: [] };
 };
 
-/** A transaction of `count` deletes, `width` per level. */
+/** Builds nested transactions that contain `count` deletes in total. Each transaction has `width` operations. */
 const nest = (from: number, count: number, width: number): TxnOperation => ({
   kind: 'txn',
   compares: [],

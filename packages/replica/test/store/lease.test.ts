@@ -82,7 +82,7 @@ test('an expiry ends only leases that are due by cluster time, each in a revisio
     ['x 5', 'y 6'],
   );
   assert.deepEqual(store.leaseKeys(3n), ['z']);
-  // The deadline has passed, but no command has ended the lease: a renewal still saves it.
+  // The deadline has passed, but no command has expired the lease yet, so it can still be renewed.
   assert.equal(apply(store, renew(3n, 14_000)).kind, 'lease');
   assert.deepEqual(apply(store, expire(14_000, 3n)), { kind: 'lease-end', revision: 6, ended: [] });
 });

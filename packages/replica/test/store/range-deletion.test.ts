@@ -42,7 +42,8 @@ const anyOperation: fc.Arbitrary<Command['operation']> = fc.oneof(
   { weight: 4, arbitrary: anyDelete },
   { weight: 1, arbitrary: anyKey.map((key) => del(key)) },
   { weight: 2, arbitrary: fc.array(fc.oneof(anyPut, anyDelete), { maxLength: 3 }).map((all) => txn([], all)) },
-  // If the delete removes the key, the put fails and the transaction is rolled back midway.
+  // Exercise rollback. A put with ignoreValue needs an existing key, so it fails midway through the transaction if the delete has just
+  // removed that key.
   {
     weight: 1,
     arbitrary: fc
@@ -228,7 +229,8 @@ test('a large deletion touches a few nodes, and the rest in slices', () => {
     deleted: KEYS / 2,
     previous: [],
   });
-  // Deleted keys count towards the history size only once their tree node is visited, and few nodes have been so far.
+  // The store deletes lazily: a deleted key adds to the history size only when its tree node is next visited. So far, few nodes have been
+  // visited.
   assert.ok(store.historyBytes - before < 20_000, `${store.historyBytes - before} bytes`);
   store.checkInvariants();
   apply(store, put(name(8), 'again'));

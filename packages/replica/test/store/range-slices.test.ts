@@ -1,4 +1,4 @@
-/** A range that is read in slices while the store changes. */
+/** Tests reading a key range in slices while the store changes between the slices. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { type KeyValue, type RangeOperation, Store } from '../../src/store/index.js';

@@ -21,7 +21,10 @@ const name = (number: number): string => `k${String(number).padStart(4, '0')}`;
 const grant = (lease: bigint): Operation => ({ kind: 'lease-grant', lease, ttlSeconds: 9, timeMs: 0 });
 const revoke = (lease: bigint): Operation => ({ kind: 'lease-revoke', lease });
 
-/** Picks a key's lease. Lease 1 covers whole tree leaves, leases 2 and 3 are spread across the tree, and lease 4 is rare. */
+/**
+ * Picks a key's lease. Lease 1 gets runs of adjacent keys that fill whole tree leaves. Leases 2 and 3 get keys scattered across the tree,
+ * and lease 4 gets only a few keys.
+ */
 function leaseOf(number: number): bigint {
   if (number % 211 === 0) return 4n;
   if (number % 1000 < 200) return 1n;
@@ -59,7 +62,7 @@ const anyOperation: fc.Arbitrary<Operation> = fc.oneof(
   { weight: 1, arbitrary: fc.constant<Operation>({ kind: 'lease-expire', leases: LEASES, timeMs: 60_000 }) },
   { weight: 3, arbitrary: anyLease.map(grant) },
   { weight: 3, arbitrary: anyKeys.map(({ key, rangeEnd }) => del(key, rangeEnd)) },
-  // Adjacent new keys split leaves, and widely spaced keys spread a lease across the tree again.
+  // Write 40 keys, either adjacent or far apart. Adjacent new keys split tree leaves. Keys far apart scatter a lease across the tree.
   {
     weight: 4,
     arbitrary: fc
@@ -72,7 +75,8 @@ const anyOperation: fc.Arbitrary<Operation> = fc.oneof(
         );
       }),
   },
-  // This transaction fails midway and is rolled back. Tombstones that it wrote for earlier, deferred deletions must remain.
+  // This transaction fails midway and is rolled back. Before it fails, it may write tombstones for keys that earlier commands deleted
+  // lazily. The rollback must keep those tombstones.
   {
     weight: 1,
     arbitrary: fc
@@ -114,7 +118,10 @@ class Run {
     if (next === 'reload') this.store = load(serialise(store.freeze(), 100_000), 100_000, OPTIONS);
   }
 
-  /** Applies an operation to the store and the model. Watches only one range, because producing all events would visit every tree node. */
+  /**
+   * Applies an operation to the store and the model. Compares events only within `watched`, because producing every event would make the
+   * store visit all tree nodes instead of deleting lazily.
+   */
   #apply(operation: Operation, watched: KeyRange): void {
     const command = { operation, limits: undefined };
     this.store.watchedWithin = (deleted) => overlap(deleted, watched);

@@ -10,7 +10,7 @@ import { hashOf, load, platform, put, serialise } from './support.js';
 function read(stream: Uint8Array, chunkBytes: number, sink: StateSink): void {
   const reader = new StateReader(platform, sink);
   for (let at = 0; at < stream.length; at += chunkBytes) {
-    // The source is overwritten after each call, as the buffers of files are.
+    // Overwrite each chunk after the reader has seen it, as happens when a file is read into a reused buffer.
     const chunk = stream.slice(at, at + chunkBytes);
     reader.push(chunk);
     chunk.fill(0xff);
@@ -55,7 +55,7 @@ test('a copy keeps a header that earlier releases wrote with other bytes', () =>
   store.apply({ operation: put('key', 'value'), limits: undefined });
   store.raiseClusterVersion(2);
   const stream = Buffer.from(serialise(store.freeze()));
-  // Forge a format 3 snapshot with cluster version 3. A store would write that version in format 4.
+  // Build a format 3 snapshot with cluster version 3 by patching the bytes, because the store uses format 4 for that cluster version.
   stream.writeUInt8(3, stream.indexOf(Buffer.of(3, 2)) + 1);
   stream.writeUInt32LE(crc32(stream.subarray(0, -4)), stream.length - 4);
   const earlier = Uint8Array.from(stream);

@@ -350,7 +350,7 @@ test('the limit of keys is checked during the transaction, and a refusal undoes 
 test('revisions beyond 32 bits survive commands, snapshots and reads', () => {
   const far = 2 ** 45;
   const source = serialise(open('a').freeze());
-  // Gives the stream another revision in its header, and a matching checksum.
+  // Replace the revision in the snapshot's header with `far`, and recompute the checksum.
   const head = Uint8Array.from([...source.subarray(0, 5), 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x08, 0x00]);
   const body = source.subarray(7, source.length - 4);
   const sum = platform.crc32(body, platform.crc32(head, 0));

@@ -61,7 +61,7 @@ export function apply(store: Store, operation: Command['operation'], limits?: Wr
   return store.apply({ operation, limits }).response;
 }
 
-/** One line per key-value. */
+/** Formats each key-value pair as one line of text. */
 export function show(keyValues: readonly KeyValue[]): string[] {
   return keyValues.map(showKeyValue);
 }
@@ -81,7 +81,7 @@ export function serialise(frozen: FrozenStore, chunkBytes = 1000): Uint8Array {
 export function load(stream: Uint8Array, chunkBytes = 1000, options: StoreOptions = {}): Store {
   const loader = Store.loader(platform, options);
   for (let offset = 0; offset < stream.length; offset += chunkBytes) {
-    // Overwritten afterwards: the loader must not keep views of its input.
+    // Overwrite each chunk after it is loaded, to check that the loader keeps no reference to its input.
     const chunk = stream.slice(offset, offset + chunkBytes);
     loader.push(chunk);
     chunk.fill(0x5a);

@@ -1,6 +1,6 @@
 /**
- * Compares a file on the simulated disk with a simple model: an array of the visible bytes, copied at each sync. In this test a crash
- * keeps either all changes since the last sync or none.
+ * Compares a file on the simulated disk with a simple model. The model is an array of the file's bytes, plus a copy made at the last sync.
+ * In this test, a crash keeps either all of the changes since the last sync or none of them.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -24,8 +24,8 @@ const sync = fc.constant({ do: 'sync' as const });
 const crash = fc.record({ do: fc.constant('crash' as const), keepsAll: fc.boolean() });
 
 /**
- * Returns a generator that always yields its minimum or its maximum. A crash then keeps either the durable or the latest version of
- * every sector and of the file size.
+ * Returns a fake random generator that always yields its maximum (if `isMost`) or always its minimum. With the maximum, a crash keeps the
+ * latest version of every sector and of the file size. With the minimum, it keeps the last synced version.
  */
 function extreme(isMost: boolean): { integer(bound: number): number } {
   return { integer: (bound) => (isMost ? bound - 1 : 0) };

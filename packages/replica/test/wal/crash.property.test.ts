@@ -1,7 +1,9 @@
 /**
- * Random histories of appends, replaced entries, votes, commit indexes, snapshots and releases, with a power cut or a killed process at any
- * point. Recovery must restore a state that the log had after some append, not older than the last acknowledged one. So nothing
- * acknowledged is lost, and no replaced entry comes back [B32].
+ * Runs random operations on the write-ahead log: appending and replacing entries, recording votes, commit indexes and snapshots, and
+ * releasing old entries. At any point, the power may be cut or the process killed.
+ *
+ * Recovery must restore the log as it was after the last acknowledged append, or after a later append. This ensures that no acknowledged
+ * data is lost and that no replaced entry comes back [B32].
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -92,7 +94,7 @@ class Member {
   #snapshot: LogPosition = ORIGIN;
   /** The log's state after each append, starting with the last append known to be durable. */
   #states: LogState[] = [{ hardState: hardState(0, 0, 0), base: ORIGIN, entries: [] }];
-  /** Indexes into #states: #durable is the last append acknowledged after a sync, and #written the last one acknowledged at all. */
+  /** Indexes into #states. #written is the last acknowledged append. #durable is the last append that was both synced and acknowledged. */
   #durable = 0;
   #written = 0;
   #fill = 0;
@@ -164,7 +166,10 @@ class Member {
     return durable.entries.includes(at);
   }
 
-  /** Installs a leader's snapshot, and possibly later entries. A crash may leave a durable snapshot file that the log does not record. */
+  /**
+   * Installs a snapshot from the leader, optionally followed by entries. If `tellLog` is false, simulates a crash after the snapshot file
+   * has become durable but before the log has recorded it.
+   */
   #install(wal: Wal, { ahead, tellLog, count, bytes: size }: Extract<Action, { kind: 'install' }>): void {
     const { hardState: state } = this.#state;
     const index = Math.max(state.commit, this.#snapshot.index) + 1 + ahead;
@@ -232,7 +237,7 @@ class Member {
       assert.deepEqual(describeState(found), candidates.map(describeState), 'none of the states that may be');
     assert.equal(recovered.lastIndex, lastOf(found).index);
     this.#wal = undefined;
-    // Until the reopened log has started, another crash may restore any state from the last durable state on.
+    // Until the reopened log has finished starting, a second crash may still restore the last durable state or any later one.
     this.#states = this.#states.slice(this.#durable);
     this.#written -= this.#durable;
     this.#durable = 0;

@@ -84,7 +84,8 @@ describe('write-ahead log: damage', () => {
     const bytes = written.world.disk.read(FILE, 0, SEGMENT_BYTES);
     for (let length = 0; length < SEGMENT_BYTES; length += length < (written.ends.at(-1) as number) ? 1 : 61) {
       const recovered = attempt(altered(bytes, (copy) => copy.subarray(0, length)));
-      // An empty file looks like an interrupted creation. Only the member's identity reveals whether a log existed (mustExist).
+      // An empty file counts as a fresh log, because a crash during its creation leaves the same result. A real member tells the two cases
+      // apart by its identity file, and sets `mustExist`.
       if (length === 0) assert.equal(recovered?.fresh, true);
       else assert.equal(recovered, undefined, `cut at ${length}`);
     }

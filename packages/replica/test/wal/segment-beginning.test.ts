@@ -28,14 +28,17 @@ function isWritten(world: World, offset: number, end: number): boolean {
   return world.disk.read(SECOND, offset, end - offset).some((byte) => byte !== 0);
 }
 
-/** Cuts the power between write and sync of the second segment's first write. Only the sector with the header remains. */
+/**
+ * Cuts the power after the first write to the second segment, before that write is synced. Returns the world if only the sector with the
+ * segment header survived, and otherwise undefined.
+ */
 function onlyHeaderSectorLeft(seed: number): World | undefined {
   const world = new World(seed);
   const wal = firstSegmentFull(world);
   wal.append(makeBatch({ entries: [entry(3, 7, 'never acknowledged '.padEnd(700, 'x'))] }), () => {
     assert.fail('acknowledged before it was durable');
   });
-  // The write takes effect and is acknowledged; its sync is next.
+  // Run the disk just far enough to complete the write, but not the sync that follows it.
   world.scheduler.steps(2);
   assert.equal(wal.segmentCount, 2);
   world.disk = world.disk.crash();

@@ -1,4 +1,4 @@
-/** A member's log on a virtual disk, with a scheduler that can be stepped, and recovery in one call. */
+/** Test helpers for the write-ahead log: a virtual disk, a scheduler that runs step by step, and a function that recovers the log. */
 import assert from 'node:assert/strict';
 import type { Entry, HardState } from '@quorate/raft';
 import { nodePlatform } from '../../src/adapters/platform.js';
@@ -70,7 +70,7 @@ export class World {
     });
   }
 
-  /** Runs the operation, and everything else that is due. */
+  /** Starts the operation and runs the scheduler until it is idle. Returns the operation's error, if any. */
   finish(operation: (done: DiskDone) => void): DiskError | undefined {
     let outcome: { error: DiskError | undefined } | undefined;
     operation((error) => {
@@ -91,7 +91,7 @@ export class World {
     return recovered;
   }
 
-  /** Recovers the log and waits for its start. */
+  /** Recovers the log and waits until it has started. */
   open(options: Partial<WalOptions> = {}, snapshot: LogPosition = ORIGIN): Recovered {
     const recovered = this.recover(options, snapshot);
     this.succeed((done) => recovered.wal.whenStarted(done));
@@ -107,7 +107,9 @@ export const ORIGIN: LogPosition = { index: 0, term: 0 };
 export const OPTIONS: WalOptions = { segmentBytes: 16 * 1024, clusterId: 77, memberId: 5 };
 
 export interface Recovered extends RecoveredWal {
-  /** All recovered entries. The first `finalCount` of them were reported as final. */
+  /**
+   * All recovered entries. Recovery yielded the first `finalCount` of them while it was still reading, and returned the rest at the end.
+   */
   readonly all: readonly Entry[];
   readonly finalCount: number;
 }

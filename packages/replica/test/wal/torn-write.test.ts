@@ -6,7 +6,7 @@ import { entries, hardState, show, World } from './support.js';
 
 const FILE = 'wal/0000000000000001.log';
 const SECTOR_BYTES = 512;
-/** Distance between tested sectors. In addition, every sector at the start or end of a frame is tested. */
+/** The test tears the write at sectors that are this far apart, and also at every sector where a frame starts or ends. */
 const SECTOR_STEP = 149;
 const OPTIONS = { segmentBytes: 1024 * 1024 };
 const ACKNOWLEDGED = entries(1, 3, 1, 200);

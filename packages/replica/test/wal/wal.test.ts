@@ -325,7 +325,7 @@ describe('write-ahead log: a failing disk', () => {
         world.finish((done) => wal.close(done)),
         failed,
       );
-      // The member restarts on the same machine: the system's cache has more than the disk.
+      // The member restarts without a reboot, so it can read data that is in the operating system's cache but not yet on the disk.
       world.disk = world.disk.kill();
       const seen = world.open();
       assert.ok(seen.lastIndex >= 3);

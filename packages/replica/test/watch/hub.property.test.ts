@@ -1,9 +1,10 @@
 /**
- * The hub compared with a simple rule: a watcher receives the history of its range from its start, filtered and in order, each revision in
- * one call, nothing twice and nothing left out; or it learns that its next revision is compacted.
+ * Checks the watch hub against a simple rule. A watcher receives every event in its key range that passes its filters, from its start
+ * revision on, in order and exactly once. All events of one revision arrive in one call. The only exception is compaction: the watcher may
+ * instead be told that the next revision it needs has been compacted.
  *
- * Random commands, watchers, slow sinks, compactions, sweeps and snapshots, and sinks that act from within their calls. The limits are so
- * small that every piece of work is interrupted.
+ * The test mixes random commands, watchers, compactions, sweeps and snapshots. Some sinks (the receivers of events) are slow, and some
+ * call the hub from inside their callbacks. The hub's work limits are so small that it has to split every task into several steps.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -22,7 +23,7 @@ import { anyCommand, anyRange } from '../store/arbitraries.js';
 import { del, load, platform, put, serialise, txn } from '../store/support.js';
 import { showEvent } from './support.js';
 
-/** The low `markedKeysMin` makes even two-key deletions take the bulk path, which reports only watched keys. */
+/** `markedKeysMin` is so low that even deleting two keys counts as a bulk deletion, which produces events only for watched keys. */
 const STORE_OPTIONS: StoreOptions = { slabBytes: 256, collectEvents: false, markedKeysMin: 2 };
 
 type Act = 'open' | 'close-self' | 'close-other' | 'resume-other' | 'poll';
@@ -218,7 +219,7 @@ class Client implements WatchSink {
     assert.equal(this.isClosed || this.isPaused, false, 'ended though closed or paused');
     assert.equal(compactRevision, this.world.store.compactRevision);
     this.isClosed = true;
-    // The watcher's next revision is gone: its start and its last event are both before the compacted revision.
+    // The hub may end the watcher only if the next revision that the watcher needs is older than the compaction revision.
     assert.ok(
       Math.max(this.start, this.revision + 1, (this.watcher?.revision ?? 0) + 1) < compactRevision,
       'ended without need',
@@ -264,7 +265,7 @@ function rethrow(error: unknown): never {
 
 class World {
   store: Store = new Store(platform, STORE_OPTIONS);
-  /** A store with the same commands, as the reference. */
+  /** The reference store, which receives the same commands as `store`. */
   readonly truth: Store = new Store(platform);
   readonly history: StoreEvent[] = [];
   /** Events whose key was changed again within the same revision. */

@@ -187,7 +187,7 @@ test('a full sink receives nothing, live or from history, until it has room', ()
   bench.apply(put('a', '1'));
   assert.deepEqual([...live.sink.lines, ...behind.sink.lines], []);
   assert.deepEqual([live.watcher.isSynced, behind.watcher.isSynced], [false, false]);
-  // The sink is still full: nothing changes, and there is nothing to do.
+  // Resuming the watcher has no effect while its sink is still full.
   behind.watcher.resume();
   bench.poll();
   assert.deepEqual(behind.sink.lines, []);

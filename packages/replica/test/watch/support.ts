@@ -1,4 +1,4 @@
-/** Helpers for the hub's tests: a store with its hub, connected as in a member, and a sink that records its calls. */
+/** Helpers for the watch hub's tests. They connect a store to a hub as a member does, and provide a sink that records its calls. */
 import { type Command, Store, type StoreEvent } from '../../src/store/index.js';
 import { type WatchEvent, type Watcher, WatchHub, type WatchLimits, type WatchOptions } from '../../src/watch/index.js';
 import { platform, text } from '../store/support.js';

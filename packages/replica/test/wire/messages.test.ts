@@ -1,4 +1,4 @@
-/** Peer messages as frames and back (docs/wire-format.md). */
+/** Tests encoding peer messages as frames and decoding them again (docs/wire-format.md). */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { ConfigState, Entry } from '@quorate/raft';

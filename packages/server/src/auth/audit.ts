@@ -13,7 +13,7 @@ import { basicOf, type Callers, textOf } from './callers.js';
 export interface AuditEntry {
   /** Undefined for an anonymous caller. */
   readonly user: string | undefined;
-  /** The user name from a Basic header whose password was wrong or was never checked. Set only if that user exists. */
+  /** The unverified user name from a Basic header: the password was wrong or was never checked. Set only if a user of that name exists. */
   readonly claimedUser?: string | undefined;
   /** host:port of the client. */
   readonly address: string;
@@ -132,8 +132,8 @@ export class AuditLog implements Audit {
   #isFailing = false;
 
   /**
-   * `target` is a file path or `stderr`; throws if the file cannot be opened. Calls `failed` on a write error, but not again until a write
-   * has succeeded.
+   * `target` is a file path or `stderr`. The constructor throws if the file cannot be opened. When writes start to fail, the log calls
+   * `failed` once, and does not call it again until a write has succeeded.
    */
   constructor(target: string, failed: (error: Error) => void) {
     this.#target = target;
@@ -179,8 +179,8 @@ export class AuditLog implements Audit {
   }
 
   /**
-   * Drains the buffer and prepends a record of how many lines were dropped, if any. That record starts with a newline, because a failed
-   * write may have left a partial line.
+   * Empties the buffer and returns its text. If lines were dropped, the text begins with a record that says how many. That record starts
+   * with a newline, because a failed write may have left a partial line.
    */
   #take(): string {
     const time = new Date().toISOString();

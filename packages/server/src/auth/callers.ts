@@ -88,8 +88,8 @@ export class Callers {
   }
 
   /**
-   * Identifies the caller. Returns undefined for an anonymous caller and `invalid` for a bad token. Returns `unchecked` if the password is
-   * not verified yet: call check() with the same header, then retry.
+   * Identifies the caller. Returns undefined for an anonymous caller and `invalid` for a bad token. Returns `unchecked` if the password
+   * has not been verified yet. In that case, call check() with the same header, and then call identify() again.
    */
   identify({ authorization, certificateName }: Credentials): Caller | 'invalid' | 'unchecked' | undefined {
     if (authorization === undefined || authorization === '') {
@@ -153,8 +153,8 @@ export class Callers {
       const { auth } = this.#rights();
       if (!auth.isEnabled) return { outcome: 'disabled' };
       const hash = auth.users.get(user)?.passwordHash;
-      // While this login is queued, earlier logins may fail and trigger throttling. In that case, skip hashing and do not reveal whether
-      // the password was correct.
+      // While this login waits for its password to be hashed, earlier logins may fail and trigger throttling. If they do, skip the hashing
+      // and do not reveal whether this password was correct.
       const isDue = (): boolean => !isThrottled() && isWanted?.() !== false;
       const isRight = await isPassword(password, hash, isDue).catch((error: unknown) => {
         if (!isThrottled()) throw error;

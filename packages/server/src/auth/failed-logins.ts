@@ -1,8 +1,11 @@
 /**
- * Throttles failed logins. Each pair of user and address backs off exponentially. Many failures from one address also delay all of its
- * logins, but do not reject them, because other users may share the address.
+ * Throttles failed logins. After repeated failures for one user from one address, that user must wait before trying again from that
+ * address. The wait doubles with each further failure.
  *
- * A user is never locked out from all addresses: an attacker could otherwise lock out the administrator.
+ * After many failures from one address, every login from that address is also delayed. Those logins are not rejected, because other users
+ * may share the address.
+ *
+ * A user is never locked out from all addresses, because an attacker could then lock out the administrator.
  */
 
 /** Failed logins allowed per user and address before backoff starts. */

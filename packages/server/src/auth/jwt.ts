@@ -1,8 +1,8 @@
 /**
- * JSON Web Tokens, as etcd's `--auth-token jwt,…` makes them: claims `username`, `revision` and `exp`. Any change to users or roles
- * invalidates all earlier tokens.
+ * Issues and verifies JSON Web Tokens like those of etcd's `--auth-token jwt,…`. A token has the claims `username`, `revision` and `exp`.
+ * Any change to users or roles invalidates all earlier tokens.
  *
- * Only the configured method is accepted, whatever a token's header says.
+ * Only the configured signing method is accepted, even if a token's header names another one.
  */
 import {
   constants,
@@ -19,7 +19,7 @@ export interface JwtOptions {
   readonly method: string;
   /** PEM of the public key; for HS methods, the shared secret. */
   readonly publicKey: Uint8Array | undefined;
-  /** PEM of the private key. Without one this member accepts tokens and issues none. */
+  /** The private key in PEM format. Without a private key, this member can verify tokens but cannot issue them. */
   readonly privateKey: Uint8Array | undefined;
   readonly ttlMs: number;
 }

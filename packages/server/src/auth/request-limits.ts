@@ -1,8 +1,8 @@
 /**
- * Rate limits per user and per address. A caller may burst up to one second's worth of requests.
+ * Limits the request rate per user and per address. A caller may send a burst of up to one second's worth of requests.
  *
- * Each caller has one timestamp, which advances by 1/rate for every accepted request. A request is rejected if the timestamp would get
- * more than a second ahead of the clock.
+ * The limiter keeps one timestamp per caller, and moves it forward by 1/rate seconds for every accepted request. It rejects a request that
+ * would move the timestamp more than a second ahead of the clock.
  */
 import type { Callers, Credentials } from './callers.js';
 
@@ -63,7 +63,10 @@ export class RequestLimits {
     this.#nowMs = nowMs;
   }
 
-  /** Counts a request, or returns the milliseconds until the caller may try again. `address`: host:port of the client. */
+  /**
+   * Counts the request and returns undefined if the rate limits allow it. Otherwise returns the milliseconds until the caller may try
+   * again. `address` is the client's host:port.
+   */
   refuseFor(credentials: Credentials, address: string): number | undefined {
     const nowMs = this.#nowMs();
     const host = address.slice(0, address.lastIndexOf(':'));

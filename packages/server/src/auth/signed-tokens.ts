@@ -48,7 +48,7 @@ export class SignedTokens {
   /** Returns the token's user, or undefined if the token is invalid or expired. */
   userOf(auth: AuthState, token: string): string | undefined {
     if (auth.tokenKey !== this.#key) {
-      // Clear the cache only if the key's bytes changed, because loading a snapshot replaces the key with an identical copy.
+      // Loading a snapshot replaces the key with an identical copy. So compare the bytes, and clear the cache only if they differ.
       if (this.#key === undefined || Buffer.compare(auth.tokenKey, this.#key) !== 0) this.#known.clear();
       this.#key = auth.tokenKey;
     }

@@ -21,7 +21,7 @@ export interface CertificatesOptions {
   readonly hosts: readonly string[];
   /** User names to issue client certificates for. */
   readonly clients: readonly string[];
-  /** Validity period in days. Defaults to the previous certificate's period on renewal, otherwise to DAYS. */
+  /** Validity period in days. By default, a renewed certificate keeps its previous period, and a new certificate gets DAYS. */
   readonly days?: number;
   readonly json: boolean;
 }
@@ -66,7 +66,10 @@ export async function certificates(io: CliIo, options: CertificatesOptions): Pro
   }
 }
 
-/** Builds the JSON summary: all hosts (requested or carried over), the shortest validity period, and the list of certificates. */
+/**
+ * Builds the JSON summary. It lists the certificates, their shortest validity period, and their hosts. The hosts include both the
+ * requested ones and those kept from earlier certificates.
+ */
 function summaryOf(written: readonly Written[], given: readonly string[]): object {
   const kept = written.flatMap(({ name, hosts }) => hosts.filter((host) => host !== name));
   const days = Math.min(...written.map((one) => one.days));

@@ -8,7 +8,7 @@ import { parseConfig } from '../config/parse.js';
 import { CliFailure, type CliIo, EXIT } from './io.js';
 import { runServer, type ServeModules } from './serve.js';
 
-/** Default port of etcd's clients. */
+/** etcd's default client port. */
 const ETCD_PORT = 2379;
 
 export async function dev(io: CliIo, port: string | undefined, load: () => Promise<ServeModules>): Promise<void> {

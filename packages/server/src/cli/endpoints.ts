@@ -18,8 +18,8 @@ export const DEFAULT_TIMEOUT_MS = 30_000;
 const NEIGHBOURS: readonly string[] = ['localhost:8889', 'localhost:8890'];
 
 /**
- * Fallback addresses for when the default endpoint is down: the configured join addresses and the members that `make cluster` starts. Used
- * only if the user specified no endpoint.
+ * Returns the addresses to try if the user gave no endpoint and the default endpoint is down. These are the configured join addresses,
+ * followed by the addresses of the members that `make cluster` starts.
  */
 export function neighbours(env: Readonly<Record<string, string | undefined>>): readonly string[] {
   const joined = addressList.parse(meaningOf(env['SERVICE_RAFT_JOIN_ADDR'] ?? '')) ?? [];
@@ -40,8 +40,8 @@ export interface Call {
 export type Verdict = 'final' | 'elsewhere' | 'unknown';
 
 /**
- * Returns the endpoints from the flags, falling back to QUORATE_ENDPOINTS and then to the default. Strips trailing slashes and the scheme,
- * which commandTls() handles.
+ * Returns the endpoints from the flags, falling back to QUORATE_ENDPOINTS and then to the default. Strips trailing slashes. Also strips
+ * `http://` and `https://`, because commandTls() decides whether to use TLS.
  */
 export function endpointsFrom(flags: readonly string[], variable: string | undefined): readonly string[] {
   const texts = flags.length > 0 ? flags : [meaningOf(variable ?? '')];

@@ -1,8 +1,9 @@
 /**
- * Finds and ends the processes of a command that runs under a lock.
+ * Finds and terminates the processes of a command that runs under a lock.
  *
- * A process group would be simpler, but Node.js creates one only together with a new session. The command would then lose its terminal:
- * password prompts, Ctrl-C and Ctrl-Z. So processes are recognized by their parent, and orphans by an inherited environment variable.
+ * Putting the command in its own process group would be simpler, but Node.js can create a group only by starting a new session. That would
+ * detach the command from its terminal, and break password prompts, Ctrl-C and Ctrl-Z. Instead, this module finds the command's
+ * descendants by their parent process ids. It recognizes orphaned descendants by an environment variable that they inherited.
  */
 import { type ChildProcess, spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -35,7 +36,7 @@ export class CommandProcesses {
   /** Sends SIGTERM, later SIGKILL, and resolves when no process is left. */
   async end(): Promise<void> {
     const found = this.#find();
-    // Send SIGTERM only once, so that commands started by a cleanup handler can finish.
+    // Send SIGTERM only once. A process may react by starting cleanup commands, and a second SIGTERM would interrupt those.
     send(found, 'SIGTERM');
     const killAtMs = performance.now() + GRACE_MS;
     // A scan can miss a process that is in the middle of fork or exec, so two scans in a row must be empty.

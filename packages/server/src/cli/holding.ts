@@ -113,7 +113,7 @@ async function whileHeld(
     child.once('exit', (exitCode, exitSignal) => resolve([exitCode, exitSignal]));
   });
   const processes = new CommandProcesses(child, marker);
-  // A second signal makes this process exit immediately, so kill the command on exit rather than leave it running.
+  // A second signal makes this process exit immediately. Kill the command in an exit handler, so that it is not left running.
   const kill = (): void => processes.kill();
   process.once('exit', kill);
   try {

@@ -34,7 +34,8 @@ export async function issuedIn(dir: string): Promise<ReadonlyMap<string, Issued>
         .map(hostOf) ?? [];
     const isOwn = !ca && (subject.replaceAll('\\', '') === `CN=${name}` || name === FOLDER_FILES.client);
     const isMember = files.includes(FOLDER_FILES.memberCertificate(name));
-    // Check the key usage too, so that a server certificate is not mistaken for a client's when the member's peer certificate is missing.
+    // A member is normally recognized by its peer certificate, but that file may be missing. So check the key usage too, or the member's
+    // server certificate would be mistaken for a client certificate.
     const kind = isMember || keyUsage?.includes(SERVER_AUTH) ? 'member' : 'client';
     const isRenewable = issuer === `CN=${CA_NAME}` && (isMember || kind === 'client');
     const days = Math.max(1, Math.round((Date.parse(validTo) - Date.parse(validFrom)) / DAY_MS));
@@ -51,7 +52,10 @@ function parsed(bytes: Buffer): X509Certificate | undefined {
   }
 }
 
-/** Extracts the host from a subject alternative name. Normalizes IPv6 addresses, which Node.js expands, to avoid duplicates on renewal. */
+/**
+ * Extracts the host from a subject alternative name. Node.js prints IPv6 addresses in their long form. This function shortens them, so
+ * that a renewed certificate does not list the same address in both forms.
+ */
 function hostOf(altName: string): string {
   const host = altName.slice(altName.indexOf(':') + 1);
   return altName.startsWith('IP') && host.includes(':') ? new URL(`http://[${host}]`).hostname.slice(1, -1) : host;

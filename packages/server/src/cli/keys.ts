@@ -1,6 +1,6 @@
 /**
- * `quorate put`, `get` and `del`. Keys and values are bytes, so these commands use etcd's JSON gateway, which encodes them as base64. The
- * limits of the key API, such as SERVICE_KEY_MAX_LEN, do not apply.
+ * `quorate put`, `get` and `del`. Keys and values may contain any bytes, so these commands use etcd's JSON gateway, which encodes them as
+ * base64. They bypass Quorate's own HTTP key API, so its limits, such as SERVICE_KEY_MAX_LEN, do not apply.
  */
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
