@@ -79,7 +79,8 @@ const TABLE = {
   Unhealthy: ['UNAVAILABLE', 'etcdserver: unhealthy cluster'],
   RangeStreamSortUnsupported: ['UNIMPLEMENTED', 'RangeStream does not support custom sort orders'],
   RangeStreamFilterUnsupported: ['UNIMPLEMENTED', 'RangeStream does not support revision filters'],
-  // etcd declares these as RESOURCE_EXHAUSTED and FAILED_PRECONDITION, but sends UNKNOWN because wrapping loses the code.
+  // etcd's source declares the next two errors as RESOURCE_EXHAUSTED and FAILED_PRECONDITION. But etcd sends them as UNKNOWN, because it
+  // loses the code when it wraps the error.
   TooManyRequests: ['UNKNOWN', 'etcdserver: too many requests'],
   MemberNotEnoughStarted: ['UNKNOWN', 'etcdserver: re-configuration failed due to not enough started members'],
   // etcd assigns no gRPC code to the following errors.

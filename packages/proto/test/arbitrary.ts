@@ -1,4 +1,4 @@
-/** Random messages of every type, and the same types in protobufjs. */
+/** Generates random messages of every type, and loads the same message types into protobufjs for comparison. */
 import * as fc from 'fast-check';
 import type protobuf from 'protobufjs';
 import { parseApi } from '../generator/schema.js';
@@ -15,7 +15,7 @@ export const MESSAGE_TABLE: Readonly<Record<string, MessageDescriptor>> = MESSAG
 export const ENUM_TABLE: Readonly<Record<string, EnumDescriptor>> = ENUMS;
 export const MESSAGE_NAMES: readonly string[] = Object.keys(MESSAGES);
 
-/** The types in protobufjs. */
+/** The API's message types, as parsed by protobufjs. */
 export const FOREIGN: protobuf.Root = parseApi();
 
 const DEPTH_MAX = 4;
@@ -43,7 +43,7 @@ const UINT64 = fc.oneof(fc.constantFrom(0, 1, 127, 128, 2 ** 31, 2 ** 32 - 1, 2 
 
 const SCALARS: Readonly<Record<string, fc.Arbitrary<unknown>>> = {
   bool: fc.boolean(),
-  // A view whose offset is not 0.
+  // Generate views with a nonzero byteOffset, to catch code that ignores the offset.
   bytes: fc.uint8Array({ maxLength: 40 }).map((bytes) => Uint8Array.of(9, ...bytes).subarray(1)),
   int32: fc.integer(),
   int64: INT64,
@@ -71,7 +71,7 @@ const missing = fc.constant(undefined);
 
 const MADE = new Map<string, fc.Arbitrary<Record<string, unknown>>>();
 
-/** Returns messages with some fields set, and one member or none of each oneof. */
+/** Returns a generator of random messages of type `name`. Each message sets some of its fields, and at most one field per oneof. */
 export function message(name: string, depth: number = 0): fc.Arbitrary<Record<string, unknown>> {
   const key = `${name} ${depth}`;
   const made = MADE.get(key) ?? makeMessage(name, depth);

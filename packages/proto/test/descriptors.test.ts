@@ -1,4 +1,4 @@
-/** The tables of messages and methods, as callers use them. */
+/** Tests the exported tables that describe messages and methods. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {

@@ -1,4 +1,4 @@
-/** The table of errors has etcd's texts and codes. */
+/** Tests that the error table has the same messages and gRPC codes as etcd. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ETCD_ERRORS, etcdErrorNameOf, GRPC_CODES, httpStatusOf } from '../src/index.js';

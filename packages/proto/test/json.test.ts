@@ -1,4 +1,4 @@
-/** JSON has the form of etcd's gateway. */
+/** Tests that the JSON codec uses the same format as etcd's JSON gateway. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';

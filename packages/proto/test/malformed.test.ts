@@ -36,7 +36,7 @@ test('a message that ends within a field is refused', () => {
 });
 
 test('a nested message that is longer than its outer one is refused', () => {
-  // success { request_put { key: 5 bytes } }, in which request_put has a length that is too small.
+  // The bytes encode success { request_put { key: "abc" } }. But `success` declares a length of 4, and its content takes 7 bytes.
   refused(TxnRequest, '12 04 12 05 0a 03 61 62 63', /ends at byte 6/);
   refused(TxnRequest, '12 03 12 03 0a', /ends/);
 });

@@ -44,7 +44,7 @@ test('the tables have every message, enumeration and method of the published fil
       }
     } else if (found instanceof protobuf.Enum) {
       counts.enums += 1;
-      // The etcd3 package changed the names: NotEqual for NOT_EQUAL.
+      // The etcd3 package spells enum values differently (NotEqual instead of NOT_EQUAL), so ignore case and underscores.
       const theirs = Object.entries(found.values).map(([value, number]) => [value.toUpperCase(), number]);
       const ours = Object.entries(ENUM_TABLE[name] as EnumDescriptor).map(([value, number]) => [
         value.replaceAll('_', ''),

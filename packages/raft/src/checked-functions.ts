@@ -21,7 +21,7 @@ export function configMembers(config: ConfigState): MemberId[] {
   return changes.configMembers(config);
 }
 
-/** True for current learners. Members in `learnersNext` still vote. */
+/** True if the member is a learner now. False for members in `learnersNext`, which vote until the joint configuration ends. */
 export function isLearner(config: ConfigState, member: MemberId): boolean {
   checkConfig('config', config);
   checkInteger('member', member);
@@ -40,7 +40,10 @@ export function encodeConfigChange(change: ConfigChange): Uint8Array {
   return codec.encodeConfigChange(change);
 }
 
-/** @throws ConfigChangeDecodeError for bytes that encodeConfigChange() does not produce. The context is a copy. */
+/**
+ * Decodes a configuration change. The result's `context` is a copy, not a view into `bytes`.
+ * @throws ConfigChangeDecodeError if `bytes` is not a valid encoding.
+ */
 export function decodeConfigChange(bytes: Uint8Array): ConfigChange {
   checkBytes('bytes', bytes);
   return codec.decodeConfigChange(bytes);

@@ -29,7 +29,7 @@ import type {
 } from './types.js';
 
 export class CheckedRaft extends Raft {
-  /** @throws RangeError for invalid settings or state; fails an assertion for a state that no member can reach. */
+  /** @throws RangeError if a setting or a field of `initial` is invalid. Fails an assertion if `initial` is inconsistent. */
   constructor(config: RaftConfig, initial: InitialState) {
     super(checkedConfig(config, initial), initial);
   }

@@ -31,7 +31,7 @@ function checkMembers(name: string, members: readonly MemberId[]): void {
   for (const member of members as readonly MemberId[]) checkInteger(name, member, 1);
 }
 
-/** Checks that the entries continue the log after (`index`, `term`) without a gap. */
+/** Checks that the entries are consecutive and directly follow the log position given by `index` and `term`. */
 export function checkEntries(name: string, entries: readonly Entry[], index: number, term: number): void {
   if (!Array.isArray(entries)) refuse(name, entries, 'a list of entries');
   let previous = { index, term };
@@ -78,7 +78,7 @@ export function checkOneOf(name: string, value: string, allowed: readonly string
   if (!allowed.includes(value)) refuse(name, value, allowed.join(' or '));
 }
 
-/** Also accepts a Uint8Array from another JavaScript realm, such as a `vm` context. */
+/** Checks that `value` is a Uint8Array. Also accepts one from another JavaScript realm, such as a `vm` context. */
 export function checkBytes(name: string, value: Uint8Array): void {
   const isBytes = ArrayBuffer.isView(value) && value[Symbol.toStringTag] === 'Uint8Array';
   if (!isBytes) refuse(name, value, 'a Uint8Array');

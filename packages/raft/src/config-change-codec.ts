@@ -56,7 +56,10 @@ export function encodeConfigChange(change: ConfigChange): Uint8Array {
   return encoded;
 }
 
-/** @throws ConfigChangeDecodeError for bytes that encodeConfigChange() does not produce. The context is a copy. */
+/**
+ * Decodes a configuration change. The result's `context` is a copy, not a view into `bytes`.
+ * @throws ConfigChangeDecodeError if `bytes` is not a valid encoding.
+ */
 export function decodeConfigChange(bytes: Uint8Array): ConfigChange {
   const reader = new Reader(bytes);
   const version = reader.byte();

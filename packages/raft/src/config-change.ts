@@ -8,11 +8,11 @@
  * - Joint (thesis 4.3): larger changes pass through a configuration that needs a majority of both sets of voters.
  *
  *     voters=(1 2 3)                                     remove 1, add 4 and 5, make 2 a learner
- *     voters=(3 4 5)&&(1 2 3) learners_next=(2)          entered: new half && old half
- *     voters=(3 4 5) learners=(2)                        left
+ *     voters=(3 4 5)&&(1 2 3) learners_next=(2)          joint: new voters && old voters
+ *     voters=(3 4 5) learners=(2)                        after leaving the joint configuration
  *
- * Member 2 still votes in the old half, so it becomes a learner only when the joint configuration ends: no member is voter and learner at
- * once.
+ * A member cannot be both a voter and a learner. Member 2 is still one of the old voters, so it becomes a learner only when the joint
+ * configuration ends.
  */
 import type { ConfigChange, ConfigState, MemberId, SingleChange } from './types.js';
 
@@ -34,10 +34,12 @@ export const EMPTY_CONFIG: ConfigState = Object.freeze({
 });
 
 /**
- * Applies one change: a simple step, or the entry to or exit from a joint configuration. Every member computes the same result.
+ * Applies one change. A change either takes a simple step, enters a joint configuration or leaves one. Every member computes the same
+ * result.
  *
- * etcd-io/raft makes every `auto` change of more than one step joint. Here `auto` is simple if at most one voter changes, regardless of
- * changes to learners: replacing a voter by a learner needs no joint configuration.
+ * A change with the `auto` transition enters a joint configuration only if it adds or removes more than one voter; learners do not count.
+ * This differs from etcd-io/raft, which enters one whenever the change has several steps. So here, removing a voter and adding a learner
+ * is a simple change.
  * @throws ConfigChangeError if the change does not fit `config`.
  */
 export function applyConfigChange(config: ConfigState, change: ConfigChange): ConfigState {
@@ -112,7 +114,7 @@ export function isVoter(config: ConfigState, member: MemberId): boolean {
   return config.voters.includes(member) || config.votersOutgoing.includes(member);
 }
 
-/** True for current learners. Members in `learnersNext` still vote. */
+/** True if the member is a learner now. False for members in `learnersNext`, which vote until the joint configuration ends. */
 export function isLearner(config: ConfigState, member: MemberId): boolean {
   return config.learners.includes(member);
 }
@@ -159,7 +161,7 @@ export function checkInvariants(config: ConfigState): void {
   }
 }
 
-/** A configuration that is being changed; `voters` is the incoming half. */
+/** A mutable copy of a configuration, to which changes are applied. In a joint configuration, `voters` is the new set of voters. */
 interface Draft {
   readonly voters: Set<MemberId>;
   readonly votersOutgoing: Set<MemberId>;

@@ -45,12 +45,15 @@ export class Core {
 
   /** Ticks since the start. */
   ticks = 0;
-  /** Ticks since a follower last heard from the leader, a candidate began its campaign, or a leader last checked its quorum. */
+  /**
+   * Ticks since the election timer was reset. A follower resets it when it hears from the leader, a candidate when it starts a campaign,
+   * and a leader when it checks its quorum.
+   */
   electionElapsed = 0;
   heartbeatElapsed = 0;
   /** Election timeout in ticks, redrawn from [electionTicks, 2 x electionTicks) on every role change and campaign (Raft paper 5.2). */
   electionTimeout = 0;
-  /** With lease reads, this member grants no votes until now() reaches this time, except in a leadership transfer. */
+  /** The time until which this member refuses to vote, to protect the leader's read lease. Leadership transfers are exempt. */
   promisedUntil: number = Number.NEGATIVE_INFINITY;
   /** Votes received in the current campaign. */
   readonly votes: Map<MemberId, boolean> = new Map();
@@ -75,7 +78,10 @@ export class Core {
   transferElapsed = 0;
   /** True if this leader has sent a TimeoutNow in this term. That voids its lease, because voters may elect the recipient at any time. */
   leaseBroken = false;
-  /** For each member, the first heartbeat round in which this leader announced that its own removal is committed. */
+  /**
+   * A removed leader announces in its heartbeats that its removal is committed. This map holds, for each member, the number of the first
+   * heartbeat round with that announcement.
+   */
   readonly farewellRounds: Map<MemberId, number> = new Map();
   /** Members that have durably recorded this leader's removal as committed. */
   readonly farewellKnown: Set<MemberId> = new Set();
@@ -116,9 +122,10 @@ export class Core {
     this.vote = hardState.vote;
     this.config = applied.config;
     this.configCommit = this.log.configEntryBetween(this.log.applied, this.log.commit);
-    // Before the restart this member may have granted a lease to a leader, so keep honouring it.
+    // This member may have granted a lease to a leader just before the restart. Refuse votes until any such lease has expired.
     if (options.reads === 'lease' && hardState.term > 0) this.promise();
-    // The commit index inferred from the log may exceed the stored one. In that case the next Ready reports the higher index.
+    // The log may prove a higher commit index than the stored one. Start from the lower index, so that the next Ready reports the higher
+    // one.
     this.hardStateReported = { term: this.term, vote: this.vote, commit: Math.min(hardState.commit, this.log.commit) };
     this.hardStatePersisted = this.hardStateReported;
     this.softStateReported = { role: this.role, leader: this.leader };
@@ -143,7 +150,10 @@ export class Core {
     this.messagesAfterPersist.push(message);
   }
 
-  /** True if this member is a voter and may lead. Non-voters still answer vote requests: the candidate may know a newer configuration. */
+  /**
+   * True if this member is a voter and may therefore lead. A non-voter still answers vote requests, because the candidate may have a newer
+   * configuration in which this member votes.
+   */
   get isVoter(): boolean {
     return isVoter(this.config, this.id);
   }

@@ -34,7 +34,8 @@ export function handleAppend(core: Core, message: AppendMessage): void {
     () => `append after ${previousIndex} does not hold the entries up to ${lastNewIndex}`,
   );
   refuseOtherHistory(core, message);
-  // Committed entries match every leader's log, even if compacted here, so acknowledge up to the commit index [B20].
+  // If the append starts below the commit index, just acknowledge the commit index. Every leader has the committed entries, so there is no
+  // need to compare them, and this member may already have compacted them [B20].
   if (previousIndex < log.commit) {
     accept(core, from, log.commit);
     return;
@@ -45,8 +46,8 @@ export function handleAppend(core: Core, message: AppendMessage): void {
     accept(core, from, lastNewIndex);
     return;
   }
-  // Tell the leader where the logs may match. The leader's entries up to previousIndex have terms of at most previousTerm, so skip local
-  // entries with a higher term.
+  // Reject the append, with a hint at where the logs may match. The leader has no term above previousTerm up to previousIndex, so local
+  // entries with a higher term cannot match.
   const hint = log.lastPositionAtOrBelowTerm(Math.min(previousIndex, log.lastIndex), previousTerm);
   core.sendAfterPersist({
     type: 'append-response',
@@ -63,8 +64,8 @@ export function handleAppend(core: Core, message: AppendMessage): void {
 /**
  * Throws a LostEntriesError if the leader's log contradicts a committed entry of this member.
  *
- * That happens only after a disk has lost acknowledged entries: the member with that disk may then have voted for a leader that lacks those
- * entries. Comparing the last common position is enough, because of log matching.
+ * This can happen only if some member's disk lost acknowledged entries, and that member then helped to elect a leader without them. By the
+ * log matching property, it is enough to compare the last committed index that the message covers.
  */
 function refuseOtherHistory({ log }: Core, { previousIndex, previousTerm, entries }: AppendMessage): void {
   const index = Math.min(previousIndex + entries.length, log.commit);
@@ -84,11 +85,11 @@ export function handleHeartbeat(core: Core, message: HeartbeatMessage): void {
     readContext: message.readContext,
   } as const;
   const { hardStatePersisted, options } = core;
-  // A removed leader treats this response as proof that the follower durably knows of the removal, so the commit index must be persisted
-  // first (transfer.ts).
+  // If a configuration change was just committed, persist the commit index before responding. The change may remove the leader, which
+  // takes this response as proof that the follower will remember the removal after a crash (transfer.ts).
   const confirmsConfig = core.configCommit > hardStatePersisted.commit;
-  // This response renews the leader's lease. Persist the term first, because a member that restarts without a stored term ignores leases
-  // (see inLease).
+  // This response renews the leader's lease, which this member must honour even after a restart. A restarted member does so only if it
+  // finds a term on disk (see inLease). So if no term is stored yet, persist it before responding.
   const isForgetful = options.reads === 'lease' && hardStatePersisted.term === 0;
   if (confirmsConfig || isForgetful) core.sendAfterPersist(response);
   else core.send(response);
@@ -103,7 +104,8 @@ export function handleInstallSnapshot(core: Core, message: InstallSnapshotMessag
 /** Returns true if the log and the configuration were replaced. */
 function restore(core: Core, snapshot: SnapshotMetadata): boolean {
   const { log } = core;
-  // Ignore a stale snapshot. A snapshot at the commit index but with a different term comes from another cluster [B23].
+  // Ignore a snapshot at or below the commit index, whatever its term. If its term differs from that of the committed entry, the snapshot
+  // comes from another cluster [B23].
   if (snapshot.index <= log.commit) return false;
   if (log.matches(snapshot.index, snapshot.term)) {
     // The log already contains the snapshot's last entry, so keep the log and just commit up to that entry [B5] [B64].

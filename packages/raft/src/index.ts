@@ -1,4 +1,4 @@
-/** @quorate/raft: the consensus core. README.md lists the owner's duties and has an example. */
+/** @quorate/raft: the consensus core. README.md has an example and lists what the calling code (the core's "owner") must do. */
 
 export {
   applyConfigChange,

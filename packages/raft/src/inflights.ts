@@ -1,12 +1,12 @@
 /**
  * The append messages in flight to one follower (Raft thesis 10.2.1, pipelining).
  *
- * A ring of (last index, bytes) pairs in the order of sending. It is full with `messagesMax` messages or at least `bytesMax` bytes. The message
- * that crosses the byte limit is still sent, so that one larger than the limit can be sent alone.
+ * A ring buffer stores the last index and the size of each message, oldest first. The ring is full once it holds `messagesMax` messages
+ * or `bytesMax` bytes. The last message may exceed the byte limit; otherwise a very large message could never be sent.
  *
  *     add(4) add(6) add(9)    [4 6 9]    an acknowledgement up to 6 frees the first two: [9]
  *
- * A wrong byte count would stall the follower for ever [B57], so an empty ring must count 0 bytes.
+ * The byte count must return to 0 when the ring is empty. A leftover count could stall replication to the follower forever [B57].
  */
 import { assert } from './assert.js';
 

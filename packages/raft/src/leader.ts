@@ -24,8 +24,8 @@ function heardFrom(core: Core, progress: Progress): void {
 }
 
 function rejected(core: Core, progress: Progress, message: AppendResponseMessage): void {
-  // The follower's entries up to hintIndex have terms of at most hintTerm, so skip local entries with a higher term. The follower skips
-  // entries in the same way, so each round trip skips a whole term [B59].
+  // The follower has no term above hintTerm up to hintIndex, so the leader's entries with a higher term cannot match. Skip them. The
+  // follower computes its hint in the same way, so each round trip goes back by a whole term [B59].
   const { hintIndex, hintTerm } = message;
   const hint = hintTerm > 0 ? core.log.lastPositionAtOrBelowTerm(hintIndex, hintTerm).index : hintIndex;
   // Ignore a stale rejection [B22].
@@ -37,8 +37,8 @@ function rejected(core: Core, progress: Progress, message: AppendResponseMessage
 
 function accepted(core: Core, progress: Progress, message: AppendResponseMessage): void {
   const { from, index } = message;
-  // Ignore an acknowledgement past the end of the log [B21]. A leader's log never shrinks within its term, so a disk must have lost
-  // entries that the follower had committed. The follower detects the loss and stops (follower.ts).
+  // Ignore an acknowledgement past the end of the log [B21]. It means that the follower has committed entries that this leader lacks,
+  // which is possible only if a disk has lost them. The follower detects the loss and stops (follower.ts).
   if (index > core.log.lastIndex) return;
   const news = progress.maybeUpdate(index);
   if (!news && !(progress.match === index && progress.state === 'probe')) return;
@@ -140,8 +140,8 @@ function quorumIsActive(core: Core): boolean {
 }
 
 /**
- * Steps down and asks the voter with the longest log to campaign, which saves the followers from waiting for an election timeout. The
- * request is not a TimeoutNow, because that would force even a member with priority 0 to campaign.
+ * Steps down and asks the voter with the longest log to campaign, so that the followers need not wait for an election timeout. Sends
+ * `transfer-leader` rather than TimeoutNow, because TimeoutNow would force even a member with priority 0 to campaign.
  */
 function resign(core: Core): void {
   const successor = longestVoter(core, () => true);

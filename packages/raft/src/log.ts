@@ -16,8 +16,9 @@
  *
  * `commit` may pass `persisted`: a quorum of other members can commit an entry that this member has not written yet.
  *
- * Applied entries are final, so they are stored in a compact form (packed-entries.ts). Later entries are objects in one array with a head
- * offset. Packing clears their slots, and shortens the array once half of it is unused, so each entry moves at most once on average.
+ * Applied entries are final, so they are stored in a compact form (packed-entries.ts). Unapplied entries are objects in an array.
+ * When an entry is applied, its slot at the front of that array is cleared. The cleared slots are removed only once they make up half of
+ * the array, so each entry moves at most once on average.
  */
 import { assert } from './assert.js';
 import { LostEntriesError } from './lost-entries.js';
@@ -47,9 +48,9 @@ export class RaftLog {
   commit: number;
   /** Highest applied index. */
   applied: number;
-  /** Highest index given to the owner to apply, as an entry or in a snapshot. */
+  /** Highest index that a Ready has handed out for applying, either as a committed entry or as part of a snapshot. */
   handedToApply: number;
-  /** Highest index given to the owner to write. */
+  /** Highest index that a Ready has handed out for writing to disk. */
   handedToWrite: number;
   /** Highest durable index. It may be below compactedIndex while the log record for an installed snapshot is still being written. */
   persistedIndex: number;
@@ -65,8 +66,8 @@ export class RaftLog {
     this.#packed = new PackedEntries(compacted.index);
     this.lastIndex = compacted.index + entries.length;
     this.lastTerm = entries.at(-1)?.term ?? compacted.term;
-    // A crash may lose unacknowledged entries, but the log must still reach the applied index. A gap between the state machine and the
-    // log must stop the member [B41] [B65].
+    // A crash may lose unacknowledged entries, but the log must still reach the applied index. If there is a gap between the state machine
+    // and the log, stop the member [B41] [B65].
     assert(
       compacted.index <= applied && applied <= this.lastIndex,
       () => `applied ${applied} is outside of the log (${compacted.index}, ${this.lastIndex}]`,
@@ -149,10 +150,10 @@ export class RaftLog {
   }
 
   /**
-   * Appends a leader's entries at a follower. False if the log does not contain (previousIndex, previousTerm).
+   * Appends a leader's entries at a follower. Returns false if the log has no entry with `previousIndex` and `previousTerm`.
    *
-   * Entries that the log has already are skipped, so that a late, short append removes nothing [B4]. The first entry that differs replaces the
-   * rest of the log.
+   * Skips entries that the log already has, so that a delayed append cannot truncate newer entries [B4]. At the first conflicting entry,
+   * truncates the log and appends the remaining entries.
    */
   tryAppend(previousIndex: number, previousTerm: number, entries: readonly Entry[]): boolean {
     if (!this.matches(previousIndex, previousTerm)) return false;
@@ -178,11 +179,11 @@ export class RaftLog {
   }
 
   /**
-   * Finds the last entry at or before `index` whose term is at most `term`. That is the latest point where this log can match a log that
-   * has `term` at `index` (Raft paper 5.3).
+   * Finds the last entry at or before `index` whose term is at most `term`. If another log has `term` at `index`, the two logs cannot
+   * match after that entry (Raft paper 5.3).
    *
-   * Leader and follower both call this method, so a mismatch costs one round trip per term instead of one per entry. A result with term 0
-   * is a compacted position. Compacted entries are committed, so the logs agree there.
+   * Leader and follower both call this method, so a mismatch costs one round trip per term instead of one per entry. If the position is
+   * already compacted, the result has term 0. The logs agree at such a position, because compacted entries are committed.
    */
   lastPositionAtOrBelowTerm(index: number, term: number): LogPosition {
     let low = this.compactedIndex;
@@ -215,9 +216,10 @@ export class RaftLog {
   }
 
   /**
-   * Raises the commit index, which never goes back or past the end of the log [B43].
+   * Raises the commit index, which never decreases and never exceeds the last index [B43].
    *
-   * Throws a LostEntriesError if the log ends before `index`, because a leader only sends indexes that this member has acknowledged.
+   * Throws a LostEntriesError if the log ends before `index`. A leader only sends a commit index that this member has acknowledged, so a
+   * shorter log means that the disk has lost entries.
    */
   commitTo(index: number): boolean {
     if (index <= this.commit) return false;
@@ -226,7 +228,7 @@ export class RaftLog {
     return true;
   }
 
-  /** True if there are new committed entries and the owner has finished applying the previous batch [B58]. */
+  /** True if there are new committed entries and the previous batch has been applied completely [B58]. */
   get hasEntriesToApply(): boolean {
     return this.handedToApply < this.commit && this.applied === this.handedToApply;
   }
@@ -261,7 +263,7 @@ export class RaftLog {
     return this.handedToWrite < this.lastIndex;
   }
 
-  /** Returns the entries not yet passed to the owner for writing. Call handedOut() afterwards. */
+  /** Returns the entries that no Ready has handed out for writing yet. Call handedOut() afterwards. */
   takeEntriesToWrite(): readonly Entry[] {
     const entries = this.slice(this.handedToWrite + 1, Number.POSITIVE_INFINITY);
     this.handedToWrite = this.lastIndex;
@@ -272,7 +274,7 @@ export class RaftLog {
     this.writes.push({ id, tick, hardState, durableIndex: this.handedToWrite });
   }
 
-  /** Marks all writes up to `id` as durable and returns the last one. */
+  /** Marks the writes of all Readys up to `id` as durable, and returns the last of these writes. */
   persisted(id: number): Write | undefined {
     const write = this.writes.complete(id);
     if (write !== undefined) this.persistedIndex = Math.max(this.persistedIndex, write.durableIndex);
@@ -280,17 +282,18 @@ export class RaftLog {
   }
 
   /**
-   * Empties the log and continues it after `snapshot`.
+   * Discards all entries. The next entry will follow the last index of `snapshot`.
    *
    * The snapshot must be ahead of the commit index, and its last entry must not be in the log. Otherwise the reset would discard entries
-   * that count towards a quorum [B5] [B64].
+   * that the leader may already have counted towards a quorum [B5] [B64].
    */
   reset(snapshot: SnapshotMetadata): void {
     assert(
       snapshot.index > this.commit && !this.matches(snapshot.index, snapshot.term),
       () => `reset to ${snapshot.index}@${snapshot.term} would drop a matching log`,
     );
-    // The snapshot replaces all entries after the commit index, so writes in progress must not mark them as durable.
+    // The entries after the commit index are discarded. If a write of those entries finishes later, it must not advance persistedIndex
+    // past the commit index.
     this.persistedIndex = Math.min(this.persistedIndex, this.commit);
     this.writes.truncated(this.commit);
     this.#packed = new PackedEntries(snapshot.index);

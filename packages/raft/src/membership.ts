@@ -1,10 +1,10 @@
 /**
  * Proposes and applies changes of the configuration (Raft thesis chapter 4). config-change.ts computes the configurations.
  *
- * A change is a log entry and takes effect when a member applies it. Two members are never more than one change apart:
+ * A change is a log entry and takes effect when a member applies it. Three rules keep the configurations in use at most one change apart:
  * - A leader proposes no change while an earlier one may be unapplied (pendingConfigIndex).
- * - A leader proposes no change before it has committed an entry of its own term. Otherwise an earlier leader's change could return, and the
- *   quorums of both changes might not intersect [B11].
+ * - A leader proposes no change before it has committed an entry of its own term. Otherwise an earlier leader's uncommitted change could
+ *   still be committed later, and the quorums of the two configurations might not overlap [B11].
  * - No member campaigns before it has applied all committed changes [B12].
  */
 import { assert } from './assert.js';

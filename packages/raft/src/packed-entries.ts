@@ -30,7 +30,7 @@ class Chunk {
   readonly positions: Float64Array = new Float64Array(CHUNK_ENTRIES);
   readonly lengths: Float64Array = new Float64Array(CHUNK_ENTRIES);
   readonly areConfig: Uint8Array = new Uint8Array(CHUNK_ENTRIES);
-  /** Data larger than COPIED_BYTES_MAX. */
+  /** The data of entries larger than COPIED_BYTES_MAX, which is referenced here instead of being copied into a slab. */
   readonly large: (Uint8Array | undefined)[] = [];
 }
 

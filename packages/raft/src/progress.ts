@@ -21,8 +21,8 @@
  * - `replicate`: appends are pipelined within the in-flight window, and `next` is ahead of `match`.
  * - `snapshot`: no append is sent until the snapshot has arrived or failed.
  *
- * A wrong `match` would commit entries without a quorum. So the caller passes on only acknowledgements of the leader's own term, up to its last
- * index [B21]. Late refusals never move `next` back to `match` or below [B22] [B57].
+ * If `match` were too high, the leader could commit entries without a quorum. So the caller must drop acknowledgements from other terms
+ * or beyond the leader's last index [B21]. A delayed rejection never moves `next` back to `match` or below [B22] [B57].
  */
 import { assert } from './assert.js';
 import { Inflights } from './inflights.js';
@@ -74,8 +74,8 @@ export class Progress {
   /** Append messages in flight. Invariant: empty outside `replicate`. */
   readonly inflights: Inflights;
   /**
-   * The commit index last sent to the member. It is lowered if the append that carried it was rejected or probably lost. A heartbeat can
-   * lower it too, because heartbeats cap the commit index at `match`.
+   * The commit index last sent to the member, used to avoid sending it twice. The value goes down if an append was rejected or probably
+   * lost. It can also go down after a heartbeat, because a heartbeat's commit index is at most `match`.
    */
   #commitSent = 0;
 
@@ -96,7 +96,10 @@ export class Progress {
     this.#check();
   }
 
-  /** Switches to the `probe` state, resuming after the pending snapshot or `match`. If the snapshot failed, clear pendingSnapshot first. */
+  /**
+   * Switches to the `probe` state. Probing starts after `match` or after the pending snapshot, whichever is later. If the snapshot failed,
+   * the caller must clear pendingSnapshot first.
+   */
   becomeProbe(): void {
     const snapshot = this.pendingSnapshot;
     this.#reset('probe');
@@ -163,8 +166,9 @@ export class Progress {
   }
 
   /**
-   * Records that an append was sent with `count` entries and `bytes` of data, starting at `next`. Empty appends serve as probes or carry
-   * the commit index. Only empty appends are allowed while the window is full, and none in the `snapshot` state.
+   * Records that an append with `count` entries and `bytes` bytes of data was sent, starting at `next`. An append may be empty, to probe
+   * the log or to carry the commit index. While the in-flight window is full, appends must be empty. In the `snapshot` state, no append is
+   * allowed.
    */
   sentEntries(count: number, bytes: number): void {
     assert(this.state !== 'snapshot', () => 'append sent while a snapshot is under way');
@@ -182,7 +186,7 @@ export class Progress {
     this.#check();
   }
 
-  /** True if no append may be sent now. After a heartbeat response, one empty append is allowed even if the window is full. */
+  /** True if no append may be sent now. A heartbeat response ends a pause caused by a full window, to allow one empty append. */
   isPaused(): boolean {
     return this.state === 'snapshot' || this.probeSent;
   }

@@ -31,7 +31,8 @@ export function majorityOf(voterCount: number): number {
 }
 
 /**
- * The highest index that a majority of each half has stored; Infinity if both halves are empty.
+ * Returns the highest index that a majority of the voters has stored, or Infinity if there are no voters. In a joint configuration, the
+ * index needs a majority of both the old and the new voters.
  *
  * `matchOf` returns the last durable index of a voter, or 0 if unknown. This function is not reentrant, because it uses a shared scratch
  * array.
@@ -41,8 +42,8 @@ export function committedIndex(config: QuorumConfig, matchOf: (id: MemberId) => 
 }
 
 /**
- * Counts votes for elections, reads and check-quorum; `voteOf` returns undefined for a missing vote. Winning takes a majority in both
- * halves of a joint configuration, and an empty half counts as won.
+ * Counts votes for elections, reads and check-quorum. `voteOf` returns undefined for a missing vote. In a joint configuration, winning
+ * takes a majority of both the old and the new voters. An empty set of voters always agrees.
  */
 export function voteResult(config: QuorumConfig, voteOf: (id: MemberId) => boolean | undefined): VoteResult {
   const incoming = majorityVote(config.voters, voteOf);

@@ -67,7 +67,7 @@ export class Raft {
   /** Only for invariants.ts and tests. @internal */
   readonly core: Core;
 
-  /** @throws RangeError for invalid settings; fails an assertion for a state that no member can reach. */
+  /** @throws RangeError if a setting is invalid. Fails an assertion if `initial` is inconsistent. */
   constructor(config: RaftConfig, initial: InitialState) {
     checkRaftConfig(config);
     this.core = new Core(config, initial);
@@ -102,7 +102,7 @@ export class Raft {
     this.#dispatch(message);
   }
 
-  /** Appends an entry at the leader. The next Ready sends all entries of the turn together. */
+  /** Appends an entry at the leader. The next Ready sends it together with all other entries proposed since the previous Ready. */
   propose(data: Uint8Array): ProposeResult {
     const refusal = this.#proposeRefusal(data.length);
     if (refusal !== undefined) return { accepted: false, reason: refusal };
@@ -119,10 +119,10 @@ export class Raft {
   }
 
   /**
-   * Requests a read index for a linearizable read. The result arrives as a ReadState. If the leader changes or a message is lost, no result
-   * arrives; retry with a new context.
+   * Requests a read index for a linearizable read. `context` is a number that identifies the request. It must increase with every call,
+   * even across restarts. Returns false if no leader is known or too many reads are pending.
    *
-   * Contexts must increase, even across restarts. Returns false if no leader is known or too many reads are pending.
+   * The result arrives as a ReadState. If the leader changes or a message is lost, no result arrives; retry with a new context.
    */
   readIndex(context: number): boolean {
     const { core } = this;
@@ -154,8 +154,8 @@ export class Raft {
   }
 
   /**
-   * Starts an election immediately, beginning with a pre-vote. Returns false and does nothing if this member cannot lead now or is bound by
-   * the leader's lease.
+   * Starts an election immediately, beginning with a pre-vote. Returns false and does nothing if this member cannot lead now, or if the
+   * current leader's lease may still be valid.
    */
   campaign(): boolean {
     const { core } = this;
@@ -166,8 +166,8 @@ export class Raft {
   }
 
   /**
-   * Number of upcoming ticks in which no timeout fires; 0 if there is no leader. The owner may defer these tick() calls, but must catch up
-   * before passing any other input.
+   * Number of upcoming ticks in which no timeout fires; 0 if there is no leader. The caller may postpone the tick() calls for these ticks,
+   * but must make them before passing any other input.
    */
   get idleTicks(): number {
     const { core } = this;

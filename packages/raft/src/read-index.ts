@@ -1,22 +1,24 @@
 /**
  * Linearizable reads without writing to the log (Raft thesis 6.4).
  *
- *     readIndex(context)               the read waits for the end of the turn
- *     ready()                          round 7: heartbeat(7) to all members; the reads of this turn get index = commit
- *     a quorum has answered round 7    the leader still led after the reads arrived: they may be answered at `index`
+ *     readIndex(context)               the read waits for the next Ready
+ *     ready()                          sends heartbeat round 7 to all members; the waiting reads get index = commit
+ *     a quorum has answered round 7    this member was still the leader after the reads arrived, so it releases them
  *
  * Rules:
  * - Reads wait until the leader has committed an entry of its own term. Before that, its commit index may be lower than one that an earlier
  *   leader acknowledged (thesis 6.4, step 1) [B6].
- * - Only answers to the same or a later round count. Round numbers are never used again, so a late answer cannot confirm a newer read [B7].
- * - Quorums are counted as for commits, over both halves of a joint configuration [B14].
+ * - A read is confirmed only by answers to its own round or a later one. Round numbers are never reused, so a delayed answer cannot
+ *   confirm a newer read [B7].
+ * - In a joint configuration, a read needs a majority of both the old and the new voters, just as a commit does [B14].
  *
- * A follower's request counts as its acknowledgement: when it was sent, the follower had not voted in a later term. If leader and follower
- * are a quorum, as in a cluster of three, the read is answered at once, which takes one round trip instead of two.
+ * A follower's read request proves that the follower had not voted in a later term, just as a heartbeat response would. If the leader
+ * and that follower form a quorum, as in a cluster of three, the leader answers at once. The read takes one round trip instead of two.
  *
- * Lease reads (thesis 6.4.1) need no round. Followers refuse their vote for electionTicks after a message from the leader. So an answered round
- * proves leadership until electionTicks after it was *sent*, minus LEASE_MARGIN_TICKS for clocks that run at different rates. A TimeoutNow ends
- * the lease, because voters may elect its recipient at any time [B9] [B10].
+ * Lease reads (thesis 6.4.1) need no round of their own. After a message from the leader, a follower refuses to vote for electionTicks
+ * ticks. So once a quorum has answered a round, the leader holds a lease for electionTicks, counted from when it *sent* the round.
+ * The lease is shortened by LEASE_MARGIN_TICKS to allow for clock drift.
+ * A TimeoutNow ends the lease, because voters may elect its recipient at any time [B9] [B10].
  */
 
 import type { Core } from './core.js';

@@ -1,7 +1,7 @@
 /** Queue of reads waiting for the leader to confirm its leadership. See read-index.ts for the rules. */
 import type { MemberId } from './types.js';
 
-/** Maximum number of pending reads at a leader. Owners batch each turn's reads into one request, so they stay far below this limit. */
+/** Maximum number of pending read requests at a leader. Callers batch many reads into one request, so they stay far below this limit. */
 export const READS_WAITING_MAX = 65_536;
 
 export interface WaitingRead {
@@ -18,7 +18,7 @@ export interface ReadRound {
 }
 
 export class ReadQueue {
-  /** Reads not yet assigned to a heartbeat round, because the turn has not ended or the leader has not committed in its term. */
+  /** Reads not yet assigned to a heartbeat round. They wait for the next Ready, or for the leader's first commit in its term. */
   waiting: WaitingRead[] = [];
   /** Heartbeat rounds in flight, with their reads, oldest first. */
   asked: ReadRound[] = [];

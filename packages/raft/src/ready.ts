@@ -1,4 +1,4 @@
-/** Gathers all work for the owner into one Ready (see types.ts). */
+/** Builds a Ready (see types.ts): the batch of messages to send, entries to write and apply, and reads to answer. */
 import type { Core } from './core.js';
 import { askReads, readsAskable } from './read-index.js';
 import { appendsWanted, makeAppends } from './replication.js';
@@ -73,8 +73,8 @@ export function takeReady(core: Core): Ready {
     messages: messages.length > 0 ? messages : NO_MESSAGES,
     messagesAfterPersist: messagesAfterPersist.length > 0 ? messagesAfterPersist : NO_MESSAGES,
     readStates: readStates.length > 0 ? readStates : NO_READ_STATES,
-    // Term and vote changes always need a sync [B54]. A new commit index needs one only if it covers a configuration change, because a
-    // removed leader relies on that index being durable (transfer.ts).
+    // A new term or vote always needs an fsync [B54]. A new commit index needs one only if it commits a configuration change. That change
+    // may remove the leader, which must be sure that the others will remember its removal after a crash (transfer.ts).
     mustSync:
       entries.length > 0 ||
       snapshot !== undefined ||

@@ -1,8 +1,8 @@
 /**
  * The leader's messages to followers (appends, snapshots, heartbeats) and the commit rule (Raft paper 5.3, 5.4.2).
  *
- * Appends are made when the owner takes a Ready, so a turn with a thousand proposals sends one message per follower. Until then, appendsDue
- * notes that there is something to send.
+ * A proposal only sets the flag appendsDue. The append messages are built later, when ready() is called, so a thousand proposals can share
+ * one message per follower.
  */
 import type { Core } from './core.js';
 import type { Progress } from './progress.js';
@@ -103,8 +103,8 @@ export function sendAppend(core: Core, to: MemberId, progress: Progress): void {
 }
 
 /**
- * Requests a snapshot of the owner's state machine as it is now, at index `applied`. Later entries stay in memory until the snapshot has
- * arrived (see compact() in raft.ts).
+ * Queues an install-snapshot message, which tells the caller to send its current state machine (at index `applied`) to the follower. Later
+ * entries stay in memory until the snapshot has arrived (see compact() in raft.ts).
  */
 function sendSnapshot(core: Core, to: MemberId, progress: Progress): void {
   const { log } = core;

@@ -3,16 +3,16 @@
  *
  *     transferLeadership(2)   the leader refuses writes but still serves reads
  *     append ...              until member 2 has acknowledged the whole log [B67]
- *     timeout-now -> 2        member 2 campaigns at once, without pre-vote; voters ignore their lease for it
+ *     timeout-now -> 2        member 2 campaigns at once, without pre-vote; voters may vote for it despite the leader's lease
  *     electionTicks later     if this member still leads, it gives up the transfer and accepts writes again
  *
  * A removed leader must not leave at once, because the others may not know yet that the removal is committed. In a two-member cluster, the
  * remaining member would wait forever for the removed leader's vote [B12].
  *
- * - The leader stays without a vote, refuses writes, and sends the commit index of the removal in heartbeats.
- * - Members answer such a heartbeat only when the commit index is durable (follower.ts). After answers from a quorum of the new
- *   configuration, no crash can undo the removal.
- * - The leader appends nothing after its removal. With a longer log than the others it would have to refuse them its vote.
+ * - The removed leader keeps leading as a non-voter. It refuses writes, and its heartbeats announce that the removal is committed.
+ * - A member answers such a heartbeat only after persisting the commit index (follower.ts). Once a quorum of the new configuration has
+ *   answered, no crash can undo the removal.
+ * - The leader appends nothing after its removal. If its log were longer than the others' logs, it could not vote for any of them.
  * - Finally it orders the voter with the longest log to campaign, and steps down.
  */
 

@@ -55,7 +55,10 @@ export interface ConfigState {
   readonly autoLeave: boolean;
 }
 
-/** One step of a configuration change. `update` leaves the membership unchanged and only replicates the change's context. */
+/**
+ * One step of a configuration change. An `update` step adds or removes no member; it only replicates the application data in
+ * `ConfigChange.context`.
+ */
 export type SingleChange = {
   readonly type: 'add-voter' | 'add-learner' | 'remove' | 'update';
   readonly member: MemberId;
@@ -101,7 +104,7 @@ export interface AppendMessage extends MessageBase {
 
 /**
  * A follower's response to an append. On success, `index` is the last index known to match. On rejection, `index` is the append's
- * previousIndex, and the hint is a position where the logs may match (Raft paper 5.3).
+ * previousIndex, and `hintIndex` and `hintTerm` give a position where the logs may match (Raft paper 5.3).
  */
 export interface AppendResponseMessage extends MessageBase {
   readonly type: 'append-response';
@@ -141,8 +144,8 @@ export interface VoteResponseMessage extends MessageBase {
 }
 
 /**
- * Tells a follower to install a snapshot, because the entries that it needs are compacted. The owner sends the snapshot data (see the
- * README).
+ * Tells a follower to install a snapshot, because the leader has compacted the entries that the follower needs. The message contains only
+ * metadata; the application sends the snapshot data (see the README).
  */
 export interface InstallSnapshotMessage extends MessageBase {
   readonly type: 'install-snapshot';
@@ -155,8 +158,8 @@ export interface TimeoutNowMessage extends MessageBase {
 }
 
 /**
- * A follower sends this message to ask the leader to transfer leadership to `transferee`. A leader that has stepped down sends it to ask
- * `transferee` to campaign, if eligible.
+ * This message has two uses. A follower sends it to ask the leader to transfer leadership to `transferee`. A leader that has just stepped
+ * down sends it to `transferee`, which then campaigns if it is eligible.
  */
 export interface TransferLeaderMessage extends MessageBase {
   readonly type: 'transfer-leader';
@@ -197,7 +200,7 @@ export interface ReadState {
 }
 
 /**
- * The output of the core. The owner has these duties:
+ * The output of the core. The caller must handle each Ready as follows:
  *
  * 1. Send `messages` at once. Send `install-snapshot` before applying any of `committedEntries`.
  * 2. Write `snapshot`, `hardState` and `entries` to the log, in this order and as one write. When this and all earlier writes are durable, send
@@ -206,7 +209,7 @@ export interface ReadState {
  *    `config` entries, and applied(index) at the end.
  * 4. Answer `readStates` once the state machine has applied their index.
  *
- * Duty 3 need not wait for duty 2: committed entries may be applied before they are durable here.
+ * Step 3 need not wait for step 2: committed entries may be applied before they are durable here.
  */
 export interface Ready {
   /** Sequence number, starting at 1. Pass it to persisted(). */
@@ -233,9 +236,12 @@ export type ProposeResult =
   | { readonly accepted: false; readonly reason: ProposeRefusal };
 
 /**
- * `not-leader`: ask the leader. `transferring`: leadership is being handed over. `full`: too many bytes are uncommitted. `config-pending`:
- * another configuration change is in progress, or the leader has not committed its first entry. `config-invalid`: the change does not fit the
- * configuration.
+ * Why a proposal was rejected:
+ * - `not-leader`: this member is not the leader.
+ * - `transferring`: leadership is being handed over.
+ * - `full`: too many bytes are uncommitted.
+ * - `config-pending`: another configuration change is in progress, or the leader has not committed its first entry.
+ * - `config-invalid`: the change does not fit the configuration.
  */
 export type ProposeRefusal = 'not-leader' | 'transferring' | 'full' | 'config-pending' | 'config-invalid';
 
@@ -279,12 +285,12 @@ export interface InitialState {
   readonly entries: readonly Entry[];
 }
 
-/** Settings of the core. The owner decides how long a tick is. */
+/** Settings of the core. Times are in ticks; the application decides how long a tick is. */
 export interface RaftConfig {
   readonly id: MemberId;
   /**
-   * Minimum election timeout in ticks; the actual timeout is random, up to twice as long. Must exceed heartbeatTicks; ten times
-   * heartbeatTicks tolerates a few lost heartbeats.
+   * Minimum election timeout in ticks. The actual timeout is random, up to twice as long. The value must exceed heartbeatTicks. A good
+   * choice is 10 x heartbeatTicks, which tolerates a few lost heartbeats.
    */
   readonly electionTicks: number;
   /** Ticks between a leader's heartbeats. */
@@ -298,15 +304,18 @@ export interface RaftConfig {
   readonly appendBytesMax: number;
   /** Maximum append messages in flight to one follower (Raft thesis 10.2.1). */
   readonly inflightMessagesMax: number;
-  /** Maximum bytes of entries in flight to one follower: at least throughput x round trip, such as 100 MB/s x 10 ms = 1 MB. */
+  /**
+   * Maximum bytes of entries in flight to one follower. Set it to at least the throughput times the round-trip time, for example 100 MB/s
+   * x 10 ms = 1 MB.
+   */
   readonly inflightBytesMax: number;
   /** Maximum bytes of uncommitted data at the leader. Proposals beyond it are rejected as `full`, unless nothing is uncommitted. */
   readonly uncommittedBytesMax: number;
   /** Maximum bytes of committed entries in one Ready, so that applying them does not delay other work. */
   readonly committedBytesPerReadyMax: number;
   /**
-   * `safe` confirms each batch of reads with a quorum (ReadIndex). `lease` uses the leader's lease instead, which is right only while all
-   * clocks advance at nearly the same rate.
+   * How the leader confirms reads. `safe` confirms each batch of reads with a quorum (ReadIndex). `lease` relies on the leader's lease
+   * instead, which is correct only while all clocks advance at nearly the same rate.
    */
   readonly reads: 'safe' | 'lease';
   /**
@@ -316,7 +325,7 @@ export interface RaftConfig {
   readonly now?: () => number;
   /**
    * Election priority from 0 to 255. A member with priority 0 never campaigns on its own. A leader never steps down just because another
-   * voter has a higher priority: the owner must start the transfer.
+   * voter has a higher priority: the application must start the transfer.
    */
   readonly priority: number;
 }

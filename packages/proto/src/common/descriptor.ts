@@ -7,7 +7,7 @@ export interface FieldDescriptor {
   readonly type: string;
   /** Whether the field is decoded as an exact bigint, as ids are. Other 64-bit fields are decoded as numbers and rounded beyond 2^53. */
   readonly bigint?: true;
-  /** Whether values beyond 2^53 are decoded as bigint, even though the field's TypeScript type is number. */
+  /** If set, values up to 2^53 are decoded as numbers and larger values as bigints. The field's TypeScript type is still `number`. */
   readonly exact?: true;
   readonly repeated?: true;
   /** Whether JSON output includes the field even when its value is 0. */
@@ -24,7 +24,7 @@ export type MessageDescriptor = Readonly<Record<string, FieldDescriptor>>;
 /** An enum's numeric values, keyed by name. The first value is 0. */
 export type EnumDescriptor = Readonly<Record<string, number>>;
 
-/** Returns a field's type name with its `bigint` or `exact` suffix, for use as a lookup key. */
+/** Returns a lookup key for a field's type. The key is the type name, plus the word `bigint` or `exact` if the field has that flag. */
 export function scalarName({ type, bigint, exact }: FieldDescriptor): string {
   if (bigint === true) return `${type} bigint`;
   return exact === true ? `${type} exact` : type;

@@ -59,8 +59,8 @@ function exactKind(kind: JsonKind): JsonKind {
 }
 
 /**
- * Formats an integer without exponent notation, capped at `most`. The cap is needed because the largest 64-bit integer goes out of range
- * when it is rounded to a double.
+ * Formats an integer without exponent notation, capped at `most`. The cap is needed because a double rounds the largest 64-bit integer up,
+ * to a value that no longer fits in the field.
  */
 function text(value: bigint | number, most: bigint): string {
   if (Number.isSafeInteger(value)) return String(value);

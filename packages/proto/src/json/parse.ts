@@ -1,6 +1,8 @@
 /**
- * JSON.parse rounds integers beyond 2^53, but identifiers use all 64 bits and some clients send them as plain numbers. So parseJson puts
- * long integers in quotation marks first, with a prefix that only 64-bit fields accept.
+ * Parses JSON without rounding 64-bit integers.
+ *
+ * JSON.parse rounds integers beyond 2^53, but ids use all 64 bits and some clients send them as plain JSON numbers. So parseJson first
+ * turns each long integer into a string. It marks these strings with a prefix, and only 64-bit fields accept a marked string.
  */
 import { ProtoError } from '../common/error.js';
 import { endOfString, isNestedTooDeep, JSON_DEPTH_MAX } from './depth.js';

@@ -1,4 +1,4 @@
-/** The wire format of one message: the part of a codec that generated code provides. */
+/** The interface that generated code implements for each message type, to read and write protobuf's wire format. */
 import type { Reader } from './reader.js';
 import type { Writer } from './writer.js';
 

@@ -5,7 +5,10 @@
 import { ProtoError } from '../common/error.js';
 import { UTF8_DECODER } from '../common/platform.js';
 
-/** Maximum message nesting, which bounds decoder recursion. Allows transactions nested 128 deep, at two messages per level. */
+/**
+ * Maximum nesting depth of messages, which bounds the decoder's recursion. Each nested transaction adds two levels, so the limit leaves
+ * room for transactions nested 128 deep.
+ */
 export const MAX_DEPTH = 300;
 
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
@@ -148,7 +151,10 @@ export class Reader {
     this.end = outer;
   }
 
-  /** Skips an unknown field. Throws, as etcd does, if the field number is in `known`: that means the field has the wrong wire type. */
+  /**
+   * Skips an unknown field. `known` lists the message's field numbers. A known field gets here only if it has the wrong wire type, so this
+   * method throws for it, as etcd does.
+   */
   skip(tag: number, known: readonly number[]): void {
     const number = tag >>> 3;
     const wireType = tag & 7;

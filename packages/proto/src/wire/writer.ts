@@ -1,10 +1,11 @@
 /**
  * Writes protobuf's wire format and gRPC's frames into one growing buffer.
  *
- * The length of a nested message comes before the message, but is known only after it. So open() leaves room for the length that the
- * caller expects, and close() writes the real one. The message is moved only if its length takes more or fewer bytes than expected.
+ * A nested message starts with its length, which is unknown until the message has been written. So open() reserves room for the length,
+ * based on the caller's estimate, and close() fills in the real length. close() moves the message only if the real length needs a
+ * different number of bytes.
  *
- * A writer can refer to long byte strings instead of copying them. Then takeParts() returns the message in parts.
+ * A writer can keep references to long byte strings instead of copying them. In that case, takeParts() returns the message in parts.
  */
 import { MessageTooLargeError } from '../common/error.js';
 import { UTF8_ENCODER } from '../common/platform.js';
@@ -117,7 +118,8 @@ export class Writer {
     if (length > this.#position) throw new RangeError('a writer cannot be truncated to more than its length');
     this.#position = length;
     this.#depth = 0;
-    // Drop the references to byte strings that start after `length`. A reference at exactly `length` belongs to the last kept field.
+    // Drop the references to byte strings that start after `length`. Keep a reference that starts exactly at `length`: it holds the data
+    // of the last remaining field.
     for (let last = this.#references.at(-1); last !== undefined && last.at > length; last = this.#references.at(-1)) {
       this.#references.pop();
       this.#referencedBytes -= last.bytes.length;
@@ -155,7 +157,7 @@ export class Writer {
     this.#position += 1;
   }
 
-  /** Writes a bool even if it is false, as oneof fields require. */
+  /** Writes a bool even if it is false, because a oneof field must be encoded even when it has the default value. */
   boolValue(tag: number, value: boolean): void {
     this.uint32(tag, value ? 1 : 0);
   }

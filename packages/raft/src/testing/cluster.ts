@@ -86,7 +86,7 @@ export class Cluster {
     );
   }
 
-  /** Adds a member with an empty disk, which is not in the configuration. */
+  /** Adds a member with an empty disk. The member is not yet part of the configuration. */
   addEmpty(id: MemberId): void {
     this.#add(id, emptyDisk());
   }

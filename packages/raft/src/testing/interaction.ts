@@ -2,15 +2,15 @@
  * Interprets transcript tests: runs text commands on a test cluster and describes what happened.
  *
  *     cluster 1,2,3 [learners=4] [setting=value ...]   members 1 to 3 vote; settings are those of RaftConfig
- *     add 4                        an empty member
+ *     add 4                        adds a member with an empty disk
  *     campaign 1 | tick 1 [count] | propose 1 text ... | propose-bytes 1 count | read 1 context
  *     change 1 add-voter(4) remove(2) [joint-implicit|joint-explicit]
  *     transfer 1 2 | yield 1 | compact 1 index | unreachable 1 2 | report-snapshot 1 2 finished|failed
- *     snapshot 1 2                 sends member 1's state to member 2, without a request of the core
- *     process 1                    one Ready: send, write, apply
- *     ready 1 | write 1 | apply 1 [count]               the same, a duty at a time
+ *     snapshot 1 2                 sends member 1's state to member 2, although the core did not ask for it
+ *     process 1                    handles one Ready: sends, writes and applies
+ *     ready 1 | write 1 | apply 1 [count]               like `process`, but one step at a time
  *     deliver [filter] | drop [filter] | duplicate [filter] | reverse     filter: from=1 to=2 type=append count=1
- *     settle [ids]                 process (only these members) and deliver until nothing is left to do
+ *     settle [ids]                 repeats `process` and `deliver` until idle; `ids` limits which members are processed
  *     cut 1 2 | isolate 1 | heal | crash 1 | restart 1
  *     status | progress 1 | log 1 | network
  *     quiet <command>              prints nothing

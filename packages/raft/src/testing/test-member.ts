@@ -179,7 +179,7 @@ export class TestMember {
     // Skip compaction if a received snapshot is about to replace the state.
     if (this.raft.appliedIndex !== this.appliedIndex) return;
     const state = this.machineState();
-    // Save the snapshot only if no writes are in flight; otherwise it could overlap entries that reach the disk later.
+    // Save the snapshot only if no writes are in flight. Otherwise a write could later add entries that the snapshot already covers.
     if (index === state.metadata.index && this.writing.length === 0) {
       this.disk.snapshot = state;
       this.disk.entries = this.disk.entries.filter((entry) => entry.index > index);
