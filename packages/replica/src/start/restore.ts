@@ -239,7 +239,10 @@ function requireEmpty(dir: string): void {
   throw new QuorateError('data-folder', 'rejected', message);
 }
 
-/** Whether `name` is a snapshot folder with only temporary files. The next restore uses the same temporary name and overwrites them. */
+/**
+ * Whether `name` is a snapshot folder that contains only temporary files, left by an interrupted restore. Such files are harmless: the
+ * next restore uses the same file name and overwrites them.
+ */
 function isUnfinished(dir: string, name: string): boolean {
   if (name !== SNAPSHOT_DIRECTORY || !statSync(join(dir, name)).isDirectory()) return false;
   return readdirSync(join(dir, name)).every((file) => file.endsWith(TEMPORARY_SUFFIX));

@@ -1,8 +1,8 @@
 /**
  * Reading and writing of the store's byte formats: commands, responses and snapshot streams.
  *
- * The encoding is canonical, which the store's hash relies on. Reading is strict: malformed bytes throw a StoreCodecError, and nothing is
- * allocated for a length before that many bytes are known to be there.
+ * Each value has exactly one encoding, and the store's hash relies on that. Reading is strict: malformed bytes throw a StoreCodecError.
+ * The reader checks each length against the remaining input before it allocates memory.
  */
 import {
   INT64_BYTES,

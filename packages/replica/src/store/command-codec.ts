@@ -10,11 +10,11 @@
  *
  * The encoder rejects everything that the decoder would reject, so the log never contains an unreadable command.
  *
- * Version 3 is written only for commands that have an author or that earlier versions lack, such as puts with an update.
- * refusalOf() in replica/upkeep/cluster-version.ts rejects these commands until the cluster is at version 3.
+ * The encoder uses version 3 only if a command has an author or cannot be expressed in an earlier version, such as a put with a
+ * PutUpdate. refusalOf() in replica/upkeep/cluster-version.ts rejects these commands until the cluster is at version 3.
  *
- * Commands not listed above need a new format version. A malformed entry of a known version produces the same error on every member. An
- * entry of an unknown version stops the member, because other members may be able to apply that entry.
+ * Adding a new kind of command requires a new format version. A malformed entry of a known version produces the same error on every
+ * member. An entry of an unknown version stops the member, because other members may be able to apply that entry.
  */
 import { INT64_BYTES, VARINT_BYTES_MAX } from '../codec/integers.js';
 import type { Platform } from '../seams/platform.js';
@@ -134,8 +134,8 @@ function bytesOfAuthor(platform: Platform, { user, revision }: NamedAuthor): Uin
 }
 
 /**
- * Copies an encoded command that has no author and appends `author`. The copy is a version 3 command. Converting it changes only the two
- * header bytes, because all versions share a header layout and only version 3 sets TIMED.
+ * Copies an encoded command that has no author and appends `author`. The copy is a version 3 command. The conversion rewrites only the
+ * two header bytes. The rest can stay in place, because an older command has the same layout as a version 3 command without TIMED.
  */
 export function withAuthor(platform: Platform, command: Uint8Array, author: NamedAuthor): Uint8Array {
   const suffix = bytesOfAuthor(platform, author);

@@ -9,16 +9,16 @@
  * Chains are trimmed at `trimRevision`, the lowest compacted revision of the store and its frozen views. A view that is never released
  * therefore pins history in memory.
  *
- * Most detached versions are freed immediately, because a reader stops at the newest version at or below its compacted revision. If that
- * version is a tombstone, however, a frozen view may still read its revision to learn that it was compacted. Tombstones are therefore freed
- * only after all current views are released.
+ * A reader follows a chain only as far as the newest version at or below its compacted revision. Older versions can therefore be freed as
+ * soon as they are detached. If that newest version is a tombstone, the sweep detaches it too, but a frozen view may still read the
+ * tombstone's revision to find out that it was compacted. Such tombstones are freed only after all current views are released.
  */
 import { Cursor } from './cursor.js';
 import { KEY_OVERHEAD_BYTES, type Keyspace, VERSION_OVERHEAD_BYTES } from './keyspace.js';
 import type { Key } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
-/** Number of moved record bytes that cost the sweep as much of its work budget as visiting one key. */
+/** The sweep measures its work in keys visited. Moving this many bytes of records counts as one key. */
 const MOVED_BYTES_PER_KEY = 4096;
 
 /**

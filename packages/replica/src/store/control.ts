@@ -7,8 +7,9 @@
  * A lease's deadline is the cluster time of its last grant or renewal plus its TTL. The lease expires only when a `lease-expire` command
  * for it is applied after the deadline. A slow or deposed leader therefore cannot expire a lease that has since been renewed.
  *
- * A renewal adds some slack to the deadline. During the slack period, the server answers further renewals of the lease without a command,
- * so that clients which renew in quick succession do not fill the log.
+ * A renewal extends the deadline by a little more than the TTL; the extra time is called slack. Until the slack has elapsed, the lease
+ * still has a full TTL left, so the server answers further renewals without proposing a command. Clients that renew in quick succession
+ * therefore do not fill the log.
  */
 import type { Authors } from './auth/authors.js';
 import type { Rights } from './auth/rights.js';

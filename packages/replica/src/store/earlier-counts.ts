@@ -1,9 +1,9 @@
 /**
- * Counts the keys that a range had at an earlier revision, without visiting each key. Paginating clients read every page at the revision
- * of the first page, and each response includes the number of remaining keys.
+ * Counts the keys that a range had at an earlier revision, without visiting each key. Paginating clients need this: they read every page
+ * at the revision of the first page, and each response includes the number of remaining keys.
  *
- * The tree only has counts for the latest revision. For recently read revisions, this cache tracks the keys created or deleted since. Each
- * change is processed once, and each read processes a bounded number of changes.
+ * The tree only has counts for the latest revision. To correct those counts, this cache tracks the keys that were created or deleted
+ * after each recently read revision. Each change is processed once, and each read processes a bounded number of changes.
  */
 import type { Keyspace } from './keyspace.js';
 import { countLatest } from './read-view.js';

@@ -1,9 +1,9 @@
 /**
  * Reads the changes to a key range between two revisions, in order. Lagging watchers use this to catch up.
  *
- * A scan keeps only its current revision from one slice to the next. So the store may change and compact in between, and an abandoned scan
- * needs no cleanup. A slice consists of whole revisions, because a watcher gets the events of a revision at once [E20]. A slice exceeds the
- * requested size only to finish a revision.
+ * A scan returns its events in slices, and remembers only its current revision between slices. So the store may change or be compacted in
+ * between, and an abandoned scan needs no cleanup. A slice consists of whole revisions, because a watcher gets the events of a revision
+ * at once [E20]. A slice exceeds the requested size only to finish a revision.
  */
 import { isInRange } from './cursor.js';
 import { RecordReader } from './record.js';

@@ -1,6 +1,7 @@
 /**
- * A set of key ranges. Ranges are sorted and merged at the next lookup, which then is a binary search: a transaction may have thousands of
- * deletes, and each of its puts is compared with all of them.
+ * A set of key ranges with fast lookups. The first lookup after a change sorts and merges the ranges, so that lookups can use binary
+ * search. Speed matters because each put in a transaction is checked against all of the transaction's deletes, and there may be
+ * thousands.
  */
 import type { Key, KeyRange } from './types.js';
 

@@ -87,9 +87,9 @@ export class Keyspace {
   }
 
   /**
-   * Ends the per-key TTL leases that the command left empty (`leases.left`), so that they do not accumulate. Call this after each command.
-   * A range deletion must not end leases: each member detaches a large range's keys at its own pace, so the leases would end at different
-   * times on different members.
+   * Ends the per-key TTL leases that the command left empty (`leases.left`), so that they do not accumulate. Call this after each
+   * command. Leases that a range deletion leaves empty must not be ended. Each member detaches the keys of a large range at its own pace,
+   * so those leases would end at different times on different members.
    */
   endLeft(): void {
     const { leases, tree } = this;
@@ -106,8 +106,8 @@ export class Keyspace {
   }
 
   /**
-   * Creates the tombstone for a lazily deleted key; the caller inserts it into the tree. Also updates the memory estimates, and rolling
-   * back the current command does not undo that update.
+   * Creates the tombstone for a lazily deleted key; the caller inserts it into the tree. Also updates the memory estimates. That update
+   * stays even if the current command is rolled back.
    */
   bury(key: Key, head: Version, revision: number, order: number): Version {
     this.#buried.read(head);

@@ -1,12 +1,12 @@
 /**
  * Stores leases and their attached keys, indexed by lease id and by deadline.
  *
- * Deadlines, in cluster time (control.ts), are in a binary heap, and each lease knows its index there. A renewal, the most frequent change,
- * is O(log n), and the leases that are due are found from the top without visiting the others. The heap's order may differ between members,
- * so results are sorted.
+ * Deadlines are measured in cluster time (control.ts). The leases form a binary min-heap ordered by deadline, and each lease stores its
+ * heap index. A renewal, the most frequent change, therefore takes O(log n). Expired leases are at the top of the heap, so finding them
+ * needs no full scan. The heap's order may differ between members, so results are sorted.
  *
- * A key belongs to the lease that its newest version names. Snapshots therefore omit the leases' key sets: keyspace.ts updates them with
- * every change, and the loader rebuilds them.
+ * The newest version of each key records the key's lease. Snapshots can therefore omit each lease's set of keys, and the loader rebuilds
+ * the sets. At run time, keyspace.ts updates them with every change.
  */
 import { type FrozenGrants, GrantOrder, type GrantPosition } from './grant-order.js';
 import { SortedKeys } from './sorted-keys.js';
@@ -107,8 +107,8 @@ export class Leases {
   }
 
   /**
-   * Returns leases that have expired by `timeMs`, sorted by deadline. Stops once the leases found and their keys total `max`. A truncated
-   * result has at least one lease, but may omit the one that expired first.
+   * Returns leases that have expired by `timeMs`, sorted by deadline. The search stops once the number of leases found plus the number of
+   * their keys reaches `max`. A truncated result has at least one lease, but may omit the one that expired first.
    */
   due(timeMs: number, max: number): LeaseId[] {
     const found: LeaseInfo[] = [];

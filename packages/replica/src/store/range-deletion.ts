@@ -7,12 +7,13 @@
  *  / | \   / \                               / | \   / \
  * o  o  o o   o                             o  *  * *   o     * is marked: its keys count as deleted, but have no tombstones yet
  *
- * A mark is expanded lazily into tombstones, one level at a time, on the first descent into the node (opened() in tree.ts). The deletion is
- * therefore atomic and blocks no reader. Invariants:
+ * The first search that enters a marked node opens it (opened() in tree.ts). Opening an inner node passes the mark to its children, and
+ * opening a leaf writes the tombstones. The deletion is therefore atomic and blocks no reader. Invariants:
  *
  * - A marked node already has its new count of live keys. It shares its arrays with the node that it replaced, which older frozen views may
  *   still read.
- * - No search reads the arrays of a marked node, and it is never copied: views that share the node also share the tombstones.
+ * - A node is always opened before a search reads its arrays or a write copies it. Views that share the node therefore also share its
+ *   tombstones.
  * - Opening a node does not affect read results. It only updates the memory estimates and detaches keys from their leases.
  * - The index of changes has one entry for the whole deletion. DeletionWalk finds the deleted keys in the tree, in key order.
  *
@@ -104,7 +105,8 @@ export class RangeDeletion implements Mark, LazyDeletion {
   /** Returns a replacement for `node` in which all keys are marked as deleted. */
   #marked(node: Node, edition: number): Node {
     if (node.live === 0) return node;
-    // The node may still have a pending lazy deletion of a lease's keys. Expand that first, so that its older tombstones come first.
+    // The node may already be marked by the lazy deletion of a lease's keys. Open the node first: that deletion is older, so its
+    // tombstones must be written before this one's.
     const { keys, children, versions } = opened(node);
     return new Node(edition, 0, keys, children, versions, this);
   }
@@ -168,8 +170,8 @@ export class RangeDeletion implements Mark, LazyDeletion {
 }
 
 /**
- * Filters a lease's keys, dropping those that a lazy range deletion has deleted but not yet detached. All keys must be within `span`. This
- * expands no lazy deletion, so it stays cheap even after a million keys were deleted.
+ * Filters a lease's keys, dropping those that a lazy range deletion has deleted but not yet detached. All keys must be within `span`. The
+ * function opens no marked nodes, so it stays cheap even after a million keys were deleted.
  *
  * Pending deletions of other leases' keys (scattered-deletion.ts) can be ignored. They never delete this lease's keys, and a range
  * deletion expands them before it changes the subtree.

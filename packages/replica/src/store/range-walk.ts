@@ -91,7 +91,8 @@ export class RangeWalk {
 
   /**
    * Keeps the walk valid across event loop turns. Call this in the turn that created the walk, and call release() when done. Set
-   * `willRewind` if the reader makes two passes and does not block before it calls rewind().
+   * `willRewind` if the reader will call rewind() for a second pass. The walk then holds on to its frozen view instead of reading ahead,
+   * so the reader must not block during the first pass.
    */
   keep(willRewind: boolean = false): void {
     this.#release ??= this.#freeze();

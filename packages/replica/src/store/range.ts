@@ -45,7 +45,7 @@ function neverKept(): never {
  * returned keys and values.
  */
 export const SLICE_STEPS = 1000;
-/** Number of steps up to which reading a range costs no more than an ordinary request. */
+/** A range read that takes at most this many steps costs no more than an ordinary request. */
 export const FEW_STEPS = 128;
 const SLICE_BYTES = 256 * 1024;
 

@@ -1,12 +1,12 @@
 /**
- * The record of a version: everything except its revision and its link to the previous version, which versions.ts keeps. Records are stored
- * in slabs (slabs.ts) and copied into snapshots.
+ * Encodes one version of a key as a record. A record holds all of the version's data except its revision and its link to the previous
+ * version; versions.ts keeps those two. Records are stored in slabs (slabs.ts) and copied into snapshots.
  *
  *     flags u8 | lease int64, if LEASE | order varint, if ORDER | modRevision - createRevision varint | version varint
  *              | length of the value varint | value
  *
- * `order` is the index of the operation in its transaction; 0 is left out. This index distinguishes versions within a revision and
- * determines the order of events.
+ * `order` is the index of the operation in its transaction, and is omitted when it is 0. This index distinguishes versions within a
+ * revision and determines the order of events.
  */
 import {
   INT64_BYTES,

@@ -1,7 +1,7 @@
 /**
- * Read-ahead buffer for range results. A result takes about 30 bytes, because it only points to its record: slabs are never overwritten and
- * live as long as a reader refers to them. Since a result can keep its record alive, the record's size also counts towards the memory limit
- * that all readers of a store share.
+ * Read-ahead buffer for range results. A result takes about 30 bytes, because it points to its record instead of copying it. This is safe
+ * because slabs are never overwritten, and stay alive as long as a reader refers to them. A result can thus keep its record in memory, so
+ * the record's size also counts towards the memory limit that all readers of a store share.
  */
 import type { RecordReader } from './record.js';
 import type { Key } from './types.js';

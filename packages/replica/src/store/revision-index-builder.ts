@@ -76,8 +76,8 @@ interface Change {
 }
 
 /**
- * Reads a change's `order` field while scanning the keys. Loaded records are stored by key, so reading them later, by revision, would
- * cause CPU cache misses.
+ * Builds a Change, reading its `order` field now, during the scan in key order. Loaded records are laid out in key order, so reading them
+ * later in revision order would cause CPU cache misses.
  */
 function changeOf(key: Key, version: Version, record: RecordReader): Change {
   record.read(version);

@@ -9,12 +9,12 @@
  * compacted revision, only the last change remains visible. The hidden changes stay in the index until the next compaction; filter them out
  * with isCurrentAt().
  *
- * A large range deletion is a single entry whose version field is the deletion's id, negated. Cursors look up the deleted keys in the tree
- * (range-deletion.ts). The end of a large lease is a single entry too (scattered-deletion.ts).
+ * A large range deletion is a single entry whose version field is the deletion's id, negated. Cursors look up the deleted keys in the
+ * tree (range-deletion.ts). When a lease with many keys ends, the deletion of its keys is also a single entry (scattered-deletion.ts).
  *
- * The sweep may free the versions of hidden changes, but never frees any other version in the index. Version handles at the
- * compacted revision may therefore only be compared, never dereferenced. A reused handle cannot be mistaken for the old version, because
- * its revision is later.
+ * The sweep (compaction.ts) may free the versions of hidden changes, but never frees any other version in the index. An entry at the
+ * compacted revision may therefore hold a dangling version handle: compare such a handle, but never dereference it. Comparing is safe
+ * even if the handle has been reused, because the new version has a later revision than the entry.
  */
 
 import { EVERY_KEY_FROM } from './cursor.js';

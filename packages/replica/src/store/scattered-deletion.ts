@@ -10,8 +10,9 @@
  * At first only the root is marked. Marking a node subtracts the slice's length from its live key count. Opening an inner node divides its
  * slice among the children by binary search, and opening a leaf writes the tombstones.
  *
- * A node that is marked already can be marked again without being opened, so leases that end together do not expand each other. A reader
- * then has to open all marks of the node, oldest first; SCATTERED_DELETIONS_MAX limits their number.
+ * A marked node can take another mark without being opened. So when several leases end together, one deletion does not force the earlier
+ * ones to expand. A reader that enters the node must then expand all marks of the node, oldest first; SCATTERED_DELETIONS_MAX limits
+ * their number.
  */
 import { isBeforeEnd } from './cursor.js';
 import type { Keyspace } from './keyspace.js';
@@ -102,7 +103,8 @@ export class ScatteredDeletion implements LazyDeletion {
   }
 
   /**
-   * Expands only the nodes that this deletion marked. Searching from the root would be much slower: it would expand later deletions too.
+   * Opens the nodes that this deletion marked, taking them from #unvisited. Finding them by a search from the root would be much slower,
+   * because the search would also expand later deletions.
    */
   expand(keysMax: number): boolean {
     const nodes = this.#unvisited;

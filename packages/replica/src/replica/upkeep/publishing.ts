@@ -49,8 +49,8 @@ export function publicationOf(publisher: Publisher, directory: Directory): Publi
 }
 
 /**
- * Returns an update that corrects the scheme (http or https) of this member's peer URL. The update is published last and on its own,
- * because it is ignored if another member already has the corrected URL.
+ * Returns an update that corrects the scheme (http or https) of this member's peer URL. This update is published on its own, after all
+ * other fields are up to date. It may never take effect, because the directory ignores a peer URL that another member already has.
  */
 function schemePublication(
   { memberId: id, peerAddress, isPeerSecure }: Publisher,

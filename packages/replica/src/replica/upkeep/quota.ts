@@ -2,14 +2,16 @@
  * Enforces the store's quota: once keys, values and history use too much memory, writes that add data are refused.
  *
  * The leader checks the quota before proposing a put, a transaction with a put in any branch, or a new lease, and refuses these commands
- * while the no-space alarm is active. For the first write over the quota, the leader proposes the alarm and then the write. The state
- * machine rejects that write (unless it is a new lease), so the alarm is already visible when the client gets the error. Deletes,
- * compactions, lease renewals, lease revocations and alarm commands are always allowed. The store may exceed the quota by the writes in
- * progress (uncommittedBytesMax in limits.ts).
+ * while the no-space alarm is active. When a write first exceeds the quota, the leader proposes the alarm and then the write. The state
+ * machine applies the alarm and therefore rejects the write (unless the write grants a lease). This order ensures that the alarm is
+ * visible by the time the client gets the error.
  *
- * There are two limits: one for all memory, and one for the part on the JavaScript heap, which long keys reach first. A limit grows
- * if the store is already larger when this member becomes the leader. Otherwise an update from a release with a larger limit
- * would stop all writes.
+ * Deletes, compactions, lease renewals, lease revocations and alarm commands are always allowed. The store may exceed the quota by the
+ * writes in progress (uncommittedBytesMax in limits.ts).
+ *
+ * There are two limits: one for all memory, and one for the part on the JavaScript heap. A store with long keys reaches the heap limit
+ * first. If the store already exceeds a limit when this member becomes the leader, that limit is raised. Otherwise, upgrading from a
+ * release with a larger limit would stop all writes.
  *
  * The alarm is cleared automatically once usage is below QUOTA_CLEAR of the quota and the write that triggered the alarm would fit. Without
  * that margin, the next put would raise the alarm again. An alarm that an operator raised while the store had room is not cleared.
@@ -30,8 +32,8 @@ export class Quota {
   #bytesMax = 0;
   #heapBytesMax = 0;
   /**
-   * Members whose no-space alarms may be cleared automatically. An alarm qualifies if it predates this term, or if the store has been
-   * nearly full since the alarm was raised.
+   * Members whose no-space alarms may be cleared automatically. An alarm qualifies if it was raised before this term, or if the store was
+   * nearly full at some point while the alarm was active.
    */
   #mine = new Set<number>();
   /** Size in bytes of the write that triggered the no-space alarm; 0 if this leader has not raised the alarm. */

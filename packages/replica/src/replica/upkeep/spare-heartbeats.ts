@@ -1,16 +1,16 @@
 /**
- * Confirms linearizable reads with the fastest quorum only.
+ * Saves messages by confirming linearizable reads with only the fastest members that form a quorum.
  *
- * Raft sends each round of heartbeats to all members, but needs the answers of a quorum. If the last round was confirmed without a
- * member, that member's next heartbeat is a spare. A spare waits for a moment, and is dropped if the others confirm the round
- * meanwhile. In a cluster of three that halves the messages of a read.
+ * Raft sends each round of heartbeats to all members, but needs answers only from a quorum. If the last round reached a quorum without
+ * some member's answer, the next heartbeat to that member is called a spare. The leader delays a spare briefly, and drops it if the other
+ * members confirm the round in the meantime. In a cluster of three, this halves the number of messages per read.
  *
  *     waiting --(two calls of sendOld(), round confirmed)--> dropped
  *     waiting --(two calls of sendOld(), round still open)--> sent
  *
  * Under light load no heartbeat is a spare: there is enough CPU time, and asking every follower gets the earliest possible answer.
  *
- * This is safe, because to Raft a spare is a late or lost message. Two kinds of heartbeat are never delayed: the first after a tick, which
+ * This is safe, because Raft tolerates late and lost messages. Two kinds of heartbeat are never delayed: the first after a tick, which
  * prevents elections, and any that carries a new commit index.
  */
 import type { HeartbeatMessage, MemberId } from '@quorate/raft';

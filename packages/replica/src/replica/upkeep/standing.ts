@@ -3,13 +3,15 @@
  * votes and acknowledged entries [B35]. founding.ts makes the corresponding checks before a member bootstraps.
  *
  * A peer's report that this member was removed [M7] may be wrong: a peer started with `--force-new-cluster` considers all other members
- * removed, although they keep running. So reports are trusted at once only if no quorum is possible without the reporters. Otherwise they
- * are trusted after REMOVAL_PATIENCE_ELECTIONS without a leader, because a member removed while offline may reach only one informed peer.
+ * removed, although they keep running. So this member stops at once only if it cannot form a quorum without the peers that report its
+ * removal. Otherwise it stops after REMOVAL_PATIENCE_ELECTIONS election timeouts without a leader. This fallback is needed because a
+ * member that was removed while offline may reach only one peer that knows of the removal.
  *
- * Strangers [M6]: a founder that has lost its folder can create the same cluster again, with the same ids (decision 0010). The new log
- * reuses the old log's indexes and terms for different entries, so the two logs must never mix. A sole member therefore ignores messages
- * from unknown members. Once it is leader and has applied an entry of its term, it knows every past and present member, so contact from an
- * unknown member makes it stop. Until then it may briefly ignore a legitimate member, which is as harmless as a lost message.
+ * Unknown members [M6]: if the member that created a cluster loses its data folder, it can bootstrap the cluster again with the same ids
+ * (decision 0010). The new log reuses the old log's indexes and terms for different entries, so the two logs must never mix. A sole
+ * member therefore ignores messages from unknown members. It may briefly ignore a legitimate member this way, which is as harmless as a
+ * lost message. Once it is leader and has applied an entry of its term, it knows every past and present member of its own cluster. An
+ * unknown member must then belong to the old cluster, so this member stops if one connects.
  */
 import { type ConfigState, configMembers, type MemberId, type Raft, voteResult } from '@quorate/raft';
 import { type Failure, failure } from '../common/failure.js';
@@ -57,8 +59,8 @@ export function isOnlyVoter({ voters, votersOutgoing }: ConfigState, id: MemberI
 }
 
 /**
- * Returns a failure if this member's id belongs to a different data folder. The member's earlier votes are stored in that folder, so it
- * could vote twice in one term.
+ * Returns a failure if this member's id belongs to a different data folder. That folder holds the votes cast under this id. Without them,
+ * this member could vote twice in one term.
  */
 export function impostorOf({ memberId, folderOfGivenId }: Self, directory: Directory): Failure | undefined {
   if (folderOfGivenId === undefined) return undefined;

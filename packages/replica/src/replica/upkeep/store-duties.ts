@@ -121,8 +121,8 @@ export class StoreDuties {
   }
 
   /**
-   * On the leader: rejects commands that add data while the no-space alarm is active. The first command over the quota raises the alarm and
-   * is still proposed, so the state machine rejects it.
+   * On the leader: rejects commands that add data while the no-space alarm is active. When a command first exceeds the quota, this method
+   * proposes the alarm and lets the command through. The state machine then applies the alarm before the command (see quota.ts).
    */
   checkQuota(data: Uint8Array): ErrorResponse | undefined {
     const store = this.#owner.store();

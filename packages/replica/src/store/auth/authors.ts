@@ -1,13 +1,16 @@
 /**
  * Records which user wrote each revision, starting when authentication is first enabled.
  *
- * Consecutive changes by one user share an entry. Entries are kept as bytes in blocks, the oldest of which is dropped when there are
- * BLOCKS_MAX (about 700,000 entries). Compaction drops no entries, so the last author of an old key is usually known.
+ * Consecutive changes by one user share an entry. Entries are encoded as bytes and grouped into blocks. At most BLOCKS_MAX blocks are
+ * kept (about 700,000 entries); beyond that, the oldest block is dropped. Compaction drops no entries, so the last author of an old key
+ * is usually known.
  *
- *     block   entries, each: first revision, minus that of the entry before it in the block, varint | number of the user varint
- *                            | with a new number: name as length varint and bytes
+ *     entry   revision delta varint | user number varint
+ *             | user name (length varint and bytes), if the block has not used this user number before
  *
- * Each block numbers its users from 0 on, in the order in which they appear. An empty name stands for changes without a user.
+ * The revision delta is the entry's first revision minus the first revision of the previous entry. A block's first entry stores the
+ * revision itself. Each block numbers its users from 0, in the order in which they appear. An empty name stands for changes without a
+ * user.
  */
 import { VARINT_BYTES_MAX } from '../../codec/integers.js';
 import type { Platform } from '../../seams/platform.js';
@@ -116,7 +119,8 @@ export class Authors {
         throw new StoreCodecError('a block of authors is too short');
       }
       if (index > 0) authors.#begin();
-      // The oldest entry must name a user, unless older blocks were dropped, which is possible only with BLOCKS_MAX blocks.
+      // Recording starts with a user's change, so the oldest entry must name a user. The exception is a list of BLOCKS_MAX blocks, whose
+      // original first block may have been dropped.
       authors.#take(block, revision + 1, blocks.length === BLOCKS_MAX);
     }
     return authors;
