@@ -69,7 +69,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
     this.#nextRevision = this.#options.startRevision ?? 0;
   }
 
-  /** Next revision that the watch reports. Without a start revision it is 0 until the server has created the watch. */
+  /** Next revision that the watch will report. If no start revision was given, this is 0 until the server has created the watch. */
   get nextRevision(): number {
     return this.#nextRevision;
   }
@@ -91,7 +91,10 @@ export class Watch implements AsyncIterable<WatchEvent> {
     return this.#leaving(this.#batches());
   }
 
-  /** Makes return() abort the watch first. Otherwise return() would block until the next event arrives. */
+  /**
+   * Patches the generator's return() to abort the watch first. An unpatched return() would wait for a pending next(), which waits for the
+   * next event.
+   */
   #leaving<T>(generator: AsyncGenerator<T, void, undefined>): AsyncGenerator<T, void, undefined> {
     const leave = generator.return.bind(generator);
     return Object.assign(generator, {

@@ -325,7 +325,7 @@ function publicFunctions(): Readonly<Record<string, Functions>> {
       put: ['a', 'b', {}],
       increment: ['a', 1],
       append: ['a', 'b'],
-      // The patch is left out, because any JSON value is a valid patch.
+      // Omit merge()'s patch argument: any JSON value is a valid patch, so there is no invalid value to try.
       merge: ['a'],
       delete: ['a', {}],
       txn: [[], [], []],

@@ -53,7 +53,7 @@ function begin(stream: ServerHttp2Stream): void {
 /** Returns the response, or a promise of it, for a request to a method such as `Range`. Undefined means no response. */
 export type Answer = (method: string, request: unknown) => unknown;
 
-/** A server that speaks gRPC: it decodes every message and sends the answer that `answer` gives. */
+/** Starts a gRPC server that decodes each request, passes it to the `answer` callback, and sends back the result. */
 export async function answeringServer(answer: Answer): Promise<FakeServer> {
   return await fakeServer((stream, path) => {
     const method = METHODS_BY_PATH.get(path);

@@ -5,7 +5,7 @@ const client = new Client({ endpoints: process.argv.slice(2) });
 const { signal } = await client.leases.grant(1);
 await client.kv.put('holder', 'early', { signal });
 await new Promise((resolve) => process.send?.('holding', resolve));
-// By the time this process resumes, the timer is due and the lease has expired.
+// This process suspends itself below. When it resumes, the lease has expired and this timer is overdue.
 const late = new Promise<string>((resolve) => {
   setTimeout(() => {
     const written = client.kv.put('holder', 'late', { signal });

@@ -53,7 +53,7 @@ describe('the terms of leases', () => {
     await server.stop();
   });
 
-  /** Advances the clock in steps. After each step every client reads a key, which ensures that its renewal responses have arrived. */
+  /** Advances the clock in steps. After each step, every client reads a key. The round trip lets pending lease renewals complete. */
   async function live(clock: TestClock, ms: number, clients: readonly Client[] = [client]): Promise<void> {
     for (let leftMs = ms; leftMs > 0; leftMs -= TICK_MS) {
       clock.pass(TICK_MS);
@@ -148,8 +148,8 @@ describe('the terms of leases', () => {
     while (!firsts.every(({ id }) => renewals.includes(id))) await live(clock, TICK_MS, clients);
     const seconds: Lease[] = [];
     for (const [turns, one] of clients.entries()) {
-      // Stop renewing the first lease `turns` microtasks after the second grant's response arrives.
-      // This races with the client's setup of the second lease.
+      // Stop renewing the first lease while the client is setting up the second one. Each client waits for a different number of
+      // microtasks (`turns`) after the second grant's response, to try different orders of this race.
       onGranted = () => {
         void (async () => {
           for (let turn = 0; turn < turns; turn += 1) await Promise.resolve();

@@ -32,7 +32,7 @@ export class Link {
         from.on('error', () => undefined);
         from.once('close', () => {
           this.#sockets.delete(from);
-          // A silent link also hides that the connection was closed.
+          // While the link is silent, do not tell the other side that the connection was closed.
           if (!this.isSilent) to.destroy();
         });
         this.#carry(from, to);

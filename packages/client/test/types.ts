@@ -1,6 +1,6 @@
 /**
- * Uses that compile and uses that do not. This file is compiled twice: with the repository's settings, and by types.test.ts without
- * exactOptionalPropertyTypes, as most programs are. Nothing here runs.
+ * Type tests: examples of client code that must compile, and examples that must not. Nothing here runs. This file is compiled twice: once
+ * with the repository's settings, and once by types.test.ts without exactOptionalPropertyTypes, which most programs leave off.
  */
 import { type Client, type KeySelection, op, type RangeOptions, type WatchOptions, when } from '@quorate/client';
 

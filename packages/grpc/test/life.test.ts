@@ -119,7 +119,7 @@ describe("a connection's life", () => {
     client.close();
     await until(() => server.events.length === 2);
     assert.deepEqual(server.events, ['cancel connection', 'cancel connection']);
-    // Messages sent afterwards go nowhere, and do no harm.
+    // Messages sent after the connection has closed are dropped without an error.
     server.held[0]?.reply(Buffer.from('x'));
     assert.equal(server.open[0]?.send(Buffer.from('x')), false);
   });

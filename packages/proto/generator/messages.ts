@@ -1,6 +1,6 @@
 /**
- * Writes src/messages/messages.generated.ts: the type and the codec of every message. The codecs are straight code, one line for each
- * field, because every request and every response passes through them.
+ * Generates src/messages/messages.generated.ts, which contains the type and the codec of every message. Every request and response passes
+ * through the codecs, so for speed they are generated as straight-line code with one line per field.
  */
 import protobuf from 'protobufjs';
 import { fullName, type Schema } from './schema.js';
@@ -118,7 +118,8 @@ function fieldCode(field: protobuf.Field): FieldCode {
     ...kind,
     read: () => `reader.${kind.method}()`,
     write: (value) => {
-      // Writer.bool() always writes true. That suffices outside a oneof, where a false value is omitted.
+      // Writer.bool() can only write true. That is enough for ordinary fields, which omit false. A member of a oneof must write false
+      // too.
       if (isBool) return isMember ? `writer.boolValue(${tag}, ${value});` : `writer.bool(${tag});`;
       return `writer.${kind.method}(${tag}, ${value});`;
     },
@@ -130,7 +131,10 @@ function fieldCode(field: protobuf.Field): FieldCode {
   };
 }
 
-/** Returns whether the message has a bytes field at any depth. Skips repeated fields, the only way a message can contain itself. */
+/**
+ * Returns whether the message has a bytes field at any depth. Repeated fields are skipped. This also prevents endless recursion, because
+ * a message can contain itself only through a repeated field.
+ */
 function hasBytes(message: protobuf.Type): boolean {
   return message.fieldsArray.some(
     ({ repeated, type, resolvedType }) =>

@@ -16,7 +16,7 @@ export interface GrpcServerOptions {
   readonly headerBlockBytesMax?: number;
   /** Flow-control window of each call, in bytes (SETTINGS_INITIAL_WINDOW_SIZE). Default 256 KiB. */
   readonly callWindowBytes?: number;
-  /** Bytes that a client may send on a connection before the server acknowledges them. Default 1 MiB. */
+  /** Flow-control window of each connection: the bytes that a client may send before it must wait for a WINDOW_UPDATE. Default 1 MiB. */
   readonly connectionWindowBytes?: number;
   /**
    * Maximum bytes buffered per connection for incomplete messages, paused calls and large metadata. A call that exceeds the limit fails.
@@ -26,13 +26,13 @@ export interface GrpcServerOptions {
   /** High-water mark of a call's send queue. send() returns false above this size, and onDrain fires at half this size. Default 64 KiB. */
   readonly callQueueBytesHigh?: number;
   /**
-   * The server defers large responses while a connection has more unread response bytes than this limit. Default 4 MiB. For streaming
-   * calls, the limit is eight times higher as long as the server uses less than half of `serverQueueBytesMax`.
+   * Limit on the response bytes that a connection has queued for its client. Above the limit, the server defers large responses. Default
+   * 4 MiB. Streaming calls get eight times this limit while the server as a whole has queued less than half of `serverQueueBytesMax`.
    */
   readonly queueBytesMax?: number;
   /**
-   * Maximum bytes of unread responses across all connections. Above the limit, large responses are deferred and stalled calls are aborted,
-   * longest stalled first. Default 512 MiB.
+   * Limit on the response bytes queued across all connections. Above the limit, the server defers large responses and aborts calls whose
+   * clients have stopped reading. It starts with the call that has been stalled longest. Default 512 MiB.
    */
   readonly serverQueueBytesMax?: number;
   /** Timeout after which a call is aborted if its client has stopped reading the response. Default 60 s. */
@@ -48,8 +48,8 @@ export interface GrpcServerOptions {
   /** How long to wait for a reply to a keep-alive ping before closing the connection. Default 20 s, as in etcd. */
   readonly keepAliveTimeoutMs?: number;
   /**
-   * Minimum interval between client pings. Default 5 s, as in etcd. The server disconnects a client after three early pings, unless the
-   * server has sent response data in between.
+   * Minimum interval between client pings. Default 5 s, as in etcd. The server disconnects a client after three pings that arrive too
+   * soon. Sending response data to the client resets the count.
    */
   readonly pingIntervalMsMin?: number;
   /** Rate limit for calls that a client cancels right after starting them. Default: a burst of 10,000, then 2,000 per second. */

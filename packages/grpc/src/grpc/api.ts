@@ -46,8 +46,9 @@ export interface UnaryCall extends Call {
   onDrain(fn: () => void): void;
   end(code: GrpcStatus): void;
   /**
-   * Calls `fn` once the client has read enough of the earlier responses, usually immediately. Build large responses inside `fn`, so that a
-   * waiting call holds no response in memory. `fn` is also called on cancellation: check `isCancelled`.
+   * Calls `fn` as soon as the connection has room for another response, which is usually immediately. Build large responses inside `fn`,
+   * so that the call holds no response in memory while it waits. `fn` is also called if the call is cancelled, so it must check
+   * `isCancelled`.
    */
   whenRoom(fn: () => void): void;
   /** Ends the call with an error. */

@@ -1,8 +1,8 @@
 /**
- * One call: its HTTP/2 stream state and its handler API, combined to save an allocation per request.
+ * One gRPC call. A single object holds the HTTP/2 stream's state and provides the handler's API, which saves an allocation per request.
  *
- * This file implements receiving. A message within one input chunk is delivered as a view of that chunk; other messages are reassembled in
- * an Inbox. Sender implements sending, and owns the fields under "Sending".
+ * This file implements receiving. A message that arrives within one socket read is delivered without copying; other messages are
+ * reassembled in an Inbox. The Sender class implements sending, and manages the fields in the "Sending" section below.
  */
 import { gunzipSync } from 'node:zlib';
 import type { Limits } from '../common/options.js';
@@ -55,7 +55,7 @@ export interface Trailers {
   readonly metadata: MetadataFields | undefined;
 }
 
-/** This class uses `private` fields because `#` fields made calls about 10% slower in Node.js 20. */
+/** This class uses TypeScript's `private` instead of `#` fields, because `#` fields made gRPC calls about 10% slower in Node.js 20. */
 export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   readonly id: number;
   readonly head: RequestHead;
@@ -67,9 +67,9 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   /** Bytes granted by WINDOW_UPDATE minus bytes sent. The stream's send window is the client's initial window plus this value. */
   sendCredit = 0;
   hasSentHead = false;
-  /** The final status is known, and is sent after the queued messages. */
+  /** True once the final status is known. The status is sent after the queued messages. */
   isEnding = false;
-  /** END_STREAM has been sent. */
+  /** True once the server has sent END_STREAM. */
   isLocalClosed = false;
   queue: Uint8Array[] | undefined = undefined;
   /** Index of the first chunk that is not completely sent. */
@@ -77,9 +77,9 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   /** Bytes of `queue[queueAt]` already sent. */
   queueOffset = 0;
   bytesQueued = 0;
-  /** The send queue exceeded `callQueueBytesHigh`. Incoming messages are paused until the queue drains to half that limit. */
+  /** Set when the send queue exceeds `callQueueBytesHigh`. Incoming messages are then paused until the queue drains to half that limit. */
   isQueueLong = false;
-  /** The handler is waiting for backpressure to ease. */
+  /** True while the handler is waiting for backpressure to ease. */
   awaitsRoom = false;
   /** Number of timer ticks since this call last sent any queued data. */
   stalledTicks = 0;
@@ -252,7 +252,10 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     );
   }
 
-  /** Whether the `unreadMs` timeout applies. Only bidirectional streams are exempt, and only until their final status is known. */
+  /**
+   * Whether the call is aborted if its client reads nothing for `unreadMs`. Bidirectional streams are exempt until their final status is
+   * known.
+   */
   get mustBeRead(): boolean {
     return this.isEnding || this.head.method?.kind !== 'stream';
   }
@@ -292,7 +295,10 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     this.abort(GrpcStatus.deadlineExceeded, 'context deadline exceeded', 'deadline');
   }
 
-  /** Aborts the call, overriding its handler. Drops queued messages, so that the status is sent immediately. */
+  /**
+   * Ends the call with the given status, even if the handler has already set one. Drops queued messages so that the status goes out at
+   * once.
+   */
   abort(code: GrpcStatus, message: string, reason: CancelReason): void {
     if (this.isLocalClosed || this.isGone) return;
     const wasEnding = this.isEnding;
@@ -375,7 +381,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   /** Delivers all complete messages in the inbox. */
   private drainInbox(): void {
-    // parse() called a handler, and the handler re-entered this method. Return, because parse() delivers the next message itself.
+    // A handler can re-enter this method while parse() is running. Return in that case, because parse() will deliver the next message.
     if (this.isParsing) return;
     const inbox = this.inbox;
     if (inbox !== undefined && this.isReceiving) {

@@ -186,12 +186,12 @@ function takeField(request: RequestFields, name: string, value: string): boolean
   }
 }
 
-/** Maximum length (names plus values) of a header list that TextCheck validates without using its cache. */
+/** TextCheck uses its cache only for header lists with more than this many strings. Each name and each value counts as one string. */
 const SHORT_LIST = 64;
 
 /**
  * Validates header names and values. In long lists, each distinct string is checked only once. Otherwise a small request could cost a lot
- * of CPU, because a one-byte HPACK reference can expand to 4 KiB.
+ * of CPU time, because HPACK lets a client repeat a 4 KiB string by sending just one byte.
  */
 class TextCheck {
   readonly #names: Set<string> | undefined;

@@ -15,7 +15,7 @@ export const TABLE_BYTES_DEFAULT = 4096;
 /** Maximum size of the reusable scratch buffer for decoding strings. */
 const SCRATCH_BYTES_MAX = 8192;
 
-/** Larger than any valid length, index or size. */
+/** Limit on decoded integers. It is larger than any valid length, index or size. */
 const INTEGER_MAX = 0xfffffff;
 
 /** HPACK's dynamic table, stored as a ring buffer. `#added` counts all insertions, so the newest entry is number `#added - 1`. */

@@ -1,9 +1,10 @@
 /**
  * Encodes response header blocks.
  *
- * Only `content-type: application/grpc` and `grpc-status: 0` are added to the client's dynamic table. From then on, response headers take
- * two bytes and OK trailers take one byte. All other fields are literals without indexing or Huffman coding, which leave the table
- * unchanged. Blocks must reach the client in the order in which they were encoded.
+ * The encoder adds only two fields to the client's dynamic table: `content-type: application/grpc` and `grpc-status: 0`. Once they are in
+ * the table, the response headers take two bytes and the trailers of a successful call take one byte. All other fields are sent as
+ * literals without indexing or Huffman coding, so they leave the table unchanged. Because a block can refer to table entries that an
+ * earlier block added, blocks must reach the client in the order in which they were encoded.
  */
 import { TABLE_BYTES_DEFAULT } from './decoder.js';
 import { CONTENT_TYPE_INDEX, STATIC_ENTRIES } from './static-table.js';

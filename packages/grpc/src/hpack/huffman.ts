@@ -1,9 +1,11 @@
 /**
  * Decodes the Huffman code of HPACK (RFC 7541 Appendix B).
  *
- * The code is canonical, so the lengths alone define it: codes of one length are consecutive, in the order of their symbols, and shorter
- * codes come first. The decoder takes four bits at a time through a table whose states are the inner nodes of the code's tree. Four bits
- * end at most one symbol, because every code has at least five.
+ * HPACK uses a canonical Huffman code, so this file needs only the length of each symbol's codeword. Shorter codewords come first, and
+ * codewords of equal length are consecutive numbers in symbol order.
+ *
+ * The decoder is a table-driven state machine that reads four bits per step. Its states are the inner nodes of the Huffman tree. Each
+ * step outputs at most one symbol, because every codeword has at least five bits.
  */
 import { ConnectionError, ErrorCode } from '../common/protocol.js';
 

@@ -1,8 +1,9 @@
 /**
  * Flood protection: token buckets and the ping policy.
  *
- * An HTTP/2 client can cause work at almost no cost: requests that it cancels immediately (CVE-2023-44487), settings and pings that must be
- * answered, and no-op frames. Each of these is charged to a budget that a well-behaved client never exhausts.
+ * An HTTP/2 client can make the server work at almost no cost to itself. It can start requests and cancel them immediately
+ * (CVE-2023-44487), send settings and pings that must be answered, or send frames that do nothing. The server charges each of these to a
+ * budget that a well-behaved client never exhausts.
  */
 
 export class Budget {
@@ -46,7 +47,10 @@ export class PingRule {
   readonly #intervalMs: number;
   #lastMs = -Infinity;
   #strikes = 0;
-  /** True if the server has sent data since the last ping. The next ping is then allowed, as clients ping to estimate bandwidth. */
+  /**
+   * True if the server has sent data since the last ping. The next ping is then always allowed, because clients that are receiving data
+   * use pings to estimate the bandwidth.
+   */
   #isForgiven = false;
 
   constructor(intervalMs: number) {

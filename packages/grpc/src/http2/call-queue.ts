@@ -1,8 +1,9 @@
 /**
- * An intrusive linked list of calls, so a call can be in only one queue at a time.
+ * A queue of calls, implemented as a linked list. The links are stored in the calls themselves, so a call can be in only one queue at a
+ * time.
  *
- * Removal clears a call's links, so that it keeps no other call alive. A Set would delay garbage collection of removed calls: see
- * CallTable.
+ * Removing a call clears its links, so that it cannot keep other calls from being garbage collected. A Set is not used because it would
+ * delay the collection of removed calls; call-table.ts explains why.
  */
 import type { ServerCall } from '../grpc/call.js';
 

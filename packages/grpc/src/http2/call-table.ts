@@ -1,9 +1,9 @@
 /**
  * Maps stream ids to calls, using a hash table with linear probing and backward-shift deletion (Knuth, TAOCP 3, 6.4, algorithm R).
  *
- * A Map would put pressure on the garbage collector. Under churn, V8 keeps rehashing a Map into new tables, and each old table points to
- * its successor. Once an old table is promoted to the old generation, this chain keeps all later calls alive until the next full GC, and
- * every minor GC has to copy them.
+ * A Map would put pressure on the garbage collector. When entries come and go quickly, V8 keeps replacing the Map's internal table, and
+ * each replaced table points to its successor. Once one replaced table reaches the old generation, it keeps all later tables and their
+ * calls alive until the next full GC. Until then, minor GCs have to copy those calls instead of freeing them.
  */
 import type { ServerCall } from '../grpc/call.js';
 
@@ -45,7 +45,7 @@ export class CallTable {
     if (slots[gap] === undefined) return;
     this.#count -= 1;
     for (let slot = (gap + 1) & mask; slots[slot] !== undefined; slot = (slot + 1) & mask) {
-      // Shift the call back into the gap, unless its home slot lies after the gap.
+      // Move this call back into the gap, unless the search for its id starts after the gap and so would no longer find it.
       const distance = (slot - this.#home((slots[slot] as ServerCall).id)) & mask;
       if (distance < ((slot - gap) & mask)) continue;
       slots[gap] = slots[slot];

@@ -60,7 +60,7 @@ export interface ConnectionOwner {
   scheduleRoom(connection: Connection): void;
 }
 
-/** `draining`: no new calls; `closing`: nothing is read any more; `gone`: the socket is closed. */
+/** A `draining` connection is shutting down gracefully. A `closing` one ignores all input. A `gone` one has a closed socket. */
 type State = 'open' | 'draining' | 'closing' | 'gone';
 
 /** Payloads of the server's pings. The ACK echoes the payload, which identifies the ping. */
@@ -74,7 +74,8 @@ const LINGER_TICKS = 2;
 const FREE_HEAD_BYTES = 1024;
 
 /**
- * Number of control frames that the client may send per DATA frame it receives: a WINDOW_UPDATE each for the stream and the connection.
+ * Each DATA frame that the server sends adds this many frames to the client's control-frame budget. The client may answer with one
+ * WINDOW_UPDATE for the stream and one for the connection.
  */
 const FRAMES_PER_DATA = 2;
 
@@ -84,7 +85,7 @@ const CANCEL_FREE_MS = 10;
 /** A client cancellation within this many milliseconds of the deadline is treated as a timeout. */
 const DEADLINE_SLACK_MS = 20;
 
-/** Number of per-call window adjustments that count as one control frame in the rate limit. */
+/** A change of the initial window size makes the server visit open calls. The rate limit charges one control frame per this many calls. */
 const CALLS_PER_IDLE_FRAME = 8;
 
 const TOO_MUCH_HELD: Refusal = {
@@ -123,7 +124,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   #pingedMs = 0;
   #blockedSinceMs = 0;
   #closingSinceMs = 0;
-  /** True during a graceful close, when the client gets `keepAliveTimeoutMs` instead of `lingerMs` to read the remaining output. */
+  /** True during a graceful close. The client then has `keepAliveTimeoutMs`, instead of `lingerMs`, to read the remaining output. */
   #isPatient = false;
   #drainingSinceMs = 0;
   #isDrainAnnounced = false;
@@ -133,8 +134,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   /** Calls whose response is complete but whose client has not half-closed yet. */
   readonly #lingering = new CallQueue();
   /**
-   * Number of late RST_STREAM frames that are exempt from the rate limit.
-   * Each call that ends without a reset from the client adds one, because such a reset may still be in flight.
+   * Number of RST_STREAM frames for finished calls that the client may still send without being rate-limited. The number grows by one
+   * when a call ends without a reset from the client, because the client's reset may still be in flight.
    */
   #resetsDue = 0;
   #isChangingWindows = false;
@@ -177,7 +178,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     if (head !== undefined && head.length > 0) {
       this.#received(Buffer.from(head.buffer, head.byteOffset, head.byteLength));
     }
-    // The listener may have paused the socket.
+    // The code that accepted the socket may have paused it.
     socket.resume();
     if (socket.destroyed) this.#gone();
   }
@@ -301,8 +302,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   dataSent(): void {
-    // Sending data refills the client's control-frame budget.
-    // Data unblocked by SETTINGS does not, or a SETTINGS flood could go on forever.
+    // Each DATA frame sent refills the client's control-frame budget. The exception is data that a SETTINGS frame has just unblocked.
+    // Otherwise each SETTINGS frame could earn back its own cost, and a flood of them could go on forever.
     if (!this.#isChangingWindows) this.#idleFrames.give(FRAMES_PER_DATA);
     // Allow another ping: grpc-go pings once per round trip during a long response to estimate bandwidth.
     this.#pings.forgive();

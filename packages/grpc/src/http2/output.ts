@@ -1,9 +1,11 @@
 /**
  * Output buffering for one connection.
  *
- * Frames are copied into blocks from a pool shared by all connections. At the end of the event-loop turn, flush() writes the blocks to the
- * socket together. A block returns to the pool right after a synchronous write, or in the write callback for TLS and multi-block writes.
- * Any other block that the socket still needs is left to the garbage collector.
+ * Frames are copied into blocks from a pool shared by all connections. At the end of the event-loop turn, flush() writes the blocks to
+ * the socket together.
+ *
+ * With TLS, or when several blocks are written together, the write callback returns the blocks to the pool. A single unencrypted block is
+ * returned immediately if the write completes synchronously. If it does not, the block is left to the garbage collector.
  */
 import type { Socket } from 'node:net';
 

@@ -1,15 +1,16 @@
 /**
  * Backpressure: decides when handlers may produce more responses on a connection.
  *
- * A handler with a lot to send asks first, and is called back when there is room. This keeps a client's queued responses near
- * `queueBytesMax`, however much the client has requested.
+ * Before it sends a lot of data, a handler asks whether the send queues have room. If they do not, the handler is called back once they
+ * do. This keeps a client's queued responses near `queueBytesMax`, however much the client has requested.
  *
- * - A stream waits while its own queue is backed up. Before a large message, it also waits while the connection is backed up.
- *   Only streams with an open window count towards the connection's backlog, so one unread stream does not delay the others.
- * - A unary call asks before building a large response. Here the backlog includes all queued responses except those of stalled calls.
+ * - A streaming call waits while its own queue is too long. Before a large message, it also waits while the connection has a backlog.
+ *   The backlog leaves out streams that are blocked by their own flow-control window, so one unread stream does not delay the others.
+ * - A unary call waits before building a large response if the connection has a backlog. For unary calls, the backlog includes all
+ *   queued responses except those that the client has stopped reading.
  *
- * While memory allows, streams may queue more than unary calls: a blocked watch must later catch up from history, which costs more than
- * queueing its messages.
+ * While the server has memory to spare, streaming calls get a higher limit than unary calls. Making a watch wait is expensive: it must
+ * later catch up from the store's history, which costs more than queueing its messages.
  *
  * Handlers are called at the end of an event-loop turn, never from within another call's send().
  */
@@ -17,7 +18,7 @@ import type { Limits } from '../common/options.js';
 import type { ServerCall } from '../grpc/call.js';
 import type { QueuedMemory } from './queued-memory.js';
 
-/** A call is stalled when nothing has left its queue for this many ticks. */
+/** A call counts as stalled when it has sent none of its queued data for this many timer ticks. */
 const STALLED_TICKS = 2;
 /** Limits on the work done in one serve() call. Without them, handlers that keep refilling the queues could starve other connections. */
 const SERVED_CALLS_MAX = 64;
@@ -41,7 +42,7 @@ export class Room {
   readonly #unary = new Set<ServerCall>();
   /** Streams waiting for the connection's backlog to shrink. */
   readonly #streams = new Set<ServerCall>();
-  /** Streams whose backed-up send queue has drained, and whose handlers are due to be resumed. */
+  /** Streams whose send queue was too long but has now drained. Their handlers have yet to be resumed. */
   readonly #shortened = new Set<ServerCall>();
 
   constructor(limits: Limits, memory: QueuedMemory) {

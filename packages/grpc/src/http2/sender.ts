@@ -43,7 +43,10 @@ export interface SenderOwner {
   readonly limits: Limits;
   /** Called after END_STREAM has been written. */
   localClosed(call: ServerCall): void;
-  /** Called after DATA has been written: the client may answer it with window updates and pings. */
+  /**
+   * Called after a DATA frame has been written. The connection then allows for the window updates and pings that the client may send
+   * back.
+   */
   dataSent(): void;
   readonly memory: QueuedMemory;
 
@@ -164,7 +167,7 @@ export class Sender implements CallSender {
 
   /** Sends the final status after all queued messages. */
   end(call: ServerCall, trailers: Trailers): void {
-    // Encode first: if the handler's metadata is invalid, this throws and the call stays open.
+    // Encode the trailers before changing any state. If the handler's metadata is invalid, encoding throws and the call stays open.
     call.trailers = trailerFields(trailers);
     call.isEnding = true;
     if (call.bytesQueued === 0) this.#writeTrailers(call);
@@ -221,8 +224,9 @@ export class Sender implements CallSender {
   }
 
   /**
-   * Adjusts every stream's window by the change in the initial window size; windows may go negative (RFC 9113 6.9.2). Returns the number of
-   * calls visited, usually only those with queued messages.
+   * Adjusts every stream's window by the change in the initial window size. Windows may become negative (RFC 9113 6.9.2). Returns the
+   * number of calls that it had to visit, so that the connection can rate-limit this work. It usually visits only calls with queued
+   * messages.
    */
   setPeerInitialWindow(bytes: number, calls: CallTable): number {
     const isLarger = bytes > this.#peerInitialWindowBytes;

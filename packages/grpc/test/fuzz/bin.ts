@@ -1,7 +1,8 @@
 /**
  * The fuzzer as a program: `node packages/grpc/dist/test/fuzz/bin.js [--frames 1000000] [--seed 1] [--one SEED]`.
- * A failure prints the seed of its stream, and `--one` runs only that stream. Recorded traffic contains timings and so varies between
- * runs. A failure therefore also saves its recordings, which `--recordings FILE` replays.
+ * On a failure, the fuzzer prints the seed of the failing input, and `--one SEED` reruns only that input. The inputs are mutations of
+ * recorded traffic, which contains timings and so differs between runs. The fuzzer therefore also saves the recordings on a failure. Pass
+ * them with `--recordings FILE` to reproduce it.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
