@@ -1,4 +1,7 @@
-/** With a hanging disk, members still stop and failed starts still end, and no other member gets the folder. */
+/**
+ * Tests a member whose disk hangs. close() must still return, a failing start must still report its error, and the data folder must stay
+ * locked against other members.
+ */
 import assert from 'node:assert/strict';
 import dns from 'node:dns';
 import fs, { mkdtempSync, rmSync } from 'node:fs';

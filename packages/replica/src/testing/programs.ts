@@ -19,7 +19,7 @@ export const QUORATE_ETCD: readonly string[] = shortLived('quorate-etcd');
 
 let hasEtcd: boolean | undefined;
 
-/** Returns node:test's `skip` for a test that needs etcd. Continuous integration skips nothing: there the test fails without etcd. */
+/** Returns the `skip` option of node:test for a test that needs etcd. In CI the test is never skipped, so it fails if etcd is missing. */
 export function skipWithoutEtcd(): string | false {
   hasEtcd ??= process.env['CI'] === 'true' || spawnSync('etcd', ['--version']).status === 0;
   return !hasEtcd && 'etcd is not installed (tools/install-test-tools.sh)';

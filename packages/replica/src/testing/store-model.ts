@@ -158,7 +158,7 @@ export class StoreModel {
       .toSorted();
   }
 
-  /** Events in a range from one revision to another, in order. */
+  /** Returns the events for the keys in `range`, in order, from revision `from` through revision `to`. */
   history(range: KeyRange, from: number, to: number): ModelEvent[] {
     return this.log
       .filter(({ key, revision }) => inRange(key, range) && revision >= from && revision <= to)

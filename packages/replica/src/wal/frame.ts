@@ -3,8 +3,9 @@
  *
  *     magic 4 | payload bytes 4 | unsynced bytes 4 | chain 4 | header checksum 4 | payload ... | 0xff
  *
- * `chain` is the CRC-32 of the file's bytes after the header, sector markers included, continued from the frame before, across segments. So
- * a frame is valid only directly after its original predecessor.
+ * `chain` is a running CRC-32. It covers the rest of the frame after the header, including the sector markers (sectors.ts). It starts from
+ * the previous frame's `chain`, even if that frame is in the previous segment. A frame is therefore valid only directly after its original
+ * predecessor.
  *
  * The header checksum covers the header, the segment's sequence and the frame's offset. A header can therefore be verified without its
  * payload, and is valid only at its original position.

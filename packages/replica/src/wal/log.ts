@@ -4,9 +4,10 @@
  * Appends that arrive during a write are queued, and go into the next write together: one write and one sync (group commit). Only one write
  * runs at a time. So a crash can damage only the last write, or the last few if they contained only a commit index, which needs no sync.
  *
- * The term and vote share a stream with the entries, so one write makes all of them durable [B2] [B3] [B68]. A new term or vote is written
- * before the batch's entries, with the old commit index. A new commit index is written after the entries. So in any prefix of the log, the
- * commit index refers only to entries in that prefix, and no entry's term exceeds the hard state's.
+ * The term and vote are stored in the same files as the entries, so one write makes all of them durable [B2] [B3] [B68]. Each batch is
+ * written in this order: a new term or vote (still with the old commit index), then the entries, then a new commit index. The log thus
+ * stays consistent wherever a crash cuts it off: the commit index never refers to a missing entry, and no entry has a higher term than the
+ * hard state.
  *
  * docs/disk-format.md describes the format, the assumptions about disks, and each case of a crash.
  */
@@ -89,7 +90,10 @@ export interface WalState {
   readonly last: LogPosition;
   readonly hardState: HardState;
   readonly marks: LogMarks;
-  /** Bytes to write at `offset` to repair the last segment: the tail that may not be durable, then zeros to erase a torn write. */
+  /**
+   * Bytes to write at `offset` to repair the last segment. They consist of a copy of the log's tail, which may not be durable yet,
+   * followed by zeros that erase any torn write.
+   */
   readonly rewrite: { readonly offset: number; readonly bytes: Uint8Array };
   /** Path of a segment that was created but never used. */
   readonly unused: string | undefined;
@@ -361,8 +365,9 @@ export class Wal {
     const at = { sequence, offset, syncedBytes: this.#syncedBytes, chain: this.#chain };
     this.#writer.begin(at, recordBytes);
     if (offset === 0) this.#writer.segmentHeader(this.#segmentHeader());
-    // Start each segment with the hard state, since earlier segments will be deleted. Do so even if a crash left the segment with only a
-    // header. If the batch has a reset, the reset goes first; otherwise the hard state's commit index would refer to missing entries.
+    // Start each segment with the hard state, since earlier segments will be deleted. This also applies to a segment in which a crash left
+    // only the header. Exception: if the batch has a reset, the hard state must follow the reset, or its commit index would refer to
+    // missing entries.
     const isReset = gathered[0]?.batch.reset !== undefined;
     if (offset <= SEGMENT_HEADER_BYTES && sequence > 1 && !isReset) this.#writer.hardState(this.#hardState);
     for (const { batch } of gathered) this.#encode(batch);

@@ -177,8 +177,8 @@ class Recovery {
   }
 
   /**
-   * Checks that a segment without a header was never used. Throws if one of its frames shows that part of the segment had been synced,
-   * because the disk has then lost acknowledged data.
+   * Checks that a segment without a header was never used. Throws if a frame in the segment shows that earlier bytes had been synced. In
+   * that case the header was once durable, so the disk has lost acknowledged data.
    */
   *#refuseIfBegun(path: string, sequence: number): Generator<RecoveredBatch, void, ReleasedIndex> {
     const reader = new SegmentReader(this.#disk, this.#platform, path, sequence, this.#memory);
@@ -196,8 +196,8 @@ class Recovery {
   }
 
   /**
-   * Whether the file contains only zeros from `offset` on. If zeros follow an incomplete header, the segment's first write failed and
-   * nothing was acknowledged, because every complete frame ends with a nonzero byte.
+   * Whether the file contains only zeros from `offset` on. Every complete frame ends with a nonzero byte, so a segment with only zeros
+   * after an incomplete header contains no frame. Its first write failed, and nothing in it was acknowledged.
    */
   #endsWithin(path: string, offset: number): boolean {
     const sizeBytes = this.#disk.size(path);

@@ -56,7 +56,8 @@ export class Replay {
 
   /**
    * Starts replay at the oldest remaining segment. The snapshot must cover everything before that segment [B41] [B65]. `isFirst` is true
-   * for segment 1. Every other segment begins with the hard state, although release 0.1.0 may have put a reset and entries before it.
+   * for segment 1. Every later segment repeats the hard state at its start. In a segment written by release 0.1.0, a reset and entries may
+   * come before that hard state.
    */
   begin(position: LogPosition, isFirst: boolean): ReplayRefusal | undefined {
     this.#isHardStateKnown = isFirst;

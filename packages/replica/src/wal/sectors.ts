@@ -7,8 +7,8 @@
  *     file offset   0 ......... 510  511   512 ......... 1022  1023
  *                   [ 511 data    ] [M]    [ 511 data       ]  [M]
  *
- * The data bytes of all sectors, joined, are the stream that frames are written into. A position is a file offset, but never that of a
- * marker.
+ * Without the markers, the data bytes of all sectors form one continuous stream, which holds the frames. A `position` is the file offset
+ * of a data byte; it never points at a marker.
  *
  * A frame's last byte is not zero either. So every portion (the part of a frame within one sector) ends with a nonzero byte. A portion
  * that ends with zero was not written, or not completely.
@@ -67,10 +67,10 @@ export function hasUnwrittenPortion(bytes: Uint8Array, base: number, start: numb
 const LOOP_COPY_BYTES = 32;
 
 /**
- * Writes stream bytes into sectors, in one buffer for the file from `base` on.
+ * Splits data into sectors and inserts the markers. The output is one buffer, which the caller writes to the file at offset `base`.
  *
- * put() first joins the pieces without markers, with one copy each. lay() then moves them to their sectors, within the buffer. The pieces
- * are staged after a gap, so they only ever move towards the start of the buffer:
+ * put() copies each piece of data into a staging area of the buffer, without markers. lay() then moves the staged bytes to their sectors
+ * in the same buffer. A gap before the staging area leaves room for the markers, so bytes only ever move towards the start of the buffer:
  *
  *     | sectors, with markers | free: one byte for each marker that may follow | pieces that are not in sectors yet |
  */

@@ -111,8 +111,8 @@ export class SegmentReader {
   }
 
   /**
-   * Whether a sector containing the frame header was not fully written. In a complete frame, each such sector has a nonzero byte after the
-   * header bytes: the sector marker or FRAME_END.
+   * Whether any sector that holds part of the frame header was not fully written. In a fully written sector, a nonzero byte always comes
+   * somewhere after the header bytes: either the sector marker or FRAME_END.
    */
   #isHeaderUnwritten(position: number, payloadStart: number): boolean {
     const sectorEnd = Math.ceil(payloadStart / SECTOR_BYTES) * SECTOR_BYTES;

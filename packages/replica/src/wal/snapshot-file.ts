@@ -1,8 +1,8 @@
 /**
  * Snapshot files: a state's metadata and its stream of bytes.
  *
- * A snapshot is written under a temporary name, synced, and renamed to snapshots/<term>-<index>.snap; then the folder is synced. The log
- * may be released up to the snapshot only after finish() has called back.
+ * A snapshot is written under a temporary name, synced, and renamed to snapshots/<term>-<index>.snap; then the folder is synced. The
+ * caller must wait for finish() to call back before it discards the log entries that the snapshot covers.
  *
  * A .snap file is therefore always fully written, and a checksum mismatch means that the file was corrupted afterwards. Startup fails if
  * the newest snapshot is corrupt, because falling back to an older snapshot could leave a gap before the log [B65]. Older snapshots are

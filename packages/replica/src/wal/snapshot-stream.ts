@@ -1,5 +1,6 @@
 /**
- * The format of a snapshot file, without a disk: encoding for a file or a stream, and decoding as chunks of any size arrive.
+ * Encodes and decodes the snapshot file format without doing any I/O, so it works for both files and streams. The decoder accepts chunks
+ * of any size.
  *
  *     header (snapshot-header.ts) | blocks, with checksums chained from the header on (blocks.ts) | end block
  */
@@ -26,7 +27,7 @@ import {
   snapshotHeaderBytes,
 } from './snapshot-header.js';
 
-/** Longest allowed trailer after the end, such as a digest. */
+/** Maximum number of extra bytes, such as a digest, that may follow the end block. */
 const TRAILER_BYTES_MAX = 1024;
 
 /** Wraps a serialized state in the snapshot file format. */
@@ -61,7 +62,8 @@ export class SnapshotFramer {
 }
 
 /**
- * Decodes the output of a SnapshotFramer. After a WalError (`corrupt` or `version`, with `name` and the offset) it cannot be used any more.
+ * Decodes the output of a SnapshotFramer. On invalid input it throws a WalError (`corrupt` or `version`) that gives the stream's `name`
+ * and the offset. The decoder cannot be used after that.
  *
  * Each part of the stream gives the length of the next. Parts that arrive whole are parsed in place, and only split parts are buffered:
  * garbage-collecting gigabytes of copies would take longer than all the other work.

@@ -4,16 +4,18 @@
  * Watchers that lag by a similar amount form a *cohort* and share each history read. Cohorts are served round-robin, so a cohort that is
  * far behind does not delay the others. Events are buffered only until all of the cohort's watchers have received them.
  *
- * Cohorts merge when they get close. The cohort that is ahead joins the one behind, and on a tie the newer joins the older, so at least one
- * always makes progress. In total, the cohorts read about three times as much history as the slowest cohort alone.
+ * Cohorts merge when they get close. The cohort that is ahead joins the one behind, and on a tie the newer joins the older, so at least
+ * one cohort always makes progress. Thanks to merging, all cohorts together read only about three times as much history as the slowest
+ * cohort alone.
  *
  * Why no event is lost or repeated [B73] [B74] [B79]:
  *
- * - A watcher is in one set at most: the synced set, one cohort, or none while it is paused.
- * - A watcher joins only a set at or behind its own position, and skips events below its own `next`.
- * - A set's position moves only after all watchers concerned have received the revisions. A watcher that leaves a set keeps its position.
- * - A read ends at the frontier, so it never includes events that are still to be published.
- * - A watcher enters the synced set only at the first revision after the frontier, and nothing can be published in that moment.
+ * - A watcher belongs to at most one WatcherSet: the synced set or a cohort. A paused watcher belongs to none.
+ * - A watcher never joins a set that is ahead of it. If the set is behind, the watcher skips the events before its own `next` revision.
+ * - A set advances past a revision only after all matching watchers have received its events. A watcher that leaves a set keeps its
+ *   position.
+ * - A history read stops at the frontier (the last published revision), so it never includes unpublished events.
+ * - A watcher enters the synced set only once it has caught up to the frontier, and nothing can be published during that move.
  */
 import { historyScan, type Store } from '../store/index.js';
 import { assert } from './assert.js';
@@ -174,9 +176,9 @@ export class CatchUp {
   }
 
   /**
-   * Finds a nearby cohort to join, at or behind `position`. `joining` is the cohort that wants to merge, or undefined for a single watcher.
-   * The gap must be less than max(cohortRevisions, half the distance to the frontier). If a cohort is still delivering events, the gap is
-   * measured from the end of those events.
+   * Finds a cohort to join that is at `position` or slightly behind it. The cohort must be behind by less than cohortRevisions or half the
+   * distance from `position` to the frontier, whichever is larger. A cohort that is still delivering events counts as being just past
+   * those events. `joining` is the cohort that wants to merge, or undefined for a single watcher.
    */
   #joinable(position: number, joining: Cohort | undefined): Cohort | undefined {
     const oldest = joining?.number ?? Number.POSITIVE_INFINITY;

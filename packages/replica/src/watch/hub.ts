@@ -58,8 +58,9 @@ export class WatchHub {
   #isPublishing = false;
   #isGathering = false;
   /**
-   * Watchers that became synced after a command was applied but before its events were published. Each maps to the store's revision at
-   * that moment, up to which a partial publication may omit the watcher's events.
+   * Watchers that became synced after a command was applied but before its events were published. The command did not know about these
+   * watchers, so its publication may be partial and lack their events. Each value is the last revision that can be affected: the store's
+   * revision when the watcher became synced.
    */
   readonly #early = new Map<HubWatcher, number>();
   #isPolling = false;
@@ -170,8 +171,8 @@ export class WatchHub {
   }
 
   /**
-   * Publishes one command's events. `revision` is the store's revision after the command; for `isPartial` see Applied. Call this for every
-   * command that changed something, before applying the next command.
+   * Publishes one command's events. `revision` is the store's revision after the command. `isPartial` means that `events` may omit keys
+   * that nobody was watching (see Applied). Call this for every command that changed something, before applying the next command.
    */
   publish(events: readonly StoreEvent[], revision: number, isPartial = false): void {
     this.#publications.push({ events, revision, isPartial });
@@ -327,8 +328,9 @@ export class WatchHub {
   }
 
   /**
-   * Calls a sink with the undelivered events that pass the watcher's filter. `next` advances before the call, so no event is repeated,
-   * whatever the sink does. Batches are never buffered for a slow watcher, so none can be lost in a buffer [B74].
+   * Calls a sink with the undelivered events that pass the watcher's filter. The watcher's `next` revision advances before the call, so
+   * nothing that the sink does can cause an event to be repeated. Batches are never buffered for a slow watcher, so none can be lost in a
+   * buffer [B74].
    */
   #hand(watcher: HubWatcher, { selection }: Match, through: number): void {
     if (watcher.next > through) return;

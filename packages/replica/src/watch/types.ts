@@ -12,8 +12,8 @@ export interface WatchOptions extends KeyRange {
 }
 
 /**
- * One change of one key. Watchers share the event object, so never modify it. `previous` is undefined if the key did not exist or the
- * revision before is compacted. Values are views into the store's slabs: copy what you keep.
+ * One change of one key. Watchers share the event object, so never modify it. `previous` is undefined if the key did not exist or if the
+ * preceding revision has been compacted. Values point into the store's memory, so copy any value that you keep.
  */
 export type WatchEvent = StoreEvent;
 
@@ -23,13 +23,13 @@ export type WatchEvent = StoreEvent;
  */
 export interface WatchSink {
   /**
-   * Receives the events of whole revisions: all events of a revision that pass the watcher's filter, once and in order. Every event up to
-   * `revision` has then been delivered.
+   * Receives the events that pass the watcher's filter, in order and exactly once. A revision is never split across calls. After this
+   * call, every event up to `revision` has been delivered.
    *
    * Never change the array. All watchers with the same events and filter receive the same array, one after another, so its encoding can be
    * reused.
    *
-   * Returns false to pause the watcher until resume(). These events count as received.
+   * Return false to pause the watcher until resume(). The events of this call still count as received.
    */
   events(events: readonly WatchEvent[], revision: number): boolean;
   /**

@@ -1,13 +1,13 @@
 /**
- * Watchers with a common position in the history. Delivering a revision touches only its changes and the matching watchers; all other
- * watchers advance implicitly with the set's position.
+ * A set of watchers that share a position in the history. Delivering a revision visits only the watchers that match its changes. The other
+ * watchers need no update, because they advance with the set's position.
  *
  *     WatcherSet    position: the first revision that not all its watchers have received
  *       WatchGroup  a range of keys and its watchers
  *         HubWatcher
  *
- * A watcher's position is the greater of its own `next` and its set's position. `next` is greater if the watcher starts later, or has just
- * received events that others of its set have not.
+ * A watcher's position is the greater of its own `next` and its set's position. `next` is ahead of the set if the watcher has a later
+ * start revision, or if it has just received events that other watchers in the set are still waiting for.
  */
 import { EVERY_KEY_FROM, type Key, type KeyRange } from '../store/index.js';
 import { assert } from './assert.js';

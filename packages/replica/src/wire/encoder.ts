@@ -1,8 +1,9 @@
 /**
  * Encodes peer messages into frames: lists of chunks that the network writes one after another.
  *
- * An append has a table of entry headers, followed by the entries' data (docs/wire-format.md). Small data is copied after the table,
- * because a further chunk costs the socket more than the copy. Data of VIEW_BYTES_MIN or more is a chunk of its own, without a copy.
+ * An append message has a table of entry headers, followed by the entries' data (docs/wire-format.md). The data of a small entry is
+ * copied, because copying is cheaper than writing one more chunk to the socket. An entry with VIEW_BYTES_MIN bytes or more is sent as a
+ * separate chunk and is not copied.
  *
  * The leader sends the same entries to every follower, so the encoder caches its most recently encoded blocks of entries. Cache lookups
  * compare entries by identity, at about a nanosecond per entry. Entries are immutable, so cached blocks stay valid.

@@ -1,8 +1,8 @@
 /**
- * Reads the fields of one frame. Reading is strict, so that damage and version skew are noticed where they arrive: an integer has one
- * accepted form, a flag is 0 or 1, and end() refuses trailing bytes.
+ * Reads the fields of one frame. The reader is strict, so that it detects corruption or a version mismatch as soon as the frame arrives.
+ * An integer has only one valid encoding, a flag must be 0 or 1, and end() rejects trailing bytes.
  *
- * No allocation is sized by the input: byte ranges are views into the frame, and counts are checked against the bytes left.
+ * A corrupt length cannot cause a huge allocation: byte ranges are views into the frame, and counts are checked against the bytes left.
  */
 import { readU32, readVarint, VARINT_TRUNCATED, varintBytes } from '../codec/integers.js';
 import type { Platform } from '../seams/platform.js';

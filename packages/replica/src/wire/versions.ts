@@ -1,8 +1,8 @@
 /**
- * Versions of the messages between members and of the commands in their log. Both share one version number.
+ * Protocol versions. One version number covers both the messages between members and the commands in the log.
  *
- * A release that changes either of them raises `highest` and still supports the version before, so that a cluster can be upgraded one
- * member at a time. Two members use the highest version that both know. Commands use only versions that every member supports
+ * A release that changes either format raises `highest`. It also keeps supporting the previous version, so that a cluster can be upgraded
+ * one member at a time. Two members use the highest version that both know. Commands use only versions that every member supports
  * (cluster-version.ts).
  *
  *     1   release 0.1.0
@@ -21,8 +21,9 @@ export const VERSIONS: Versions = { lowest: 1, highest: 3 };
 export const FIRST_VERSION: Versions = { lowest: 1, highest: 1 };
 
 /**
- * Returns the versions to retry with after a peer that supports `theirs` rejected `offer`. A retry helps only with release 0.1.0, which
- * cannot parse newer offers. Returns undefined if there is no common version.
+ * Returns the versions to offer in a second handshake, after a peer rejected `offer`. `theirs` is the range that the peer supports. A
+ * retry helps only if the peer runs release 0.1.0, which cannot parse newer offers, and if `offer` includes that release's version. In all
+ * other cases the result is undefined.
  */
 export function nextOffer(offer: Versions, theirs: Versions): Versions | undefined {
   const isFirst = theirs.highest === FIRST_VERSION.highest && offer.highest > FIRST_VERSION.highest;

@@ -1,8 +1,9 @@
 /**
- * Appends fields to memory that is allocated in slabs: control frames are a few dozen bytes each, and one allocation serves hundreds of
- * them. take() returns a view that is never written to again.
+ * Writes the fields of frames into shared buffers (slabs). A control frame takes only a few dozen bytes, so one slab holds hundreds of
+ * frames. take() returns a view that is never written to again.
  *
- * A value that has no encoding (an unsafe integer, a string that is too long or not latin1) is a programmer's error: a RangeError.
+ * The writer throws a RangeError for a value that it cannot encode: an unsafe integer, or a string that is too long or not latin1. Such a
+ * value is a bug in the caller.
  */
 import { VARINT_BYTES_MAX, writeU32, writeVarint } from '../codec/integers.js';
 import type { Platform } from '../seams/platform.js';

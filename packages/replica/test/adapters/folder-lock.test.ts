@@ -30,7 +30,7 @@ const CONTAINER = ['unshare', '--kill-child=KILL', '-pf', '--mount-proc'];
 const containerSkip =
   spawnSync(CONTAINER[0] as string, [...CONTAINER.slice(1), 'true']).status === 0 ? false : 'no namespaces here';
 const linuxSkip = fs.existsSync('/proc/self/stat') ? false : 'there is no /proc';
-/** Milliseconds that a lock must go unrenewed before these tests take it from a process that may still be alive. */
+/** How long these tests wait for a lock to be renewed, in milliseconds. After that they take the lock, even if its holder may be alive. */
 const STILL_MS = 1_500;
 /** Options for locks that must be taken over immediately. If the code waited for a renewal instead, the test would time out. */
 const AT_ONCE = { stillMs: 600_000 };

@@ -1,4 +1,4 @@
-/** Data folders: missing parents are made, and errors name the path and the cause at once. */
+/** Tests the creation of data folders. Missing parents are created. A failure is reported immediately, with the path and the cause. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** A link whose socket is full: the socket's buffer stays bounded, and the queue continues without another send(). */
+/**
+ * Tests a link to a peer whose socket is full. The socket's buffer must stay bounded, and once there is room again, the queued frames must
+ * go out without another call to send().
+ */
 import assert from 'node:assert/strict';
 import type { Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';

@@ -1,4 +1,4 @@
-/** The real network between correct members: frames, order, reconnecting, limits. */
+/** Tests the TCP network between well-behaved members: delivery and order of frames, reconnection and limits. */
 import assert from 'node:assert/strict';
 import { afterEach, describe, test } from 'node:test';
 import { TCP_LIMITS } from '../../src/adapters/tcp-limits.js';
@@ -46,7 +46,7 @@ afterEach(async () => {
 networkContract('TcpNetwork', async () => {
   const queueFrames = 50;
   const queue = { bytes: 1_000_000, frames: queueFrames };
-  // Only `append` has a low limit: the contract's test of full queues uses it.
+  // Lower the queue limit only for the `append` channel, which the contract tests use to test full queues.
   const limits = { queues: { ...TCP_LIMITS.queues, append: queue } };
   const ports = new Map<number, number>();
   const members: TestMember[] = [];

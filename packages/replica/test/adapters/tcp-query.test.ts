@@ -1,4 +1,7 @@
-/** Tests the queries that a process sends before it joins. Members and starting processes answer; querying anything else fails cleanly. */
+/**
+ * Tests the queries that a process sends before it joins a cluster. Members answer them, and so do processes that are not members yet. A
+ * query to any other program fails cleanly.
+ */
 import assert from 'node:assert/strict';
 import { createServer, type Server } from 'node:net';
 import { afterEach, describe, it } from 'node:test';
