@@ -13,7 +13,7 @@ export const closeOptions: (given?: CloseOptions) => CloseOptions = optionsOf<Cl
 });
 
 export class CheckedMember implements Member {
-  /** StoreKv checks its arguments itself. */
+  /** Needs no validating wrapper, because its implementation (StoreKv) already validates the arguments. */
   readonly kv: Kv;
   readonly cluster: Cluster;
   readonly door: MemberDoor;

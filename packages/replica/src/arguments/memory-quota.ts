@@ -2,8 +2,9 @@
  * Derives the store's default quota from the memory of the machine or container and from the JavaScript heap limit.
  *
  * RESERVE_BYTES is set aside for the program, the in-memory log and connections. The store gets only the fraction SHARE of the rest,
- * because a member keeps its old state while receiving a snapshot, and because overwritten values fragment memory.
- * Keys and leases live on the heap. They likewise get HEAP_SHARE of it, after HEAP_RESERVE_BYTES is set aside for short-lived objects.
+ * because a member keeps its old state while receiving a snapshot, and because overwritten values fragment memory. Keys and leases live
+ * on the JavaScript heap and have a separate quota. HEAP_RESERVE_BYTES of the heap is set aside for short-lived objects, and the quota is
+ * the fraction HEAP_SHARE of the rest.
  */
 import { totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';

@@ -67,10 +67,10 @@ export interface Tuning {
   /** Election priority up to 255; with 0 the member never starts an election by itself. Default 100. */
   readonly priority: number;
   /**
-   * Memory quota in bytes for keys, values and history. Once it is exceeded, writes that add data fail with `no-space` until 10% is free.
-   * Deletes, compactions, lease renewals and lease revocations are always allowed. A negative value disables the quota.
-   * Default (or 0): half of the machine's or container's memory after reserving 256 MiB, up to 2 GiB.
-   * A quota also limits keys and leases to about half of the JavaScript heap.
+   * Memory quota in bytes for keys, values and history. Once it is exceeded, writes that add data fail with `no-space` until 10% of the
+   * quota is free. Deletes, compactions, lease renewals and lease revocations are always allowed. A negative value disables the quota.
+   * The default, also selected by 0, is half of the machine's or container's memory after reserving 256 MiB, up to 2 GiB. Unless the
+   * quota is disabled, keys and leases are also limited to about half of the JavaScript heap.
    */
   readonly quotaBytes: number;
   /**
@@ -97,9 +97,8 @@ export interface Tuning {
    */
   readonly awaitDisk: 'brief' | 'never';
   /**
-   * Caps the cluster version while this member is in the cluster. Use it to keep a rollback possible: members can return to an older
-   * release only until the cluster version rises.
-   * Default: the highest version that this release supports.
+   * Caps the cluster version while this member is in the cluster. Set it during an upgrade to keep a rollback possible: after the cluster
+   * version has risen, members cannot return to the older release. Default: the highest version that this release supports.
    */
   readonly clusterVersionMax: number;
 }
@@ -110,8 +109,8 @@ export interface OpenOptions extends Partial<Tuning> {
   /** Addresses for traffic between members. If omitted, the member runs as a single-member cluster and opens no port. */
   readonly peer?: PeerOptions;
   /**
-   * Encrypts the connections between members. With `caFile`, only members with a certificate of that CA are accepted. Use a dedicated CA,
-   * since every certificate that it signs has full access.
+   * Encrypts the connections between members. With `caFile`, only members with a certificate signed by that CA are accepted. Use a
+   * dedicated CA, because any certificate that it signs gives full access to the cluster.
    */
   readonly tls?: TlsOptions;
   /**
@@ -130,8 +129,8 @@ export interface OpenOptions extends Partial<Tuning> {
    */
   readonly cluster?: StaticCluster;
   /**
-   * Disaster recovery: makes this member the only one of its cluster and keeps its data. All other members are removed for good, and every
-   * entry in this folder's log counts as committed. No effect with a fresh folder.
+   * Disaster recovery: permanently removes all other members from the cluster, while this member keeps its data. Every entry in this
+   * member's log counts as committed. Has no effect if the data folder is empty.
    */
   readonly forceNewCluster?: boolean;
   /** Cancels open() while it is waiting for other members. */
@@ -140,8 +139,9 @@ export interface OpenOptions extends Partial<Tuning> {
    * Callback that finds a cluster when the data folder is empty. It should call `cluster.join(request)` on an existing member and return
    * the result, or return `{ found }` to create a cluster. Without this callback, a member with an empty folder creates a cluster.
    *
-   * Returning undefined also creates a cluster, after a short wait. If a cluster that has already added this member makes contact during
-   * that wait, open() fails. The callback runs again if a new cluster's members do not reach each other within ten seconds.
+   * If the callback returns undefined, the member waits briefly and then creates a cluster. If an existing cluster connects during that
+   * wait, it has already added this member, so open() fails instead. The callback runs again if the members listed in `found` do not
+   * reach each other within ten seconds.
    */
   readonly join?: (request: JoinRequest) => Promise<JoinResult | NewCluster | undefined>;
   /**

@@ -48,8 +48,8 @@ export interface RestoreOptions {
   /** Id of the new cluster. Must be the same on all members and differ from the old id. Default: random (single-member clusters only). */
   readonly clusterId?: number;
   /**
-   * Number added to the revision, the same for all members. Earlier revisions count as compacted, which protects clients that remember
-   * revisions of the old cluster. Default 0.
+   * Amount to add to the snapshot's revision. Must be the same on all members. A bump marks all earlier revisions as compacted, so a
+   * client that resumes from one of the old cluster's revisions gets an error instead of wrong data. Default 0.
    */
   readonly bumpRevision?: number;
   readonly segmentBytes?: number;

@@ -1,8 +1,8 @@
 /**
- * Integers in byte arrays, for everything that is stored or sent. All of them are little-endian.
+ * Reads and writes the integers in all on-disk and wire formats. All integers are little-endian.
  *
- * A varint is an integer from 0 to 2^53-1 in groups of 7 bits, the lowest first; every byte but the last has its top bit set. Only the
- * shortest form is accepted, so the encoding is canonical, and the length of a varint follows from its value.
+ * A varint encodes an integer from 0 to 2^53-1 with 7 bits per byte, lowest bits first. Every byte except the last has its top bit set.
+ * Only the shortest form is accepted, so the encoding is canonical, and the length of a varint follows from its value.
  */
 
 export const VARINT_BYTES_MAX = 8;
@@ -79,7 +79,10 @@ export function writeU64(bytes: Uint8Array, offset: number, value: number): void
   writeU32(bytes, offset + 4, Math.floor(value / TWO_32));
 }
 
-/** Loses precision above 2^53-1. writeU64() never writes such values, but validate untrusted input with Number.isSafeInteger(). */
+/**
+ * Reads an 8-byte integer. Values above 2^53-1 lose precision. writeU64() never writes such values, but if the input is untrusted, check
+ * the result with Number.isSafeInteger().
+ */
 export function readU64(bytes: Uint8Array, offset: number): number {
   return readU32(bytes, offset + 4) * TWO_32 + readU32(bytes, offset);
 }

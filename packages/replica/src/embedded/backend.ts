@@ -32,7 +32,7 @@ export interface MemberBackendOptions {
   readonly clock: Clock;
   /** Name that identifies this process to other processes. */
   readonly name?: string;
-  /** Default: Math.random. */
+  /** Source of random numbers, for example for retry jitter. Default: Math.random. */
   readonly random?: () => number;
   /** Generates lease ids. Default: random ids. */
   readonly newLeaseId?: () => bigint;

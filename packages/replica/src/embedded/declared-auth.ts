@@ -43,8 +43,8 @@ export async function declareAuth(member: Member, options: AuthOptions, versionW
       if (!(error instanceof QuorateError)) throw error;
       if (error.code === 'configuration-refused') refusal = error;
       else if (!TRANSIENT.has(error.code)) throw error;
-      // While the cluster version is too old for authentication, stop at the deadline even after a transient error. Another member may
-      // have timed out and closed, leaving this loop waiting forever for a quorum.
+      // If the cluster version is still too old for authentication at the deadline, give up even if the last error was transient. Other
+      // members may have hit the same deadline and shut down, so this loop could otherwise wait forever for a quorum.
       const lacksVersion = error === refusal || (member.cluster.status().clusterVersion ?? 0) < AUTH_VERSION;
       if (lacksVersion && performance.now() >= deadlineMs) throw refusal ?? error;
     }

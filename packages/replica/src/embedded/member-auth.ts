@@ -23,7 +23,7 @@ const TOKEN_KEY_BYTES = 32;
 export interface AuthPermission {
   readonly access: PermissionType;
   readonly key: Buffer;
-  /** The first key after the range. Empty for a single key; one zero byte for all keys from `key` on. */
+  /** Exclusive end of the key range. An empty value selects only `key`. A single zero byte selects all keys from `key` onwards. */
   readonly rangeEnd: Buffer;
 }
 
@@ -48,7 +48,7 @@ export class MemberAuth {
     return { enabled: isEnabled, revision };
   }
 
-  /** Enables authentication: clients of the cluster's servers then need a user. The user `root` with the role `root` must exist. */
+  /** Enables authentication, so that network clients must authenticate as a user. The user `root` must exist and have the role `root`. */
   enable(): Promise<void> {
     return this.#change({ change: 'enable', tokenKey: randomBytes(TOKEN_KEY_BYTES) });
   }

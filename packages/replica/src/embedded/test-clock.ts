@@ -6,7 +6,7 @@ interface Timer {
   readonly callback: () => void;
 }
 
-/** Longest timer delay, in milliseconds, for which the clock advances automatically. */
+/** If a timer's delay is at most this many milliseconds, the clock advances automatically to fire the timer. */
 const SHORT_MS = 100;
 /** Number of consecutive idle event loop iterations after which all pending work is assumed to be done. */
 const QUIET_TURNS = 4;
@@ -20,7 +20,10 @@ export class TestClock implements Clock {
   #activity = 0;
   #advancing: Promise<void>;
 
-  /** The clock does not advance until `ready` resolves. The `expiry` argument expires leases and reports the next lease deadline. */
+  /**
+   * The clock does not advance until `ready` resolves. The clock calls `expiry.nextMs()` to get the next lease deadline, and
+   * `expiry.expire()` to expire overdue leases.
+   */
   constructor(
     startDateMs: number,
     ready: Promise<unknown>,

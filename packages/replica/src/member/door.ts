@@ -170,7 +170,10 @@ export class ReplicaDoor implements MemberDoor {
   }
 }
 
-/** Passes errors to `onFault` in a later turn, because `onFault` may throw; by default it does. */
+/**
+ * Returns an error handler that calls `onFault` in a later event loop turn, so that an exception from `onFault` cannot reach the caller.
+ * The default `onFault` rethrows the error.
+ */
 export function faultsTo(onFault: (error: unknown) => void = rethrow): (error: unknown) => void {
   return (error) => {
     setImmediate(() => onFault(error));

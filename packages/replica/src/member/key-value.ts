@@ -119,7 +119,7 @@ export class StoreKv implements Kv {
   async compact(revision: number, options?: CallOptions): Promise<void> {
     const operation = { kind: 'compact', revision: revisionOf('revision', revision) } as const;
     const response = await this.#write(operation, callOptions(options));
-    // An already compacted revision is not an error, because the leader also compacts automatically.
+    // Succeed even if the revision is already compacted, because the leader's automatic compaction may have run first.
     if (response.kind !== 'error' || response.code !== 'compacted') expected(response, 'compact');
   }
 

@@ -61,7 +61,8 @@ async function openIn(
   const alsoListen = peer?.alsoListen ?? [];
   const peerAddress = peer?.advertise ?? listen ?? '';
   const isSecure = settings.tls !== undefined && settings.tls.plain !== 'allowed';
-  // This member's peer URL uses https if TLS is required. Otherwise it uses http or, in a static cluster, the configured scheme.
+  // This member's peer URL uses https if TLS is required. If not, a member of a static cluster keeps the scheme from the member list, and
+  // any other member uses http.
   const isPeerSecure = isSecure || (cluster === undefined ? false : undefined);
   const times = new MemberTimes();
   const booting = boot(

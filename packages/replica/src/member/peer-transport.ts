@@ -7,7 +7,7 @@ import type { Tracer } from '../seams/index.js';
 
 export interface PeerTransport {
   readonly transport: Transport;
-  /** Stops watching the files. */
+  /** Stops watching the TLS certificate and key files for changes. */
   readonly close: () => void;
 }
 

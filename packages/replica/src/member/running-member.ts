@@ -27,8 +27,9 @@ import { RoundTrips } from './round-trips.js';
 /** Minimum milliseconds that shutdown waits for a hung disk. */
 export const DISK_GRACE_MS = 2_000;
 /**
- * A log write may block the main thread only if the number of serializable reads since the previous write is within this limit.
- * Serializable reads are counted separately because they bypass the replica's loop, which measures all other load.
+ * A log write may block the main thread only while the member is nearly idle. After more than this many serializable reads since the
+ * previous write, the member counts as busy. These reads need their own limit because they bypass the replica's loop, where all other
+ * load is measured.
  */
 const READS_BESIDE_WRITE_MAX = 4;
 

@@ -1,11 +1,14 @@
 /**
- * Time-slices the long-running work of all members in this process. Slices get about a millisecond per event loop iteration in total, which
- * bounds the delay for short requests. Scheduling is round-robin across clients, and across each client's tasks.
+ * Runs the long tasks of all members in this process in short time slices. Together, the tasks get about a millisecond per event loop
+ * iteration, so they cannot delay short requests for long. Scheduling is round-robin across clients, and across each client's tasks.
  */
 import { systemClock } from '../adapters/system.js';
 import { soon } from '../adapters/timers.js';
 
-/** Time budget for long-running tasks per event loop iteration. It is small because a client's write spans about three iterations. */
+/**
+ * Time budget for long-running tasks per event loop iteration. The budget is small because a client's write takes about three iterations,
+ * and each of them can be delayed by this much.
+ */
 const PASS_MS = 0.5;
 /** Maximum number of requests per event loop iteration that may run their first slice without queueing. */
 const FIRST_SLICES_MAX = 4;

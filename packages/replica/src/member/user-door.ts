@@ -1,8 +1,9 @@
 /**
- * A MemberDoor restricted to one user's permissions. Every command carries the user's name, and every read is authorised against the state
- * that it reads.
+ * Wraps a member's callback interface (MemberDoor) to enforce one user's permissions. Every command carries the user's name. Every read
+ * checks the user's permissions in the same store state from which it reads the data.
  *
- * Services that use only this wrapper cannot forget those checks. While authentication is disabled, it adds one comparison per call.
+ * A service that uses only this wrapper cannot forget those checks. While authentication is disabled, the wrapper costs one comparison
+ * per call.
  */
 import { nodePlatform } from '../adapters/platform.js';
 import { type MemberDoor, type PutWaiter, QuorateError, type StoreReader, type StoreRights } from '../api/api.js';
@@ -66,8 +67,8 @@ export class UserDoor implements ServedDoor {
   }
 
   /**
-   * Whether the caller logged in before the user's last password change. Admin calls need this extra test, because their regular
-   * permission check accepts outdated tokens, as in etcd.
+   * Whether the caller logged in before the user's last password change. Administrative calls must check this separately. As in etcd,
+   * their regular permission check accepts tokens issued before the change.
    */
   get #predatesPassword(): boolean {
     const caller = this.#caller;
@@ -136,8 +137,9 @@ export class UserDoor implements ServedDoor {
       put: (revision) => waiter.put(revision),
       done: (result) => {
         const isOld = result.ok && result.value.kind === 'error' && result.value.code === 'auth-old';
-        // A command rejected for a stale auth revision was not applied, so a retry is safe. Retrying cannot help with a JSON Web Token,
-        // because every retry would carry the token's stale revision.
+        // The store rejects a command as `auth-old` if users or roles have changed since the auth revision that the command carries. The
+        // command was not applied, so a retry is safe. Do not retry for a caller with a JSON Web Token: its commands always carry the
+        // token's revision.
         const mayRepeat = this.#caller?.revision === undefined && proposals < PROPOSALS_MAX;
         if (isOld && mayRepeat) this.#propose(command, waiter, proposals + 1);
         else waiter.done(result);

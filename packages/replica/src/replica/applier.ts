@@ -1,6 +1,6 @@
 /**
- * Applies committed entries to the state machine in order, and answers their requests. The events of all entries go to watchers in one
- * batch, because notifying a thousand watchers costs more than the rest of a turn.
+ * Applies committed entries to the state machine in order, and answers their requests. Watchers receive the events of all these entries
+ * in one batch, because notification is expensive: with a thousand watchers, it takes longer than all other work in an event loop turn.
  */
 import type { Entry, Raft } from '@quorate/raft';
 import { carriesTime } from '../store/index.js';
@@ -67,7 +67,7 @@ export class Applier {
     requests.applied(entry.index, entry.term, applied?.response);
     if (applied === undefined) return;
     const { events } = applied;
-    // The revision has jumped, so resynchronise the watchers as if a snapshot had been installed.
+    // A `raise-revision` command skips revisions, so resynchronise the watchers as if a snapshot had been installed.
     if (applied.kind === 'raise-revision') watches.replaced();
     if (events.length === 0 && applied.isPartial !== true) return;
     watches.publish(events, state.store.revision, applied.isPartial);

@@ -15,7 +15,10 @@ export type BootStep =
   | { readonly kind: 'join'; readonly request: JoiningMember }
   /** Waits up to `forMs` for a connection from a cluster that has already added this member. The result is a Caller, or undefined. */
   | { readonly kind: 'await-caller'; readonly forMs: number }
-  /** Waits `pauseMs`, then queries the peers about their cluster, answering their queries with `own`. The result is a Consulted. */
+  /**
+   * Waits `pauseMs`, then asks each peer for its view of the cluster. Peers that ask the same of this member get the view in `own`. The
+   * result has the type Consulted.
+   */
   | ({ readonly kind: 'consult'; readonly pauseMs: number } & Question);
 
 export type BootAnswer = undefined | JoinAnswer | Caller | Consulted;
@@ -71,7 +74,7 @@ export interface Question {
 export interface Consulted {
   /** The peers' responses, keyed by member id. */
   readonly views: ReadonlyMap<number, PeerView>;
-  /** Why other members did not answer. */
+  /** Describes the errors from the peers that did not answer. */
   readonly problems: string;
 }
 

@@ -71,7 +71,7 @@ const CALLER_MS = 1_500;
 const INSTANCE_PARTS = 4;
 const INSTANCE_DIGITS = 8;
 
-/** Throws a StartRefused, or a WalError if the folder has lost acknowledged data. */
+/** Runs the boot sequence. Throws StartRefused if the member must not start, or WalError if the folder has lost acknowledged data. */
 export function* boot(options: BootOptions, seams: BootSeams): Booting<Booted> {
   const { segmentBytes, onSync, onWrite } = options;
   const present = yield* claimFolder(options.name, seams);

@@ -1,10 +1,11 @@
 /**
- * The steps of a first start, which initialise an empty data folder:
+ * Initialises an empty data folder on a member's first start. The identity file and the log are written in this order, where "ids" means
+ * the cluster id and the member id:
  *
  *   identity with name and instance, no ids  ->  log with ids (a founder's first entry in it)  ->  identity with ids
  *
- * The log is written before the identity gets its ids. So a folder that has ids but no log has lost the log, and is refused
- * (WalOptions.mustExist): a member that has lost its votes must not vote again [B35].
+ * The log is created before the ids are added to the identity file. If that file has ids but there is no log, the log must therefore have
+ * been lost. The member then refuses to start (WalOptions.mustExist), because it has forgotten its votes and must not vote again [B35].
  *
  * The founders of a static cluster all write identical first entries, derived only from the member list. These entries count as committed
  * although term 1 had no leader, because no member can have different entries at those indexes. The first election, in term 2, needs a
@@ -55,7 +56,7 @@ export interface FoundingMember {
   readonly peerUrls: readonly string[];
 }
 
-/** Builds the initial directory record for a founding member, before that member has published its own details. */
+/** Builds a founding member's initial record in the member list. The member publishes its own details later. */
 export function recordOf({ id, name, peerUrls }: FoundingMember): RecordedMember {
   const peerAddress = dialAddress(peerUrls[0] ?? '') ?? '';
   return {

@@ -1,11 +1,12 @@
 /**
- * Decides from the other members' answers (peer-view.ts) whether a member with an empty folder may bootstrap as a member of a
- * static cluster, or join one that has added it. docs/decisions/0010-static-founding.md gives the full argument.
+ * Decides whether a member with an empty data folder may bootstrap a static cluster, or join a running cluster that has added it. The
+ * decision is based on the other members' views of the cluster (peer-view.ts). docs/decisions/0010-static-founding.md gives the full
+ * argument.
  *
- * Two clusters cannot arise: all founders compute the same ids and write the same entries. The danger is a lost folder [B35]: a member that
- * had voted and acknowledged writes, lost its folder, and bootstraps again under its old id. So a member bootstraps only if a majority
- * (counting itself) responds and no response says that its id has run before. The wait costs nothing, because electing a leader needs a
- * majority anyway.
+ * Two clusters cannot arise: all founders compute the same ids and write the same entries. The danger is a lost data folder [B35]: a
+ * member could bootstrap again under its old id, having forgotten its votes and the writes that it acknowledged. So a member bootstraps
+ * only if a majority (counting itself) responds, and no peer reports that a member with this id has run before. Waiting for a majority
+ * costs nothing, because electing a leader needs a majority anyway.
  */
 import { type MemberId, majorityOf } from '@quorate/raft';
 import type { KnownMember, PeerView } from '../members/peer-view.js';
@@ -23,7 +24,10 @@ export interface FoundingPlan {
   readonly size: number;
 }
 
-/** Decides whether this member may bootstrap. Requires answers from all members, or from a majority once `isLastCall` is true. */
+/**
+ * Decides whether this member may bootstrap. At first, all members must have answered. Once the wait for them has timed out
+ * (`isLastCall`), a majority is enough.
+ */
 export function judgeFounding(plan: FoundingPlan, views: readonly PeerView[], isLastCall: boolean): Verdict<undefined> {
   const { clusterId, memberId, size } = plan;
   const foreign = views.find((view) => view.clusterId !== clusterId && view.isMember && view.clusterId !== 0);

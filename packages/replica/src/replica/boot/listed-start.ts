@@ -106,7 +106,7 @@ function* consult<T>(
 ): Booting<T> {
   const begunMs = clock.nowMs();
   const isJoining = question.own.clusterId === 0;
-  // Keep each member's latest answer: a member closes its port briefly while it starts, and may miss later rounds.
+  // Keep each peer's latest answer across polling rounds. A peer closes its port briefly while it starts, so it may miss a later round.
   const views = new Map<number, PeerView>();
   let lastReason = '';
   for (let pauseMs = 0; ; pauseMs = nextPause(pauseMs, times)) {

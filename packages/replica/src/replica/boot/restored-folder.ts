@@ -15,7 +15,7 @@ export class RestoredFolder {
   readonly #segmentBytes: number;
   readonly #writer: SnapshotWriter;
 
-  /** `position`: see restoredPosition(). */
+  /** `position` is the position of the restored snapshot in the new log, as returned by restoredPosition(). */
   constructor(seams: FolderSeams, identity: Identity, position: SnapshotMetadata, segmentBytes: number) {
     this.#seams = seams;
     this.#identity = identity;

@@ -1,13 +1,13 @@
 /**
  * Implements `--force-new-cluster`: builds the log entries that remove all other members, while this member keeps its data.
  *
- * All entries in the log count as committed. An acknowledged write is in the logs of a majority, but its index may be above the
- * commit index that this member knew; cutting the log there, as etcd does, could lose it. Entries that were never committed may
- * be included, as after any election.
+ * All entries in this member's log count as committed. etcd instead truncates the log at the member's last known commit index. That can
+ * lose an acknowledged write, because the member may have stored the write without learning that it was committed. Keeping the whole log
+ * may commit entries that were uncommitted, but so may any election.
  *
  * Configuration entries of the current term are then appended and committed in a single write. Each is a change that a leader could have
- * made, so the result is an ordinary log [B61] [B62]. As usual, the directory records the ids of the removed members, which are refused if
- * they reconnect.
+ * made, so the result is an ordinary log [B61] [B62]. As with any removal, the member directory records the removed ids, so those members
+ * are refused if they reconnect.
  *
  * Use the flag only if the cluster has permanently lost its majority. If the other members are still running, the result is two clusters
  * that share an id and refuse each other's connections.
@@ -27,7 +27,10 @@ import {
 import type { WalBatch } from '../../wal/wal.js';
 import { SEVERED_CONTEXT } from '../members/directory.js';
 
-/** The entries to append. `done` means that this member is already alone; `stranger` means that the configuration does not include it. */
+/**
+ * The plan for making this member the only one in its cluster. `change` carries the log entries to append. `done` means that it is
+ * already the only member. `stranger` means that it is not in the cluster's configuration.
+ */
 export type SoleMemberPlan =
   | { readonly kind: 'change'; readonly batch: WalBatch }
   | { readonly kind: 'done' | 'stranger' };

@@ -1,10 +1,13 @@
-/** Expected errors as values. Every request ends in a Result; a failure says whether the request may have been applied. */
+/**
+ * Expected errors are returned as values rather than thrown. Every request ends in a Result, and a failure says whether the request may
+ * have been applied.
+ */
 
 /** `rejected`: not applied, and may be tried again. `unknown`: may have been applied, or may yet be. `invalid`: the request itself is wrong. */
 export type FailureOutcome = 'rejected' | 'unknown' | 'invalid';
 
 export type FailureCode =
-  /** No leader was known for an election timeout. */
+  /** This member went a whole election timeout without knowing a leader. */
   | 'no-leader'
   | 'not-leader'
   /** The leader was lost or the request timed out before a response arrived. */

@@ -6,7 +6,10 @@ const MiB = 1024 * KiB;
 
 /** Largest encoded command. etcd's default request limit. */
 export const COMMAND_BYTES_MAX: number = 1.5 * MiB;
-/** Interval between flushes of commit notices, in milliseconds. A notice is delayed by at most two intervals (commit-notices.ts). */
+/**
+ * Milliseconds between flushes of commit notices, which are empty appends that tell a follower the new commit index. The leader delays a
+ * notice by at most two intervals (commit-notices.ts).
+ */
 export const COMMIT_NOTICE_PAUSE_MS = 1;
 /** Maximum number of requests waiting for a leader. The same limit applies separately to forwarded requests in flight. */
 export const WAITING_REQUESTS_MAX: number = 20_000;
@@ -39,7 +42,10 @@ export const LEARNERS_MAX = 1;
 export const SWEEP_KEYS_PER_TICK: number = 2_000;
 /** Maximum number of leases and keys, combined, to expire in one log entry. Applying a full entry takes 1 to 2 ms. */
 export const EXPIRED_AT_ONCE_MAX = 250;
-/** Milliseconds between checkpoints of cluster time in the log. Restarting all members extends leases by up to about one interval. */
+/**
+ * Milliseconds between checkpoints of cluster time in the log. If all members restart, cluster time resumes from the last checkpoint, so
+ * leases can last up to about one interval longer.
+ */
 export const TIME_MARK_MS = 5_000;
 /** Overhead in bytes charged to the quota for each put, on top of its key and value [E38]. */
 export const QUOTA_PUT_OVERHEAD_BYTES = 256;
@@ -50,9 +56,9 @@ export const QUOTA_GROWTH = 1.1;
 /** Maximum number of events to deliver, or keys to visit, in one turn while lagging watchers catch up. */
 export const WATCH_SLICE = 2_000;
 
-/** Upper bound of the random initial read context. Leaves room to count upwards without reaching 2^53. */
+/** Read index requests are numbered upwards from a random start below this bound. The bound keeps the numbers from reaching 2^53. */
 export const READ_CONTEXT_BOUND: number = 2 ** 52;
-/** Upper bound of the random initial id of forwarded requests. Leaves room to count upwards without reaching 2^53. */
+/** Forwarded requests are numbered upwards from a random start below this bound. The bound keeps the numbers from reaching 2^53. */
 export const FORWARD_ID_BOUND: number = 2 ** 52;
 
 /** The limits that simulations can lower, so that rare cases occur more often. */
