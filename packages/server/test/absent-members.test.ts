@@ -22,7 +22,10 @@ class Scene {
     this.#absent = new AbsentMembers(this.member, log, { afterMs: 60_000, keep: 3, nowMs: () => this.#nowMs });
   }
 
-  /** Runs the absence check once a second while the members in `heard` keep sending. Returns the ids of the remaining members. */
+  /**
+   * Advances the clock by `seconds` and runs the absence check every second. Only the members in `heard` send data during that time.
+   * Returns the ids of the remaining members.
+   */
   async pass(seconds: number, ...heard: readonly number[]): Promise<readonly number[]> {
     for (let passed = 0; passed < seconds; passed += 1) {
       this.#nowMs += 1000;

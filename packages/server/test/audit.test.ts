@@ -21,7 +21,7 @@ const runAudited = (t: TestContext): Promise<RunningEtcd> => runEtcd(t, { isAudi
 const basic = (pair: string): Record<string, string> => ({ authorization: `Basic ${btoa(pair)}` });
 
 test('concurrent logins are throttled only if they are wrong, and each failure is recorded with its name', async (t) => {
-  // Freeze the clock, so that no delay expires on a slow machine.
+  // Freeze the clock, so that the login throttle cannot expire during the test on a slow machine.
   const nowMs = Date.now();
   t.mock.method(Date, 'now', () => nowMs);
   const server = await runAudited(t);

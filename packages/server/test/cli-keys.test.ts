@@ -139,7 +139,7 @@ test('endpoints come from flags or QUORATE_ENDPOINTS; the next one is asked when
   assert.deepEqual([wrong.code, wrong.err], [2, 'quorate: endpoint "nowhere" is not host:port\n']);
 });
 
-/** Refuses or loses every request. */
+/** Wraps a member's interface so that every read and write fails with `failure`. */
 const failing =
   (failure: Failure) =>
   (door: MemberDoor): MemberDoor =>

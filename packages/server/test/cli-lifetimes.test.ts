@@ -1,4 +1,4 @@
-/** A command's processes do not outlive its lock, and imported keys do not outlive their time to live. */
+/** Tests that processes started under a lock end when the lock is lost, and that imported keys still expire on time. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

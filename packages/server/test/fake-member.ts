@@ -1,4 +1,7 @@
-/** A Member in memory: a Map with revisions. Tests can make it lose its leader, lose the outcome of writes, be busy or be slow. */
+/**
+ * A fake Member that keeps keys and revisions in a Map. Tests can make it simulate a lost leader, writes with an unknown outcome, overload
+ * or slow calls.
+ */
 import {
   type AddByUrls,
   type Bytes,
@@ -46,7 +49,7 @@ export class FakeMember implements Member {
     this.stopped = new Promise((resolve) => (this.settleStopped = resolve));
   }
 
-  /** Low-level interface to a separate store. Writes through it do not change the Map. */
+  /** The member's low-level interface. It is backed by a separate store, so writes through it do not change the fake's Map. */
   readonly door: MemberDoor = openStandalone().door;
   readonly kv: Kv = {
     get: async (key, options = {}) => {

@@ -1,9 +1,9 @@
 /**
  * Makes V8 optimize the server's code earlier, and with less work.
  *
- * The defaults suit programs with a few hot loops. A server has hundreds of functions that run once per event loop turn, so with a single
- * client they take a long time to reach the threshold. During that warm-up, the compiler competes with requests for CPU. See
- * docs/decisions/0011-garbage-collector.md.
+ * V8's defaults suit programs with a few hot loops. A server instead has hundreds of functions that each run once per event loop turn.
+ * With a single client, it takes a long time until they have run often enough for V8 to optimize them. During that warm-up, the compiler
+ * competes with requests for CPU. See docs/decisions/0011-garbage-collector.md.
  */
 import { setFlagsFromString } from 'node:v8';
 import { isFlagGiven } from './v8-flags.js';
@@ -21,7 +21,7 @@ const BY_BYTES: readonly string[] = [
 const BY_CALLS: readonly string[] = ['--invocation-count-for-turbofan=1000'];
 const V8_THAT_COUNTS_CALLS = 12;
 
-/** Returns the flags to set for this V8 version, except those that `given` already contains. */
+/** Returns the flags to set for this V8 version. Omits flags that the user has already set in `given`. */
 export function earlyOptimization(v8Version: string, given: readonly string[]): readonly string[] {
   const flags = Number.parseInt(v8Version, 10) < V8_THAT_COUNTS_CALLS ? BY_BYTES : BY_CALLS;
   return flags.filter((flag) => !isFlagGiven(flag, given));

@@ -4,7 +4,10 @@ import { readFileSync } from 'node:fs';
 /** File descriptors reserved for the log, snapshots, peers and the runtime. This is several times what they need. */
 const KEPT_HANDLES = 256;
 
-/** Caps `wanted` so that KEPT_HANDLES descriptors remain free. Under a low limit, connections get half of the descriptors. */
+/**
+ * Returns the connection limit: `wanted`, reduced if necessary to leave KEPT_HANDLES file descriptors free. If the process has very few
+ * descriptors, connections may still use half of them.
+ */
 export function connectionsWithin(wanted: number, handlesMax: number): number {
   return Math.min(wanted, Math.max(Math.floor(handlesMax / 2), handlesMax - KEPT_HANDLES));
 }

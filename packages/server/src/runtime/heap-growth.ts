@@ -3,7 +3,8 @@
  *
  * V8 sets the next collection threshold in proportion to the live heap. With few keys the live heap is tiny, because values, versions and
  * the log are stored off-heap. A few megabytes of writes then trigger a useless full collection, several times a second, which delays
- * requests. So small heaps may grow by GROWTH_BYTES, while large heaps keep V8's default. See docs/decisions/0011-garbage-collector.md.
+ * requests. So this module lets a small heap grow by GROWTH_BYTES between collections. Large heaps keep V8's default. See
+ * docs/decisions/0011-garbage-collector.md.
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { memoryThere } from '@quorate/replica/internal';

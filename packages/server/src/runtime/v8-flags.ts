@@ -1,11 +1,11 @@
-/** V8 flags set by the user take precedence over Quorate's. */
+/** Detects V8 flags that the user has set, so that Quorate does not override them. */
 
 /** Whether `given` (process.execArgv) sets `flag`, to any value. */
 export function isFlagGiven(flag: string, given: readonly string[]): boolean {
   return given.some((argument) => nameOf(argument) === nameOf(flag));
 }
 
-/** Drops the value and the negation from a flag. V8 treats `_` as `-`, and also accepts `-flag` and `--noflag`. */
+/** Normalizes a flag to `--name`, without its value or `no` prefix. V8 treats `_` as `-`, and also accepts `-name` and `--noname`. */
 function nameOf(flag: string): string {
   return flag
     .replaceAll('_', '-')

@@ -27,7 +27,7 @@ export interface ServerTlsOptions {
   readonly onRefused: TlsAcceptorOptions['onRefused'];
 }
 
-/** Maximum number of concurrent client handshakes. At this limit, the handshakes take about 60 ms of main-thread time in total. */
+/** Maximum number of concurrent client handshakes. This many handshakes together occupy the main thread for about 60 ms. */
 const HANDSHAKES_MAX = 32;
 
 export class ServerTls {

@@ -54,7 +54,7 @@ describe('the pods', { skip: process.platform !== 'linux' && 'each needs a loopb
       await pods.settle();
       for (const name of pods.names) pods.kill(name, { losesVolume: name === 'quorate-1' });
       await pods.settle();
-      // A pod that is down cannot remove its member.
+      // Kill the pod before scaling down, so that its preStop hook cannot run and remove its member from the cluster.
       pods.kill('quorate-3', { losesVolume: false });
       await pods.scale(3);
       await pods.settle();

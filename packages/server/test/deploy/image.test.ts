@@ -1,4 +1,4 @@
-/** Tests the image built without a container engine, and the Dockerfile that builds an equivalent one. */
+/** Tests both ways of building the container image: the build that needs no container engine, and the equivalent Dockerfile. */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';

@@ -100,7 +100,7 @@ export class Pods {
     await Promise.all(leaving.map((pod) => this.#delete(pod)));
   }
 
-  /** Simulates the loss of a node: kills the process at once, and removes a volume that was on the node. */
+  /** Simulates the loss of a Kubernetes node by killing the pod's process at once. With `losesVolume`, the pod also loses its volume. */
   kill(name: string, options: { readonly losesVolume: boolean }): void {
     const pod = this.#pod(name);
     pod.hasLostVolume ||= options.losesVolume;
@@ -141,7 +141,7 @@ export class Pods {
     return statuses.length === this.#replicas && isKnownToAll;
   }
 
-  /** Resolves when the cluster consists of the right pods, and all of them are ready. Until then a pod may end and start again. */
+  /** Resolves when the cluster's members are exactly the StatefulSet's pods, and all are ready. Pods may exit and restart meanwhile. */
   async settle(): Promise<void> {
     const what = `the members are the ${this.#replicas} pods, and ready`;
     await this.cluster.waitFor(async () => (await this.isWhole()) && (await this.#areReady()), what, SETTLE_TIMEOUT_MS);

@@ -1,4 +1,7 @@
-/** Finds the tools that check the files in deploy/. A test is skipped if its tool is missing, but fails if CI could have installed it. */
+/**
+ * Finds the tools that check the files in deploy/. If a tool is missing, its test is skipped. In CI the test fails instead, provided that
+ * the tool's installer is available.
+ */
 import { execFile } from 'node:child_process';
 import { accessSync, constants } from 'node:fs';
 import path from 'node:path';
@@ -18,7 +21,7 @@ const FOLDERS: readonly string[] = [
   path.join(ROOT, 'node_modules', '.tools', 'python', 'bin'),
 ];
 
-/** The installer that tools/install-test-tools.sh uses for each tool in CI. */
+/** Maps each tool to the program that tools/install-test-tools.sh installs it with in CI. */
 const INSTALLERS: Readonly<Record<string, string>> = {
   'docker-compose': 'micromamba',
   hadolint: 'python3',

@@ -1,4 +1,7 @@
-/** Tests how cancelled calls affect lock and election queues. Some cancellations arrive after the same session has queued again. */
+/**
+ * Tests how cancelled calls affect lock and election queues. In some tests, a cancellation arrives only after the same session has
+ * rejoined the queue with a new call.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { ClientUnaryCall } from '@grpc/grpc-js';

@@ -70,7 +70,7 @@ export interface GuardedProcess {
   readonly revision: number;
 }
 
-/** Starts etcd or `quorate-etcd` for the callers with simple tokens. */
+/** Starts etcd or `quorate-etcd` with password logins and etcd's "simple" tokens, and returns the callers that use those tokens. */
 export async function startWithPasswords(t: TestContext, command: readonly string[]): Promise<GuardedProcess> {
   const servers = await EtcdServers.start({ command, flags: { 'bcrypt-cost': '4' } });
   const client = new Client({ endpoints: servers.endpoints });
@@ -80,7 +80,7 @@ export async function startWithPasswords(t: TestContext, command: readonly strin
   return { callers, revision: (await client.auth.status()).revision };
 }
 
-/** Starts etcd or `quorate-etcd` for the callers with certificates and JSON Web Tokens. */
+/** Starts etcd or `quorate-etcd` with client certificates and JSON Web Tokens, and returns the callers that use them. */
 export async function startWithCertificates(t: TestContext, command: readonly string[]): Promise<GuardedProcess> {
   const ca = new TestCa(t);
   // Name the server certificate "root": if the gateway wrongly authenticated with it, every caller would become root.

@@ -103,7 +103,8 @@ test('as JSON, where too much text waits, others wait until the client has lost 
   const value = Buffer.alloc(2000);
   for (let count = 0; count < 8000; count += 1) await server.member.kv.put(`all/${count}`, value);
   const range = { key: base64('all/'), range_end: base64('all0') };
-  // Range responses are generated as the client reads. A write transaction builds its whole response up front, which stays buffered.
+  // Add a put, because a write transaction builds its whole response up front, and that response then stays buffered. A plain range
+  // response would be generated only as the client reads it.
   const writing = { success: [{ request_range: range }, { request_put: { key: FOO } }] };
   const first = await askWithoutReading(server, '/v3/kv/txn', JSON.stringify(writing));
   await until(() => first.bytesRead > 0);

@@ -150,7 +150,7 @@ test('a plain put gets the same answer on both paths, however the member ends it
   ];
   for (end of ends) {
     const short = await outcome({ key: Buffer.from('a'), value: Buffer.from('1') });
-    // An empty value omits the second field, so the request takes the ordinary path.
+    // Protobuf omits an empty value from the encoded request, so this request takes the ordinary path instead of the fast path.
     assert.deepEqual(short, await outcome({ key: Buffer.from('a') }));
   }
 });

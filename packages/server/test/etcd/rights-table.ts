@@ -5,8 +5,9 @@
 import { type AnyMethod, type MessageInit, type Method, SERVICES } from '@quorate/proto';
 
 /**
- * `reader` may read `mine` and `writer` may write it; both may read the prefix `shared`, and `writer` may write there. `stranger` has an
- * invented token, and `former` the token of a deleted user.
+ * The callers that are identified by their token, or by having none. `reader` may read the key `mine`, and `writer` may write it. Both may
+ * read keys with the prefix `shared`, and `writer` may also write them. `stranger` sends a made-up token. `former` sends the token of a
+ * deleted user.
  */
 export const TOKEN_CALLERS = ['nobody', 'stranger', 'former', 'outsider', 'reader', 'writer', 'root'] as const;
 export type TokenCaller = (typeof TOKEN_CALLERS)[number];
@@ -28,7 +29,7 @@ export interface Row {
 }
 
 const ROOT: readonly CallerName[] = ['root', 'JWT of root'];
-/** As in etcd, admin calls check the caller's role but ignore the age of a JWT. */
+/** Callers that may make admin calls. As in etcd, these calls check the caller's role but accept an outdated JWT. */
 const ADMIN: readonly CallerName[] = [...ROOT, 'old JWT of root'];
 const READER: readonly CallerName[] = ['reader', 'certificate of reader', ...ROOT];
 const WRITER: readonly CallerName[] = ['writer', 'certificate of writer', ...ROOT];

@@ -26,7 +26,10 @@ test('GHSA-q8m4-xhhv-38mg: every method has a row in the table of rights, and no
 });
 
 const REFUSAL = /etcdserver: (user name is empty|permission denied|invalid auth token|revision of auth store is old)$/u;
-/** Patterns for responses that show the caller was authorized. Some are errors, because many requests name things that do not exist. */
+/**
+ * Responses that match these patterns show that the caller passed the permission check. Some of them are errors, because many of the
+ * test's requests refer to things that do not exist.
+ */
 const ADMITTED: readonly RegExp[] = [
   /^ok$/u,
   /^(?:NOT_FOUND|FAILED_PRECONDITION|INVALID_ARGUMENT|OUT_OF_RANGE|UNIMPLEMENTED) /u,

@@ -1,7 +1,7 @@
 /**
- * Calls public functions, one after the other or several at once, on objects that earlier calls have returned. Arguments that do not fit
- * the types must be refused, with an error that the package documents. Writes to the cluster's store are made one at a time and
- * recorded in a journal.
+ * Calls public functions, one after the other or several at once, on objects that earlier calls have returned. A function must reject
+ * arguments of the wrong type with an error that its package documents. Writes to the cluster's store are made one at a time and recorded
+ * in a journal.
  */
 import { inspect, types } from 'node:util';
 import * as client from '@quorate/client';
@@ -85,7 +85,10 @@ const LEFT_OUT: Readonly<Record<string, string>> = {
 const FOR_OTHERS = /Error$|^raft\.(?:describe|check|snapshotState)/;
 /** Types to skip: internals that public types happen to expose, and the server's per-request permission checks. */
 const MACHINERY = /^(?:raft\.Core$|client\.ClientStore$|replica\.StoreRights$|recipes\.)/;
-/** Call only Member's own functions here. packages/recipes tests the generic store interface that members also implement. */
+/**
+ * Treats a MemberStore as a plain Member, so that only Member's own functions are called. The tests in packages/recipes already cover the
+ * generic store interface.
+ */
 const CALLED_AS: Readonly<Record<string, string>> = { 'replica.MemberStore': 'replica.Member' };
 
 export class Caller {
@@ -238,7 +241,7 @@ export class Caller {
     return { answer };
   }
 
-  /** Calls the function. If it takes a callback, the result is the one that the callback receives. */
+  /** Calls the function and returns its result. If the function takes a callback, returns the value passed to that callback instead. */
   async #invoke(
     { name, isClass, owner }: PublicFunction,
     { parameters }: Signature,

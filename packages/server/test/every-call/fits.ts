@@ -2,7 +2,10 @@
 import { types } from 'node:util';
 import type { Shape, Surface } from './public-types.js';
 
-/** Whether a value matches a type. `perhaps` means that even the compiler could not tell, or could tell only for a literal. */
+/**
+ * Whether a value matches a type. `perhaps` means that the compiler could not decide either, or could decide only if the value were
+ * written as a literal.
+ */
 export type Fit = 'yes' | 'no' | 'perhaps';
 
 const DEPTH_MAX = 12;

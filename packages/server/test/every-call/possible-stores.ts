@@ -102,7 +102,7 @@ function codeOf(response: unknown): string {
   return (response as { readonly code?: string }).code ?? kindOf(response);
 }
 
-/** Returns one line for each key and lease and for the revision: everything that all members must agree on. */
+/** Lists everything that all members must agree on, as lines of text: the revisions, each key and each lease. */
 function contentsOf(model: StoreModel): string[] {
   const keys = [...model.latest].map(([key, { value, create, mod, version, lease }]) =>
     JSON.stringify([key, value, create, mod, version, String(lease)]),

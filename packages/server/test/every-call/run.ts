@@ -49,7 +49,7 @@ const CALLS_AT_A_TIME_DEFAULT = 3_000;
 const CALLS_AT_ONCE = 24;
 const KILL_CHANCE = 0.5;
 const KILL_WITHIN_MS = 5_000;
-/** Time for a killed member's in-flight requests to arrive. */
+/** Time to wait until requests that a member sent just before it was killed have arrived. */
 const SETTLE_MS = 3_000;
 /** Time for an exiting process to log why it exits. */
 const LAST_WORDS_MS = 200;
@@ -136,7 +136,10 @@ class Run {
     await this.#cluster.waitReady();
   }
 
-  /** Kills members and restarts them at once. Calls may have grown the cluster, so it may lack a quorum while they are down. */
+  /**
+   * Kills members and restarts them at once. The cluster may lack a quorum while they are down, because random calls may have added
+   * members to it.
+   */
   async #kill(victims: readonly ProcessMember[], afterMs: number, writer: ProcessMember): Promise<void> {
     if (victims.length === 0) return;
     await setTimeout(afterMs);

@@ -96,7 +96,10 @@ function deletion(keys: unknown): Operation {
   );
 }
 
-/** Sets a command's time to 0, so that its result can be compared. Returns undefined for commands to skip, such as short leases. */
+/**
+ * Sets a command's timestamp to 0, so that its result can be compared with the model's. Returns undefined if the command should be
+ * skipped, for example because it grants a short lease.
+ */
 function given(command: Command): Command | undefined {
   const { operation, limits } = command;
   if (operation.kind === 'lease-grant' && !(operation.ttlSeconds >= TTL_SECONDS_MIN)) return undefined;
@@ -137,7 +140,10 @@ function called(values: readonly unknown[]): Write | undefined {
   }
 }
 
-/** Builds the expected write for each function. Undefined means that the call is skipped, because its result cannot be compared. */
+/**
+ * Maps each public function to a builder of the write that it should make. A builder returns undefined if the call should be skipped,
+ * because its result cannot be compared with the model.
+ */
 const WRITES: Readonly<Record<string, (call: Call) => Write | undefined>> = {
   'replica.Kv.put': ({ values: [key, value, options] }) => ({
     command: commandOf(putOf(keyOf(key), bytesOf(value), { returnPrevious: true }), limitsOf(options)),

@@ -1,4 +1,4 @@
-/** Sends the same random requests to a real etcd and to Quorate: every field of every answer is the same. */
+/** Sends the same random requests to a real etcd and to Quorate, and checks that their answers match in every field. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { emptyRequestStatuses } from './differential/empty-requests.js';
@@ -9,7 +9,10 @@ import { isToolThere, optionalTool } from './support/tools.js';
 
 /** Number of requests in this test. Use differential/bin.ts for longer runs. */
 const REQUESTS = 800;
-/** A fixed seed, because the test also checks how many requests are refused. differential/bin.ts draws new seeds. */
+/**
+ * The seed is fixed, because the test also checks how many requests are refused, and that number depends on the seed. differential/bin.ts
+ * picks new seeds.
+ */
 const SEED = 1;
 
 describe('beside a real etcd', () => {

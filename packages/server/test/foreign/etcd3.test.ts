@@ -156,7 +156,7 @@ describe('the npm package etcd3', () => {
     await first.proclaim('first again');
     await until('its new word', () => observer.leader() === 'first again');
     assert.equal(await election.leader(), 'first again');
-    // Call wait() first: it misses an election that has already happened, and the election may finish before resign() returns.
+    // Call wait() before resign(). The next election may finish before resign() returns, and a later wait() would miss it.
     await Promise.all([second.wait(), first.resign()]);
     await until('the second leader', () => observer.leader() === 'second');
     assert.deepEqual(

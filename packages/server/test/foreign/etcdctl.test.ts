@@ -223,7 +223,8 @@ describe('etcdctl', () => {
   it('grants, renews, shows and revokes leases', async (t) => {
     if (!(await tools(t))) return;
     const leases = new Map<ForeignSystem, string>();
-    // Ask the leader, because etcd 3.4 lists leases from the local member but reads their keys from the leader.
+    // Send the commands to the leader. An etcd 3.4 follower lists leases from its own state but gets their keys from the leader, so its
+    // answers could disagree.
     const leaders = new Map<ForeignSystem, string>();
     for (const system of systems) {
       const { endpoint } = await system.leader();
@@ -398,8 +399,8 @@ describe('etcdctl', () => {
     await same(
       list,
       words('member add another --learner --peer-urls=http://127.0.0.1:2'),
-      // Skip promotion, because etcd 3.4 may retry it until the timeout. Do not list members right after the update either: etcd 3.4 then
-      // shows a learner as a voter.
+      // Do not test `member promote`, because etcd 3.4 may retry it until the timeout. Do not run `member list` right after `member
+      // update` either, because etcd 3.4 then shows a learner as a voter.
       of('member', 'update', 'MEMBER', '--peer-urls=http://127.0.0.1:3'),
       of('member', 'remove', 'MEMBER'),
       of('member', 'remove', 'MEMBER'),

@@ -1,8 +1,8 @@
 /**
  * Tests users and password logins with etcdctl and the npm package etcd3.
  *
- * `ETCD=<path of etcd 3.7> node --test packages/server/dist/test/foreign/users.test.js` also sends every request in rights-table.ts, as
- * every caller, to that etcd and compares the answers. Older etcd versions lack some permission checks, so CI builds 3.7.
+ * `ETCD=<path of etcd 3.7> node --test packages/server/dist/test/foreign/users.test.js` also runs against that etcd: each caller in
+ * rights-table.ts sends it each request, and the answers are compared. Older etcd versions lack some permission checks, so CI builds 3.7.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -36,7 +36,8 @@ describe('with passwords', () => {
     for (const line of ['user add root:r', 'user add anna:a', 'role add worker', 'user grant-role anna worker'])
       etcdctl(address, line);
     etcdctl(address, 'role grant-permission worker readwrite jobs/ --prefix=true');
-    // etcdctl depends on the exact text of an error here: see AuthEnable.
+    // The user root lacks the root role, so AuthEnable fails at first. etcdctl recognizes that error by its exact text, grants the role
+    // and tries again.
     assert.match(etcdctl(address, 'auth enable'), /Authentication Enabled/u);
     assert.equal(etcdctl(address, '--user anna:a put jobs/1 x'), 'OK\n');
     assert.equal(etcdctl(address, '--user anna:a get jobs/ --prefix'), 'jobs/1\nx\n');

@@ -9,7 +9,7 @@ const WAITING: ReadonlySet<string> = new Set(['/v3lockpb.Lock/Lock', '/v3electio
 const NEWER: ReadonlySet<string> = new Set([
   '/etcdserverpb.Maintenance/Downgrade',
   '/etcdserverpb.Auth/AuthStatus',
-  // Since 3.5, etcd checks for a missing permission before it checks for a missing role.
+  // This request names neither a role nor a permission. Since 3.5, etcd reports the missing permission rather than the missing role.
   '/etcdserverpb.Auth/RoleGrantPermission',
   // etcd's compacted revision begins at -1 (see requests.ts).
   '/etcdserverpb.KV/Compact',
@@ -30,8 +30,8 @@ export async function emptyRequestStatuses(client: GrpcClient): Promise<Readonly
   for (const path of emptyRequestPaths()) {
     const { code, message } = await client.callBytes(path, new Uint8Array(0));
     statuses[path] = { code, message };
-    // etcd silently drops a membership change if its Raft layer has not yet seen the previous one applied. A linearizable read waits for
-    // that.
+    // etcd silently drops a membership change if its Raft layer does not know yet that the previous change was applied. Send a
+    // linearizable read to wait until it does.
     if (path.includes('.Cluster/')) await client.callBytes(RANGE, KEY_A);
   }
   return statuses;

@@ -1,6 +1,6 @@
 /**
  * Sends the same random requests to a real etcd and to Quorate, one at a time, and compares every answer. Later requests depend on earlier
- * answers, so the seed alone repeats a run until the first difference.
+ * answers as well as on the seed. So a seed reproduces a run only up to the first answer that differs between the two systems.
  */
 import { type MessageInit, type ResponseHeader, SERVICES, type WatchCreateRequest } from '@quorate/proto';
 import { GrpcClient, type Outcome } from '../support/grpc-client.js';

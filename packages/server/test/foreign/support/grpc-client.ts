@@ -3,7 +3,10 @@ import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } f
 import { GRPC_PREFIX_BYTES, type MessageInit, type Method } from '@quorate/proto';
 
 const CALL_TIMEOUT_MS = 30_000;
-/** Memory limit of the HTTP/2 session. Unsent data of refused calls counts against it, and Node.js drops responses if it is exceeded. */
+/**
+ * A generous memory limit for the HTTP/2 session. The unsent data of refused calls counts against this limit, and Node.js drops responses
+ * once it is exceeded.
+ */
 const SESSION_MEGABYTES = 4_096;
 /** Default flow-control window, large enough that it never delays a test. */
 const WINDOW_BYTES = 64 * 1024 * 1024;

@@ -1,6 +1,6 @@
 /**
- * etcd's clients in other languages. Each is a small program in ../clients that carries out calls and prints the answers; the package manager
- * of its language installs the client into a temporary folder.
+ * Installs and runs etcd's client libraries for other languages. Each library is driven by a small program in ../clients, which makes
+ * calls and prints the answers. The language's package manager installs the library into a temporary folder.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { cp } from 'node:fs/promises';

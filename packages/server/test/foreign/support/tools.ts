@@ -26,7 +26,10 @@ export async function optionalTool(t: TestContext, name: string): Promise<boolea
   return false;
 }
 
-/** Finds an etcd 3.7 program through `ETCD`, `ETCDCTL` or CI's own build. A missing program skips the test, even in CI. */
+/**
+ * Finds etcd or etcdctl 3.7 at the path in the variable `ETCD` or `ETCDCTL`, or else where CI builds it. If the program is missing, skips
+ * the test, even in CI.
+ */
 export function newEtcdTool(t: TestContext, name: 'etcd' | 'etcdctl'): string | undefined {
   const variable = name.toUpperCase();
   const built = fileURLToPath(new URL(`../../../../../../node_modules/.tools/etcd-3.7/${name}`, import.meta.url));
