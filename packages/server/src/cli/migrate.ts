@@ -1,6 +1,7 @@
 /**
- * `quorate migrate`, with progress on standard error. The first SIGINT starts the cut-over and a second SIGINT aborts. Running the command
- * again resumes the migration.
+ * `quorate migrate`: copies a running etcd's data, follows its changes, and prints progress on standard error. The first SIGINT starts the
+ * cut-over, after which clients must no longer write to the source. A second SIGINT aborts. Running the command again resumes the
+ * migration.
  */
 import { appendFileSync } from 'node:fs';
 import { Client, type Credentials } from '@quorate/client';
@@ -96,8 +97,8 @@ async function migrateUsers(io: CliIo, source: Client, target: Client, file: str
 }
 
 /**
- * Returns a callback that raises the target's revision. Failure is only a warning: etcd lacks this operation, and the keys are copied
- * regardless.
+ * Returns a callback that raises the target cluster's revision. If that fails, the callback only prints a warning, because the target may
+ * be an etcd, which lacks this operation. The keys are copied either way.
  */
 function raiser(io: CliIo, target: Endpoints): (above: number) => Promise<void> {
   return async (above) => {

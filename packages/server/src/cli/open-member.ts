@@ -1,4 +1,4 @@
-/** Connects the server with the package that implements members. */
+/** Gives the server its functions for opening a member. They wrap @quorate/replica, which implements members. */
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
 import type { JoinResult, Member, OpenOptions } from '@quorate/replica';
 import type { OpenMember } from '../run/serve.js';
@@ -12,7 +12,8 @@ export async function loadMemberModules(): Promise<ServeModules> {
     import('@quorate/replica'),
     import('../runtime/heap-growth.js'),
   ]);
-  // Change V8's process-wide flags after the imports: once flags have changed, Node.js must recompile each built-in module that it loads.
+  // The next two calls change V8's process-wide flags, so they must come after the imports. Once a flag has changed, Node.js has to
+  // recompile every built-in module that it loads.
   optimizeEarly();
   letSmallHeapGrow();
   return { openMember: openWith(open), openStandalone: (options) => Promise.resolve(openStandalone(options)) };

@@ -283,7 +283,7 @@ async function valueFromInput(io: CliIo, command: Command): Promise<Buffer> {
   return valueFrom(io, input);
 }
 
-/** Rejects arguments that are not UTF-8: after decoding, they would name a different file or member. */
+/** Rejects arguments that are not valid UTF-8. Decoding would alter such an argument, so it would name a different file or member. */
 function requireText(command: Command): void {
   const given = [...command.args, ...Object.values(command.opts())].flat();
   const foreign = given.find((value) => typeof value === 'string' && !isText(value));

@@ -1,6 +1,6 @@
 /**
- * Derives the restored cluster's configuration from flags that match `etcdctl snapshot restore`. Every member runs the same command
- * with its own name and the same file, and computes the same ids.
+ * Derives the restored cluster's configuration from the same flags that `etcdctl snapshot restore` takes. The operator runs the command
+ * once per member, with that member's name and the same backup file. Every run computes the same cluster id and member ids.
  */
 import { type RestoredMember, type SnapshotSummary, type StaticMember, staticIds } from '@quorate/replica';
 import { restoredToken, type StaticIds } from '@quorate/replica/internal';

@@ -30,7 +30,7 @@ export async function runProgram(
   // Exit after all output is written, even if a stopped server left handles open.
   process.stdout.write('', () => {
     const { errored: failure } = process.stdout;
-    // A reader such as `head` may close the pipe early. That is no failure.
+    // A reader such as `head` may close the pipe early. Do not treat that as an error.
     if (failure === null || ('code' in failure && failure.code === 'EPIPE')) process.exit(exitCode);
     process.stderr.write(`standard output cannot be written: ${failure.message}\n`);
     process.exit(exitCode === EXIT.ok ? EXIT.failed : exitCode);

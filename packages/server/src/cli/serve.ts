@@ -1,4 +1,4 @@
-/** `quorate serve`: configuration, server and signals. */
+/** `quorate serve`: reads the configuration, runs the server and handles signals. */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { isatty } from 'node:tty';

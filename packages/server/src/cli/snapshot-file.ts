@@ -1,6 +1,6 @@
 /**
- * Reads and writes backup files, as saved from a Quorate member by `quorate snapshot save` or `etcdctl snapshot save`. A file contains the
- * state, zero padding to a multiple of 512 bytes, and a SHA-256 of both.
+ * Reads and writes Quorate's backup files, which `quorate snapshot save` and `etcdctl snapshot save` both produce. A file contains the
+ * member's state, padded with zeros to a multiple of 512 bytes. A SHA-256 checksum of the padded state follows.
  */
 import { createHash } from 'node:crypto';
 import { createReadStream, type Stats } from 'node:fs';
@@ -97,8 +97,8 @@ export function isBolt(head: Uint8Array): boolean {
 }
 
 /**
- * Writes a stream that ends with its SHA-256. The file has a temporary name until it is complete, verified and durable, and is deleted on
- * failure. Devices and pipes are written directly.
+ * Saves a backup stream, which ends with its own SHA-256 checksum. The file has a temporary name until it is complete, verified and
+ * durable, and is deleted on failure. If the destination is a device or a pipe, the stream is written to it directly.
  */
 export async function saveStream(
   pieces: AsyncIterable<Buffer>,

@@ -13,7 +13,7 @@ const MEMBER_TIMEOUT_MS = 2000;
 export interface MemberRow {
   readonly id: number;
   readonly name: string;
-  /** '' if the member has not reported an address. */
+  /** The member's address, or '' if it has not reported one. */
   readonly address: string;
   /** Undefined if the member did not respond, in which case `problem` gives the reason. */
   readonly status: MemberStatus | undefined;

@@ -29,7 +29,10 @@ export function addTlsOptions(command: Command): Command {
     .addOption(new Option('--insecure-skip-tls-verify', "accept any certificate of the cluster's members"));
 }
 
-/** Pass `endpoints` with their schemes: `https://` enables TLS. If certificate files are set, endpoints without a scheme also use TLS. */
+/**
+ * Determines a command's TLS options. `endpoints` must still include their schemes, because `https://` enables TLS. If certificate files
+ * are configured, endpoints without a scheme also use TLS.
+ */
 export function commandTls(flags: TlsFlags, { env }: Pick<CliIo, 'env'>, endpoints: readonly string[]): CommandTls {
   const variable = (name: string): string | undefined => meaningOf(env[name] ?? '') || undefined;
   const dir = variable('QUORATE_TLS_DIR');

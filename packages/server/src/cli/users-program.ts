@@ -68,7 +68,7 @@ function withKeys(command: Command): Command {
     .option('--from-key', 'this key and all after it');
 }
 
-/** Collects the key range in its own object, because in the command's options `key` already means the client's TLS private key. */
+/** Builds the key range as a separate object. It cannot be merged into the command's options, where `key` is the TLS private key. */
 function keysOf(key: string, end: string | undefined, { prefix = false, fromKey = false }: KeyFlags): Keys {
   return { key, end, prefix, fromKey };
 }

@@ -1,4 +1,4 @@
-/** Addresses as Go writes them: `localhost:8888`, `10.0.0.1:8888`, `[::1]:8888`, and `:8888` for every interface. */
+/** Handles host:port addresses in Go's notation: `localhost:8888`, `10.0.0.1:8888`, `[::1]:8888`, or `:8888` for all interfaces. */
 
 export interface Address {
   /** '' for every interface. IPv6 addresses have no brackets here. */

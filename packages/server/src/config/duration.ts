@@ -1,6 +1,6 @@
 /**
- * Durations as Go writes them (`500ms`, `5s`, `1m`, `1h30m`, `1.5s`, `250µs`). A number without a unit is refused, except 0, as by Go's
- * time.ParseDuration.
+ * Parses and formats durations in Go's notation (`500ms`, `5s`, `1m`, `1h30m`, `1.5s`, `250µs`). As in Go's time.ParseDuration, every
+ * number except 0 needs a unit.
  */
 
 const NANOSECONDS_PER_UNIT: ReadonlyMap<string, number> = new Map([

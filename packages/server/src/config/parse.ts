@@ -171,8 +171,8 @@ function find(
 }
 
 /**
- * If a folder or member name can be parsed in several ways, picks the one that matches the data on disk. A wrong guess would start a new,
- * empty member.
+ * The text of a data folder or member name setting may have several interpretations (readings.ts). Picks the one that matches the data on
+ * disk, because a wrong guess would start a new, empty member.
  */
 function usedReading(
   key: SettingKey,

@@ -1,6 +1,7 @@
 /**
- * Lists the possible interpretations of a setting's text, simplest first. Programs parse `NAME=node#1` or `DIR="C:\new"` differently. The
- * interpretation that is valid for the setting's type wins; if several are valid, the user gets an error.
+ * Lists the possible interpretations of a setting's text, simplest first. There can be several, because env file parsers disagree about
+ * lines such as `NAME=node#1` or `DIR="C:\new"`. The caller uses the interpretation that is valid for the setting's type, and reports an
+ * error if more than one is valid.
  */
 
 /** Matches a quoted value and an optional trailing comment. */
@@ -23,7 +24,10 @@ export function readingsOfPlain(text: string): readonly string[] {
   return distinct([text.replace(/#.*/, '').trim(), text.replace(COMMENT, '').trim()]);
 }
 
-/** Possible interpretations of a quoted value in an env file. Between double quotes, `\n` is usually a line break, but not in `C:\new`. */
+/**
+ * Possible interpretations of a quoted value in an env file. Between double quotes, `\n` usually means a line break, but it may also be
+ * part of a Windows path such as `C:\new`.
+ */
 export function readingsOfQuoted(quote: string, text: string): readonly string[] {
   return distinct([quote === '"' ? text.replaceAll('\\n', '\n') : text, text]);
 }

@@ -9,7 +9,8 @@ export interface Setting<T> {
   /** The default value, if any. See also `required`. */
   readonly default: T | undefined;
   /**
-   * When the setting is required. `raft` means unless SERVICE_DEBUG is set; `founder` means unless SERVICE_DEBUG or QUORATE_EXPECT is set.
+   * When the user must provide this setting. A `raft` setting is required unless SERVICE_DEBUG is set. A `founder` setting is required
+   * unless SERVICE_DEBUG or QUORATE_EXPECT is set.
    */
   readonly required: 'always' | 'raft' | 'founder' | 'no';
   /** One line for help and the manual. */

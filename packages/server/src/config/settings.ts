@@ -21,8 +21,8 @@ const FOLDER = /^(?!(["'`]).*\1$)(?!\s|.*\s(?:#|$))\P{Cc}+$/u;
 const NAME = /^(?!(["'`]).*\1$)[^\s,\p{Cc}]{1,128}$/u;
 
 /**
- * Upper bounds of the key size and value size settings. A key and value of these sizes still fit in one request if
- * QUORATE_HTTP_BODY_MAX_BYTES is at its maximum.
+ * The highest values to which the key size limit and the value size limit can be set. With QUORATE_HTTP_BODY_MAX_BYTES at its maximum, one
+ * request can still hold a key and a value of these sizes.
  */
 export const KEY_BYTES_CEILING: number = 64 * 1024;
 export const VALUE_BYTES_CEILING: number = 8 * MEBIBYTE;

@@ -1,6 +1,8 @@
 /**
- * Reads etcd's flags from arguments and environment, like Go's flag package and etcd: `-name` or `--name`, `--name value` or
- * `--name=value`, booleans alone or with `=`. Flags have priority over ETCD_* variables, and empty variables are ignored.
+ * Reads etcd's flags from the command line and the environment. The syntax is that of Go's flag package, which etcd uses. A flag starts
+ * with one or two dashes, and takes its value as `--name value` or `--name=value`. A boolean flag stands alone or uses `=`.
+ *
+ * Flags have priority over ETCD_* variables, and empty variables are ignored.
  */
 import { parseDurationMs } from '../config/duration.js';
 import { boolean } from '../config/kinds.js';
@@ -30,7 +32,7 @@ export function readArguments(argv: readonly string[], env: Readonly<Record<stri
   return { kind: 'values', values, warnings };
 }
 
-/** Returns the first error. If a flag is repeated, the last value counts. */
+/** Parses `argv` into `values`, and returns the first error, if any. If a flag is repeated, its last value wins. */
 function readFlags(argv: readonly string[], values: Map<string, string>): string | undefined {
   const rest = [...argv];
   for (;;) {

@@ -1,6 +1,7 @@
 /**
- * Reports to systemd that the member is ready, for units with `Type=notify`. Node.js has no datagram sockets for this, so `systemd-notify`
- * sends the message. systemd accepts it from another process only with `NotifyAccess=all` in the unit, or from root.
+ * Reports to systemd that the member is ready, for units with `Type=notify`. Node.js lacks the Unix datagram sockets that this needs, so
+ * the `systemd-notify` program sends the message. Because that is a separate process, systemd accepts the message only if the unit has
+ * `NotifyAccess=all` or the sender runs as root.
  */
 import { execFile } from 'node:child_process';
 

@@ -47,7 +47,7 @@ export function readTls(reader: Reader, { clients, metrics, peers }: SecureUrls)
       ...common,
       allowedHosts: listOf(reader, 'client-cert-allowed-hostname'),
       namesUsers: reader.boolean('client-cert-auth'),
-      // This value is only a default. `offers` decides for each address whether plaintext is allowed.
+      // `plain` is only a default. The `offers` setting overrides it, and decides for each listen address whether plaintext is allowed.
       plain: 'refused',
     },
     members: forPeers && {
@@ -92,7 +92,7 @@ type FileFlags = readonly [
 
 interface PortFiles {
   readonly files: TlsOptions;
-  /** Whether the member makes the certificate itself. */
+  /** Whether the member generates its own certificate. */
   readonly isAutomatic: boolean;
 }
 

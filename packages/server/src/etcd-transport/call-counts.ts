@@ -58,7 +58,10 @@ export class CallCount {
 /** The request header in which etcd clients send their version. */
 export const CLIENT_VERSION_HEADER = 'client-api-version';
 const VERSION = /^[\w.+-]{1,32}$/;
-/** Maximum number of versions that are counted separately. Clients can send any text, so further versions count as unknown. */
+/**
+ * Maximum number of client versions that are counted separately; any others count as unknown. The limit is needed because a client can
+ * send any text as its version.
+ */
 const VERSIONS_MAX = 32;
 const UNKNOWN_VERSION = 'unknown';
 

@@ -19,8 +19,8 @@ import { Gateway, type GatewayOptions } from './gateway.js';
 import { grpcServer } from './grpc-binding.js';
 
 /**
- * gRPC's message size limit exceeds etcd's request size limit by this many bytes, so a slightly oversized request gets etcd's error rather
- * than gRPC's [E15].
+ * The gRPC message size limit is this many bytes higher than etcd's request size limit. A request that is only slightly too large
+ * therefore passes the gRPC layer and gets etcd's error message [E15].
  */
 const RECEIVE_SLACK_BYTES = 512 * 1024;
 

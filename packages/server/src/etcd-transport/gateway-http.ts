@@ -82,8 +82,8 @@ export class HttpCall implements CallContext {
   }
 
   /**
-   * Handles a half-close, which does not reveal whether the client is still waiting. Cancels the call only if its handler registered
-   * onCancel(). Handlers that can block indefinitely always register it.
+   * Called when the client closes its sending side of the connection. The client may or may not still be waiting for the response. So the
+   * call is cancelled only if its handler registered onCancel(), as all handlers that can block indefinitely do.
    */
   #halfClosed(socket: Socket): void {
     this.#isHalfClosed = true;

@@ -1,11 +1,11 @@
 /**
- * A stream of the JSON gateway. Messages to the client are lines of `{"result":…}`, and a failure is a last line of `{"error":…}`. Messages
- * from the client are JSON objects in the request's body, one after the other.
+ * Implements a streaming call of the JSON gateway. Each message to the client is one line, `{"result":…}`. If the call fails, the last
+ * line is `{"error":…}`. The client sends its messages as consecutive JSON objects in the request body.
  *
  * Response headers are delayed until the first line, so that an early failure can still set the HTTP status.
  *
- * Slow clients are treated as in gRPC: send() returns false while data waits for the client, and the sender waits for onDrain(). The body
- * is read only as fast as its messages are processed.
+ * Backpressure works as in gRPC. send() returns false while the client has not read earlier data, and the caller must then wait for
+ * onDrain(). The request body is read only as fast as its messages are processed.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import {
@@ -46,7 +46,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   readonly #begunMs: number;
   /** Received messages, buffered while the stream is paused. */
   #inbox: string[] = [];
-  /** Number of delivered messages in the inbox. */
+  /** Number of messages at the start of #inbox that have already been passed to the handler. */
   #delivered = 0;
   #hasBodyEnded = false;
   #isHalfClosed = false;
@@ -76,7 +76,8 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     outgoing.once('close', () => {
       if (!this.#isEnded) options.count.end(GRPC_CODES.CANCELED, begunMs);
     });
-    // Do not time out slow readers of duplex streams: a stalled watch keeps only its position, so it uses little memory.
+    // Duplex streams, such as watches, have no timeout for slow readers. A stalled watch costs little memory, because the server keeps
+    // only its position in the history.
     this.#sender = new JsonSender(outgoing, options.unread, method.kind !== 'duplex');
     this.#sender.onDrain(() => this.#run(this.#drained));
   }

@@ -203,8 +203,8 @@ export class Gateway {
       }
       const message = decoded(codec, body, reply);
       if (message === undefined) return;
-      // The size limits apply to the protobuf encoding, which is never longer than the JSON. So encode the message to measure it only if
-      // the JSON body exceeds the limit.
+      // The size limits apply to the request's protobuf encoding, which is never longer than its JSON. A JSON body within the limit
+      // therefore always passes. Only a longer body has to be encoded as protobuf and measured.
       const isLong = body.length > this.#options.requestBytesMax;
       call.requestBytes = isLong ? codec.encode(message).length : body.length;
       if (call.requestBytes > this.#options.messageBytesMax) {

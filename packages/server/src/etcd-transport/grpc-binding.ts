@@ -114,7 +114,9 @@ class GrpcContext implements CallContext {
     this.#onCancel?.();
   }
 
-  /** Notifies the handler that the stream ends because of a malformed message, which gRPC does not count as a cancellation. */
+  /**
+   * Calls the handler's onCancel() listener when a malformed message ends the stream. gRPC itself reports no cancellation in this case.
+   */
   refused(): void {
     this.#isRefused = true;
     this.#onCancel?.();
@@ -128,8 +130,8 @@ function endOf({ cancelReason }: UnaryCall | StreamCall): GrpcStatus | undefined
 }
 
 /**
- * Maximum size of the buffer that all replies share. If the buffer grows larger, it is replaced. Sharing is safe because gRPC copies each
- * reply.
+ * All replies are encoded in one shared buffer, which is safe because gRPC copies each reply. If a large reply grows the buffer beyond
+ * this size, the buffer is replaced with a new one.
  */
 const WRITER_BYTES_KEPT = 1024 * 1024;
 const newWriter = (): Writer => new Writer(undefined, REFERENCED_BYTES_MIN);

@@ -20,7 +20,10 @@ import { type List, TOO_SLOW } from '../etcd/service.js';
 import { keyValueBytes, writeKeyValue } from './key-value-writer.js';
 
 const PART_BYTES = 64 * 1024;
-/** Maximum size of a response that is encoded in a single pass. All calls share the buffer, because gRPC copies from it. */
+/**
+ * Maximum size of a response that is encoded in a single pass. All such responses use the `shared` buffer below, which is safe because
+ * gRPC copies each response.
+ */
 const SHORT_BYTES_MAX = 256 * 1024;
 const shared = nodePlatform.allocate(SHORT_BYTES_MAX);
 /** Maximum size of a protobuf message. */
@@ -196,7 +199,10 @@ export class GrpcList {
 const RESPONSES = 0x1a;
 const RESPONSE_RANGE = 0x0a;
 
-/** Lays out the response as a list of encoded fields. Each range iterator is a placeholder for that range's results. */
+/**
+ * Splits the response into pieces, in sending order. Each piece is either encoded bytes, or a range iterator that stands in for results to
+ * be encoded later.
+ */
 function piecesOf({ header, walks, succeeded }: List, resultBytes: readonly number[]): Piece[] {
   if (succeeded === undefined)
     return [RangeResponse.encode({ header }), ...walks.flatMap((walk) => [walk, tailOf(walk)])];

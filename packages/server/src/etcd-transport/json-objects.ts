@@ -33,7 +33,7 @@ export class JsonObjects {
     return this.#depth === 0;
   }
 
-  /** Calls `onObject` for every object that ends in this chunk. Call it again only if it returned 'ok'. */
+  /** Calls `onObject` for every object that ends in this chunk. Do not call push() again after a result other than 'ok'. */
   push(chunk: Uint8Array): CutResult {
     let start = 0;
     for (let at = 0; at < chunk.length; at += 1) {

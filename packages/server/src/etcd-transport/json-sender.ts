@@ -1,6 +1,7 @@
 /**
- * Sends JSON with backpressure. Queued parts (JsonPart) reference large values in the store instead of copying them. An unread response is
- * dropped after a timeout, because it pins that memory and counts as a call in flight.
+ * Sends JSON responses with backpressure. The queued parts of a response (JsonPart) point to large values in the store instead of copying
+ * them. If the client stops reading, the response is dropped after a timeout. Otherwise it would keep those values in memory and go on
+ * counting as a call in flight.
  */
 import type { ServerResponse } from 'node:http';
 import type { JsonPart } from '@quorate/proto';

@@ -144,7 +144,7 @@ export class AuthService {
   #change(change: AuthChange, reply: Reply<{ header: Header }>): void {
     this.#owner.door.execute({ operation: { kind: 'auth', ...change }, limits: undefined }, (result) => {
       if (!result.ok && result.code === 'configuration-refused') {
-        // Some member still runs a release that does not support authentication.
+        // The change was refused because at least one member still runs a release that does not support authentication.
         reply.fail({ code: GRPC_CODES.FAILED_PRECONDITION, message: `etcdserver: ${result.message}` });
       } else if (!result.ok) reply.fail(memberFailure(result));
       else if (result.value.kind === 'error') reply.fail(storeFailure(result.value.code));

@@ -39,7 +39,7 @@ export class CallTimes {
     this.#sum += seconds;
   }
 
-  /** Returns the histogram with these `bounds`, one of CALL_BOUNDS. */
+  /** Returns the histogram for the given bucket bounds, which must be one of the lists in CALL_BOUNDS. */
   within(bounds: readonly number[]): HistogramSnapshot {
     const cumulative: number[] = [];
     let total = 0;

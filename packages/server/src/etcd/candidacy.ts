@@ -5,11 +5,15 @@
  *                         +--(wait)--> turn --(key exists)----> won
  *                                        +--(key is gone)-----> lost
  *
- * All calls of a session share one key, `name/lease`, so a client that retries on another member keeps its position. The original call may
- * be cancelled after the retry has won, for example if its member was paused or leaderless. To protect the winner, every call writes the
- * key on entry, and a cancelled call deletes the key only if no other call has written it since.
+ * All calls of a session share one key, `name/lease`, so a client that retries on another member keeps its position in the queue. But a
+ * cancelled call normally deletes that key, which could take the lock away from another call of the same session. There are two cases.
  *
- * Conversely, the retry may be cancelled while the original call wins. The original call therefore rewrites the key before responding.
+ * First, the original call may be cancelled after the retry has won, for example because its member was paused or had no leader. To
+ * protect the retry, every call writes the key when it joins the queue. A cancelled call deletes the key only if no other call has written
+ * it since.
+ *
+ * Second, the retry may be cancelled while the original call wins. To protect itself, the original call writes the key again before it
+ * responds.
  */
 import { type Key, type LeaseId, putOf, rangeOf, type TxnResponse } from '@quorate/replica/internal';
 import {
@@ -93,7 +97,8 @@ export class Candidacy {
     const place: Place = { key, lease, createRevision, revision, hasWaited: !isOldest };
     const { call, name } = this.#options;
     if (call.isCancelled) {
-      // Do not delete the key if it already existed and is first in the queue: an earlier call in this session already won with it.
+      // The cancelled call deletes its key, with one exception. If the key already existed and is first in the queue, an earlier call of
+      // the same session has won with it, so the key must stay.
       if (isNew || !isOldest) this.#giveUp(place, etcdFailure('RequestCanceled'));
       else this.#end(etcdFailure('RequestCanceled'));
       return;

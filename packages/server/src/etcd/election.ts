@@ -41,7 +41,10 @@ export class ElectionService {
     ];
   }
 
-  /** Fails with NOT_LEADER if the session expires during the wait. etcd instead elects the candidate and fails its first Proclaim. */
+  /**
+   * Fails with NOT_LEADER if the session expires during the wait. In that case, etcd reports that the candidate has won, and returns an
+   * error only for the candidate's first Proclaim call.
+   */
   #campaign(request: CampaignRequest, call: CallContext, reply: Reply<CampaignResponse>): void {
     const name = Uint8Array.from(request.name);
     const value = Uint8Array.from(request.value);

@@ -100,8 +100,8 @@ export function memberFailure({ code, message }: { readonly code: ErrorCode; rea
 }
 
 /**
- * Like memberFailure(), but for writes. Returns InvalidArgument if the cluster version is too old for a Quorate extension, so that the
- * client can fall back to emulating the extension.
+ * Like memberFailure(), but for writes. If a write uses a Quorate extension that the cluster version does not support yet, the error is
+ * InvalidArgument. The client can then fall back to emulating the extension.
  */
 export function writeFailure(failure: { readonly code: ErrorCode; readonly message: string }): RpcFailure {
   return failure.code === 'configuration-refused' ? invalidArgument(failure.message) : memberFailure(failure);

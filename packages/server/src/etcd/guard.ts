@@ -1,4 +1,6 @@
-/** Refuses calls that need a leader while there is none [E24], and calls that learners do not serve [E34]. */
+/**
+ * Rejects calls that need a leader while the member has no leader [E24]. On a learner, also rejects calls that only voters serve [E34].
+ */
 import type { RangeRequest } from '@quorate/proto';
 import { etcdFailure } from './errors.js';
 import type { EtcdOwner } from './owner.js';
@@ -15,7 +17,7 @@ export function guarded(owner: EtcdOwner, served: readonly Served[]): readonly S
       const { handler, direct } = one;
       return {
         ...one,
-        // For a call that must be rejected, the fast path returns false and `handler` sends the error.
+        // The fast path (`direct`) returns false for a call that must be rejected. The call then goes to `handler`, which sends the error.
         direct: direct && ((request, call) => refusalOf(owner, false, call) === undefined && direct(request, call)),
         handler: (request, call, reply) => {
           const isForLearners = path === STATUS || (path === RANGE && (request as RangeRequest).serializable);

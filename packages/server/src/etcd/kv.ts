@@ -177,7 +177,10 @@ export class KvService {
     return this.#owner.door.store();
   }
 
-  /** Ignores `physical`, which in etcd waits for the database file to be compacted. Quorate frees the memory incrementally afterwards. */
+  /**
+   * Ignores the request's `physical` flag, which makes etcd wait until its database file is compacted. Quorate responds without waiting,
+   * and frees the memory incrementally afterwards.
+   */
   #compact(request: CompactionRequest, reply: Reply<CompactionResponse>): void {
     const operation = { kind: 'compact', revision: safeInteger(request.revision) } as const;
     this.#owner.door.execute({ operation, limits: undefined }, (result) => {

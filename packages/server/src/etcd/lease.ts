@@ -84,7 +84,7 @@ export class LeaseService {
       const { ID } = request;
       const header = headers.now();
       const lease = door.store().lease(ID);
-      // Cap the remaining time at the TTL, because a renewal sets the deadline more than one TTL ahead (renewals.ts).
+      // Never report more remaining time than the TTL. The deadline can be further away, because renewals add slack to it (renewals.ts).
       const leftMs = Math.min((lease?.deadlineMs ?? 0) - door.timeMs(), 1000 * (lease?.ttlSeconds ?? 0));
       // Report an expired lease as missing, even if it has not been revoked yet [E30].
       if (lease === undefined || leftMs <= 0) {

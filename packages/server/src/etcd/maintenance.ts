@@ -155,7 +155,10 @@ export class MaintenanceService {
     }
   }
 
-  /** There is only one storage format, so a downgrade can be validated but never started. */
+  /**
+   * Answers etcd's Downgrade call. Quorate has no older etcd storage format to switch to, so it validates a downgrade but never starts
+   * one.
+   */
   #downgrade(request: DowngradeRequest, reply: Reply<DowngradeResponse>): void {
     if (request.action === 'CANCEL') {
       reply.fail(etcdFailure('NoInflightDowngrade'));

@@ -1,6 +1,6 @@
 /**
- * Implements Election.Observe: streams the current leader, its proclaimed values and each later leader. A slow client misses leaders that
- * come and go while its send buffer is full.
+ * Implements Election.Observe, which streams the election's current leader, each value that the leader proclaims, and each later leader.
+ * If a client reads so slowly that its send buffer fills up, it misses any leader that is elected and replaced during that time.
  */
 import type { LeaderRequest, LeaderResponse } from '@quorate/proto';
 import type { WatchEvent, Watcher, WatchOptions } from '@quorate/replica';

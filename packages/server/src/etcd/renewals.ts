@@ -51,8 +51,8 @@ interface Logged {
 export class Renewals {
   readonly #owner: RenewalsOwner;
   /**
-   * Each lease's last renewal that went through the Raft log. The entries are split between a current map and an older map, which is
-   * dropped once all its entries have expired.
+   * For each lease, the last renewal that went through the Raft log. New entries go into #latest, and older entries are in #former. That
+   * lets the whole #former map be dropped at once when all its entries have expired.
    */
   #latest = new Map<LeaseId, Logged>();
   #former = new Map<LeaseId, Logged>();

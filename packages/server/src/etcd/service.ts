@@ -1,7 +1,8 @@
 /**
- * Interfaces between the implementations of etcd's RPCs and their two transports: gRPC (grpc-binding.ts) and the JSON gateway (gateway.ts).
+ * Defines the interfaces between the handlers of etcd's RPCs and the two transports that carry the calls: gRPC (grpc-binding.ts) and the
+ * JSON gateway (gateway.ts).
  *
- * They use callbacks instead of promises, so that a put request takes no additional turns of the event loop.
+ * The interfaces use callbacks instead of promises, so that a put request takes no additional turns of the event loop.
  */
 import { GRPC_CODES, type Method, type ResponseHeader } from '@quorate/proto';
 import type { RangeWalk } from '@quorate/replica/internal';

@@ -1,8 +1,8 @@
 /**
- * Runs each call as the user identified by its token or client certificate.
+ * Runs each call as the user that the call's token or client certificate identifies.
  *
- * Each active caller gets its own service instances, on top of a UserDoor that checks permissions (user-door.ts). So the services need no
- * authorization logic, and their state is never shared between users.
+ * Each active caller gets its own instances of the services. These instances access the store through a UserDoor (user-door.ts), a wrapper
+ * that checks the caller's permissions. So the services need no authorization logic, and their state is never shared between users.
  */
 import type { Codec } from '@quorate/proto';
 import { type Caller, UserDoor } from '@quorate/replica';
@@ -202,7 +202,10 @@ export class ServicesByCaller {
   }
 }
 
-/** Failure for a call whose password is not verified yet. Streams cannot wait for the check and must use a token. */
+/**
+ * The error for a call whose Basic password has not been verified yet. A streaming call cannot wait for the verification, so its client
+ * must use a token instead.
+ */
 const UNCHECKED: RpcFailure = { ...etcdFailure('InvalidAuthToken') };
 
 export function authorizationOf(call: Pick<CallContext, 'metadata'>): string | undefined {
