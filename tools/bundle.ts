@@ -1,13 +1,13 @@
 /**
- * Bundles the programs `quorate` and `quorate-etcd` and the libraries into a few files. Node.js takes about a millisecond to load each of the
- * 300 modules, so programs start much faster from bundles (docs/decisions/0018).
+ * Bundles the programs `quorate` and `quorate-etcd` and the libraries into a few files. Node.js takes about a millisecond to load each of
+ * the 300 modules, so programs start much faster from bundles (docs/decisions/0018).
  *
- * Only this repository's packages are bundled. Dependencies are imported, so that they keep their licences and get their own updates. Modules
- * that are loaded late, such as the simulator, stay in separate files. Nothing is minified, so stack traces show the names in the sources.
- * Comments are left out, because V8 keeps the whole text in memory.
+ * Only this repository's packages are bundled. Third-party dependencies stay outside the bundles, so that they keep their licences and get
+ * their own updates. Modules that are loaded on demand, such as the simulator, stay in separate files. Nothing is minified, so stack
+ * traces show the original names. Comments are removed, because V8 keeps a script's whole text in memory.
  *
- * Bundles that are newer than all modules stay untouched, because members may be starting from them: `make run1`, `make run2` and `make run3`
- * may run at the same time.
+ * Up-to-date bundles are not rewritten, because a member may be loading them at that moment: `make run1`, `make run2` and `make run3` may
+ * run at the same time.
  */
 import { readdirSync, rmSync, statSync } from 'node:fs';
 import path from 'node:path';

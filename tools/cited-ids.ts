@@ -1,6 +1,8 @@
 /**
- * Rules have ids: a letter or two and a number, cited in brackets by code, by the names of tests and by documents. Every cited rule must
- * be defined in one of the documents below, every rule must be cited, and every invariant must be cited by a test.
+ * Checks the citations of documented rules. Each rule has an id, made of one or two letters and a number. Code, test names and documents
+ * cite a rule by its id in brackets.
+ *
+ * Every cited rule must be defined in one of the documents below, every rule must be cited, and every invariant must be cited by a test.
  */
 
 /** The documents that define the rules. Each rule is one line: `- **[S1]** text`. */

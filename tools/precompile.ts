@@ -1,9 +1,9 @@
 /**
- * Prepares `quorate` and `quorate-etcd` for tests that start hundreds of members. Such a member spends almost half of its processor time
- * on finding and compiling modules, and Node.js 20 keeps no compiled code.
+ * Precompiles `quorate` and `quorate-etcd` for tests that start hundreds of members. Otherwise each member would spend almost half of its
+ * CPU time finding and compiling modules, because Node.js 20 does not cache compiled code.
  *
- * The bundled programs and their dependencies become one script, which V8 compiles once. The folder then has a launcher `NAME.cjs` for each
- * program.
+ * This tool joins the bundled programs and their dependencies into one script, and has V8 compile it once. It writes the result to a
+ * folder, with a launcher `NAME.cjs` for each program.
  */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';

@@ -1,8 +1,8 @@
 /**
- * Runs all tests. The last line counts them: `N passed, N failed`.
+ * Runs all tests. The last line of output is `N passed, N failed`.
  *
- * A compiled test file runs in its own process, or with others of its folder (`SHARED`). Arguments select files whose path
- * contains one of them: `node tools/dist/run-tests.js wal http`.
+ * Each compiled test file runs in its own process, unless its folder is listed in `SHARED`. Arguments restrict the run to files whose path
+ * contains one of the arguments, as in `node tools/dist/run-tests.js wal http`.
  */
 import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { availableParallelism, cpus, tmpdir } from 'node:os';
@@ -15,7 +15,7 @@ import { precompile } from './precompile.js';
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
 const IS_CI = process.env['CI'] === 'true';
 const SEED_PROPERTIES = path.join(ROOT, 'tools', 'dist', 'seed-properties.js');
-/** Number of test processes that run at the same time: more than processors, because many tests wait for clusters and timers. */
+/** Number of test processes that run at once. It exceeds the number of CPUs, because many tests wait for clusters and timers. */
 const FILES_AT_ONCE = availableParallelism() + 3;
 /** Timeout for one test file, in milliseconds. A file that exceeds it fails without stopping the run. */
 const FILE_TIMEOUT_MS = 600_000;
@@ -44,8 +44,8 @@ const LONG = [
 ];
 
 /**
- * Number of processes that share the test files of a folder. Most files take longer to load the code than to test it.
- * Folders whose tests wait a lot get several processes.
+ * Folders whose test files share processes, with the number of processes for each folder. Sharing saves time, because most files take
+ * longer to load the code than to test it. Folders whose tests wait a lot get several processes.
  */
 const SHARED: Readonly<Record<string, number>> = {
   'packages/client/dist/test': 1,
@@ -117,7 +117,7 @@ function processorTimes(): readonly [idleMs: number, allMs: number] {
   return [idleMs, allMs];
 }
 
-/** Distributes the files among processes. Processes start in the order of their first files. */
+/** Splits the files into groups, one per process. The groups are ordered by the position of their first file in `files`. */
 function groupsOf(files: readonly string[]): string[][] {
   const groups = new Map<string, string[]>();
   const dealt = new Map<string, number>();
@@ -154,7 +154,8 @@ const files = [...folders, path.join(ROOT, 'bench')]
   .filter((file) => wanted.length === 0 || wanted.some((part) => file.includes(part)))
   .toSorted((a, b) => rankOf(a) - rankOf(b) || (a < b ? -1 : 1));
 
-// Test processes inherit this flag. Inlining dominates V8's compile time, and they exit too soon to benefit from it.
+// Turn off inlining in the test processes, which inherit this flag. Inlining takes most of V8's compile time, and these processes exit too
+// soon to benefit from it.
 process.execArgv.push('--no-turbo-inlining');
 // Hide the extra CA certificates, which each test process would spend 50 ms parsing. Only npm needs them: see installerEnvironment().
 const { NODE_EXTRA_CA_CERTS: certificates } = process.env;

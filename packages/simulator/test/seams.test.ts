@@ -1,6 +1,6 @@
 /**
- * Runs the contract tests on the virtual clock and random source. The tests for the virtual disk and network live alongside those for the
- * real adapters.
+ * Checks that the simulator's clock and random source pass the same contract tests as the real ones. The virtual disk and network are
+ * tested elsewhere, next to their real counterparts.
  */
 import { clockContract, randomContract } from '@quorate/replica/testing';
 import { SeededRandom } from '../src/world/random.js';

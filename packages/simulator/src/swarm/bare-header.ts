@@ -1,7 +1,9 @@
 /**
- * Fault plan: a member loses power during the first write to a log segment, which may leave only the segment's header on disk. After
- * restarting, the member receives heartbeats but no appends, and takes an overdue snapshot. The snapshot lets the member delete older
- * segments, which may contain the only copy of its hard state. A second crash checks that the hard state survived.
+ * Fault plan that checks that a member does not lose its hard state when it deletes old log segments.
+ *
+ * The member loses power during the first write to a new segment, which may leave only the segment's header on disk. The older segments
+ * then hold the only copy of the hard state. After restarting, the member receives heartbeats but no appends. It takes an overdue
+ * snapshot, which allows it to delete those older segments. The plan then crashes the member again to see whether the hard state survived.
  */
 import type { Member } from '../world/member.js';
 import type { Plan, Stage } from './stage.js';

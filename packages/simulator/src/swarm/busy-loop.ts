@@ -7,8 +7,8 @@ import { linksBetween } from './cuts.js';
 import type { Plan, Stage } from './stage.js';
 
 /**
- * Probability that the plan makes a follower campaign whenever it checks for a new leader. The follower can win only after the other
- * voters have stopped waiting for the old leader.
+ * While the plan waits for a new leader, it makes a random follower campaign with this probability at each check. The follower can win
+ * only after the other voters have stopped waiting for the old leader.
  */
 const CAMPAIGN_CHANCE = 0.5;
 

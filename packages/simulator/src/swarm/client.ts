@@ -17,15 +17,15 @@ import { TimeLimit } from './time-limit.js';
 const CALL_MS_MAX = 2;
 const SWITCH_CHANCE = 0.2;
 /**
- * Number of revisions to choose from when a put request also reads its key at a random revision. The range ends 3 revisions after the last
- * one that the client has seen.
+ * Some put requests also read their key at a random revision. That revision is drawn from a range of this size, which ends 3 revisions
+ * beyond the latest revision that the client has seen.
  */
 const LOOK_BACK = 9;
 /** Probability that a client picks a member that considers itself the leader, even if it has been deposed. */
 const LEADER_CHANCE = 0.4;
 /**
- * Probability that a client other than the first is read-only. Such clients can catch stale reads at an isolated leader, whereas a writing
- * client would get stuck waiting for its write.
+ * Probability that a client only reads. The first client is never read-only. Read-only clients can catch an isolated leader that serves
+ * stale reads, whereas other clients would get stuck there waiting for a write.
  */
 const READER_CHANCE = 0.4;
 
@@ -220,7 +220,8 @@ export class Client {
         `a put that reads ${key} at ${at} was answered by ${response.kind}, ${inner?.kind}`,
       );
     }
-    // The response carries the revision that the transaction created, but the transaction's reads ran one revision earlier.
+    // The response reports the revision after the transaction's write. The read was checked against the store before that write, which is
+    // one revision earlier.
     const store = { revision: response.revision - 1, compactRevision: 0 };
     this.#past.view(`${via}, within a put,`, key, at, store, inner);
     return true;

@@ -1,5 +1,6 @@
 /**
- * Reproduces figure 8 of the Raft paper, with variations. Braces show which members are connected in each step.
+ * Reproduces figure 8 of the Raft paper, with variations. `leader` is the original leader, `holder` is the only follower that receives
+ * its new entries, and `second` is the next leader. Braces show which members are connected in each step.
  *
  *   1  {leader, holder}            only these two get the new entries; the rest elect `second`, which cannot replicate
  *   2  {second, leader or holder}  `second` overwrites that member's new entries with an entry of its own term

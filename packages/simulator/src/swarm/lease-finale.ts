@@ -1,6 +1,7 @@
 /**
  * Checks lease expiry after faults stop. One lease is renewed continuously. All others must expire within their TTL plus a margin, despite
- * repeated leadership transfers. This catches a new leader that resets TTLs, and a clock that falls behind with each renewal.
+ * repeated leadership transfers. This catches two kinds of bug: a new leader restarts the TTLs, or the cluster's clock loses a little time
+ * with each renewal.
  */
 import { encodeCommand, type LeaseId } from '@quorate/replica/internal';
 import type { Oracle } from '../checks/oracle.js';
@@ -18,7 +19,10 @@ const TRANSFERS = 3;
  * Time allowed per leader change, in election timeouts. It covers leader discovery, the new leader's grace period and pending requests.
  */
 const ELECTIONS_PER_TRANSFER = 4;
-/** Margin in milliseconds for late timestamps, the leader's expiry delay, and replicating the expiry to all members. */
+/**
+ * Extra milliseconds allowed for a lease to expire. Timestamps may be late, the leader takes a moment to expire the lease, and the expiry
+ * must reach all members.
+ */
 const SLACK_MS = 600;
 const SECOND_MS = 1_000;
 

@@ -1,6 +1,7 @@
 /**
- * Injects membership changes and disk losses while keeping recovery possible. A majority of the voters' disks must survive, because
- * acknowledged data exists nowhere else. Changes therefore happen one at a time, and only when every voter has persisted the configuration.
+ * Injects membership changes and disk losses, but only those from which the cluster can recover. A majority of the voters must keep their
+ * disks, or acknowledged data could be lost. Changes therefore happen one at a time, and only when every voter has persisted the current
+ * configuration.
  */
 import type { ConfigChange, ConfigState, SingleChange } from '@quorate/raft';
 import type { DamageKind } from '../world/damage.js';
@@ -37,7 +38,10 @@ export class Membership {
     member.wipe();
   }
 
-  /** Forces the member into a single-member cluster. This counts as a disk loss, because the original cluster loses the member's data. */
+  /**
+   * Restarts the member with `forceNewCluster`, so that it forms its own single-member cluster. This counts as a disk loss, because the
+   * original cluster loses the member's data.
+   */
   force(member: Member): void {
     if (!this.mayForce(member)) return;
     this.#change = { member, isLoss: true };
@@ -45,8 +49,10 @@ export class Membership {
   }
 
   /**
-   * Whether the cluster survives if this member is forced. A learner with an old configuration may take the forced member for a majority,
-   * and stop when that member calls it removed. A promotion that is already in the log would then leave two voters missing.
+   * Whether the cluster would survive force() on this member. Besides mayLose(), every learner must know the latest configuration.
+   *
+   * In a learner's outdated configuration, the forced member alone may be a majority. The learner would then believe that member's claim
+   * that the learner was removed, and would stop. If the learner's promotion is already in the log, the cluster would lack two voters.
    */
   mayForce(member: Member): boolean {
     return this.mayLose(member) && this.#isKnown(this.#world.config?.learners ?? []);
@@ -125,7 +131,8 @@ export class Membership {
       this.#leaveJoint(leader, config);
       if (config.learners.length > 0) this.promote(leader);
     }
-    // Retry at random intervals. A fixed interval could always land just after the leader's quorum check, when all members look inactive.
+    // Retry at random intervals. Right after the leader's quorum check, all members look inactive and cannot be promoted. A fixed interval
+    // could hit that moment every time.
     const electionMs = scenario.electionTicks * scenario.tickMs;
     schedule.after(this.#random.between(electionMs / 2, 2 * electionMs), () => this.finishChanges());
   }

@@ -188,7 +188,7 @@ export class Nemesis {
         this.#membership.promote(victim);
         break;
       case 'readdress':
-        // Skip members on the initial cluster list: only an operator can change their addresses.
+        // Do not move a member whose address comes from the initial member list, because only an operator can change such an address.
         if (!this.#world.founding.lists(member)) member.move();
         break;
       case 'add':

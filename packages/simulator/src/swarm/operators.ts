@@ -3,7 +3,10 @@ import type { Member } from '../world/member.js';
 import { MEMBERS_MAX } from './membership.js';
 import type { Plan, Stage } from './stage.js';
 
-/** An operator forces one member into a new cluster although its peers are healthy. The peers must ignore that member and keep working. */
+/**
+ * An operator restarts one member with `forceNewCluster`, although its peers are healthy. The peers must ignore that member and keep
+ * working.
+ */
 export function* forcedMember(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;

@@ -46,8 +46,8 @@ export const PLANS: Readonly<Record<PlanName, (stage: Stage) => Plan>> = {
 };
 
 /**
- * Waits until a random time between two of the leader's quorum checks. This varies how long the leader takes to step down once it is cut
- * off.
+ * Waits until a random point in the interval between the leader's quorum checks. If the leader is cut off next, the time until it steps
+ * down then varies from run to run.
  */
 function* lateInItsCheck(stage: Stage, { leader }: Scene): Plan {
   const share = stage.random.between(0, 0.9);
@@ -91,7 +91,10 @@ function* cutTail(stage: Stage): Plan {
   yield* stage.sleep(stage.electionMs);
 }
 
-/** Delays the acknowledgements for a leader's read until a new leader is elected and the old leader has started another read. */
+/**
+ * A leader starts a read, but the followers' acknowledgements are held back. They arrive only after a new leader has been elected and the
+ * old leader has started a second read.
+ */
 function* lateAnswers(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -130,8 +133,9 @@ function* frozenLeader(stage: Stage): Plan {
 }
 
 /**
- * Tests lease-based reads. Some voters acknowledge the leader and then restart, forgetting its lease just as the other voters are about to
- * campaign. The plan first waits until all logs are equal, so that any candidate can win.
+ * Tests lease-based reads. The leader holds its lease through some voters, and is cut off from the others. Just before the others
+ * campaign, the first group restarts and so forgets the lease. The plan begins by waiting until all logs are equal, so that any candidate
+ * can win.
  */
 function* votersRestart(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
@@ -295,8 +299,8 @@ function* retiringLeader(stage: Stage): Plan {
 }
 
 /**
- * A founding member loses its disk just after the entry that marks it as started is committed. The other members restart before they
- * persist the new commit index. The wiped member must not bootstrap the cluster again.
+ * A log entry records that a founding member has started. Just after that entry is committed, the member loses its disk, and the other
+ * members restart before they have persisted the new commit index. The wiped member must not bootstrap the cluster again.
  */
 function* forgottenFounder(stage: Stage): Plan {
   stage.quiet();

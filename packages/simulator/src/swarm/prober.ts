@@ -1,6 +1,7 @@
 /**
- * Sends reads to the members most likely to return stale data: those that have just learnt of a leader, or have missed a commit in a later
- * term. Ordinary clients reach such members only by chance. claims.ts checks the answers; a member may also refuse or not answer.
+ * Sends reads to the members most likely to return stale data. These are members that have just learnt of a leader, and members that are
+ * still in an old term when a newer leader commits. Ordinary clients reach such members only by chance. claims.ts checks the answers. A
+ * member is also allowed to refuse the read or not to answer.
  */
 import type { Member } from '../world/member.js';
 import type { World } from '../world/world.js';

@@ -57,8 +57,8 @@ const EVENTS_MAX = 20_000_000;
 const GUESTS_LEAVE_MS = 600_000;
 
 /**
- * Protects the most recent runs from garbage collection. V8 discards a function's optimised code when its last closure is collected, so
- * without this list it would recompile the same code after every full GC.
+ * Keeps the most recent runs alive, so that V8 keeps their optimised code. V8 discards a function's optimised code once all closures of
+ * that function have been collected. Without this list, it would recompile the same code after every full GC.
  */
 const lastRuns: Run[] = [];
 const LAST_RUNS_MAX = 3;
@@ -71,7 +71,10 @@ export function run(options: RunOptions): RunResult {
   }
 }
 
-/** Like run(), but yields whenever guest programs have promise callbacks to run. `options.change` is applied on top of `drawn`. */
+/**
+ * Like run(), but yields whenever guest programs (guests.ts) have promise callbacks to run. The run uses the scenario `drawn`, with the
+ * overrides in `options.change`.
+ */
 export function runInSteps(
   options: RunOptions,
   drawn: Scenario,

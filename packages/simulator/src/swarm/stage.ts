@@ -125,7 +125,7 @@ export class Stage {
     member.inbox?.release();
   }
 
-  /** Kills the member and prevents its start until letUp(). */
+  /** Kills the member and keeps it from restarting until letUp() is called. */
   keepDown(member: Member): void {
     member.keepDown(true);
     this.undoLater(() => this.letUp(member));

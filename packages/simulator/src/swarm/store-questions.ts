@@ -24,7 +24,7 @@ const NESTING_MAX = 2;
 
 /** Longest time to live of a key, in milliseconds. */
 const TTL_MS_MAX = 3_000;
-/** Range of lease ids for put requests that have a TTL. An id picked from this range may already be in use. */
+/** A put with a TTL gets its own lease, whose id is drawn from this range. The drawn id may already be in use. */
 const FIRST_OWN_LEASE = 1_000_000_000_000n;
 const OWN_LEASES = 1_000;
 

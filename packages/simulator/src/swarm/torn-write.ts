@@ -1,7 +1,9 @@
 /**
- * Fault plan for five voters. Two voters, A and the victim, are partitioned away. The leader demotes A and then a third voter. The victim
- * reconnects and persists all missing entries in one write, which spans several log frames and ends with the commit index. Power fails
- * during this write. The victim then campaigns among the demoted members, while the rest of the cluster continues.
+ * Fault plan in which a power loss tears a long log write. It needs five voters.
+ *
+ * Two voters, `away` and `victim`, are cut off. The leader demotes `away` and then a third voter. The victim reconnects and persists the
+ * entries that it missed in one write, which spans several log frames and ends with the commit index. Power fails during this write. The
+ * victim restarts and campaigns, but can reach only the two demoted members. The rest of the cluster keeps running.
  */
 import { encodeCommand, nodePlatform, putOf } from '@quorate/replica/internal';
 import type { Member } from '../world/member.js';
@@ -27,8 +29,8 @@ export function* tornWrite(stage: Stage): Plan {
   const { leader, others } = scene;
   const [victim, away, last, witness] = others as [Member, Member, Member, Member];
   stage.cut(linksBetween([victim, away], [leader, last, witness]));
-  // Pad the log so that the victim's first write ends before the demotion entries. Otherwise that write would also persist a commit index
-  // that covers them.
+  // Add filler entries, so that the victim's first write after reconnecting contains no demotion entry. Otherwise that write would also
+  // persist a commit index that covers the demotions.
   fill(stage, leader, ENTRIES_BEFORE);
   yield* stage.sleep(stage.electionMs / 4);
   if (!(yield* demote(stage, leader, away))) return;

@@ -77,7 +77,7 @@ export class WatchSession {
     if (this.#open === undefined) this.#watch();
   }
 
-  /** Checks that the watcher has received all events up to the revision that a progress notification would report. */
+  /** Simulates a progress notification, and checks that the watcher has received all events up to the revision in that notification. */
   #progress({ member, record, watcher }: Open): void {
     if (watcher === undefined || member.isPaused) return;
     record.promised(member.name, watcher.revision);

@@ -2,8 +2,8 @@
  * Corrupts the durable data of a stopped member. On restart, the member must either reject its data folder or recover everything that it
  * had considered durable (rule `kept promises`).
  *
- * Only detectable damage is injected. Losing the last frames of a log leaves no trace, so the last segment is never deleted on its own and
- * its sectors are never zeroed. Bit flips are detectable everywhere.
+ * This file injects only damage that a member can detect. If the last frames of the log vanish, the log looks as if they had never been
+ * written. So the last segment is never deleted on its own, and its sectors are never zeroed. A flipped bit can be detected anywhere.
  */
 import type { MemoryDisk } from '@quorate/replica/internal';
 import type { Stream } from './random.js';
@@ -19,7 +19,10 @@ export interface Damage {
 const IDENTITY_FILE = 'identity.json';
 /** Probability that bit rot zeroes a whole sector instead of flipping a bit. */
 const SECTOR_CHANCE = 0.3;
-/** Probability of damaging the last END_BYTES of the log. This is the hardest case, as no later frame proves that the data was written. */
+/**
+ * Probability of damaging the last END_BYTES of the log. Damage there is the hardest to tell from an unfinished write, because no later
+ * frame proves that the write was completed.
+ */
 const END_CHANCE = 0.4;
 const END_BYTES = 64;
 /** Maximum number of attempts to find a nonzero byte to corrupt. Most of a file may be unwritten zeros. */

@@ -60,8 +60,9 @@ const ANSWER_LOST_CHANCE = 0.1;
 /** Timeout of a status query, in milliseconds. */
 const ASK_TIMEOUT_MS = 50;
 /**
- * Milliseconds that a founding member may stay stuck, because too many of its peers have left, before an operator adds it to the cluster.
- * The operator acts only if the cluster has a leader, since otherwise the member may be needed for a quorum.
+ * A founding member can get stuck during bootstrap if too many of the other founders have left the cluster. After this many milliseconds,
+ * an operator adds it to the cluster as a new member. The operator does so only if the cluster has a leader, because otherwise the stuck
+ * member may be needed for a quorum.
  */
 const OPERATOR_MS = 2_000;
 /** Bootstrap delays, shorter than in production because simulated runs are short. */
@@ -150,8 +151,9 @@ export class CommonFounding implements Founding {
 }
 
 /**
- * The first member creates the cluster alone, with ids derived from its initial member list. If restarted with an empty folder, it would
- * create a second cluster with the same ids [M6]. A careful operator adds it to the existing cluster instead.
+ * Bootstrap strategy in which the first member creates the cluster alone, and derives the ids from its initial member list. If that member
+ * restarted with an empty folder, it would create a second cluster with the same ids [M6]. A careful operator avoids this by adding the
+ * member to the existing cluster.
  */
 export class ListedFounding extends CommonFounding {
   readonly founder: Resident;

@@ -3,9 +3,11 @@
  *
  *   down -> starting (identity, found or join, recovery) -> up -> down (crash, kill, halt) -> ...
  *
- * enter() is the only way into the replica. It drops inputs of a life that is over, queues inputs of a paused member, and runs the checks
- * after each step. A crash at a crash point happens within a call, which cannot be undone. From then on every frame, disk operation and
- * answer of that life is dropped, as if the call had stopped there.
+ * All input reaches the replica through enter(). That method drops input for a process that has ended, queues input for a paused process,
+ * and runs the checks after each step.
+ *
+ * An injected crash can happen in the middle of a call into the replica, and the simulator cannot abort that call. Instead, it drops every
+ * later frame, disk operation and answer of the process, as if the call had stopped at the crash.
  */
 import { type ConfigChange, type MemberId, NO_MEMBER } from '@quorate/raft';
 import {
@@ -226,7 +228,7 @@ export class Member implements Resident {
     life.isPaused = false;
     this.#world.log.note('member', this.name, `resumes, with ${life.backlog.length} inputs waiting`);
     for (const run of life.backlog.splice(0)) run();
-    // Run overdue timers last, because a real event loop that was blocked first handles pending input and the work that follows from it.
+    // Run overdue timers last. When a real event loop is unblocked, it first handles pending input and any work that this input triggers.
     const timers = life.dueTimers.splice(0);
     if (timers.length === 0) return;
     this.#world.schedule.after(this.#world.scenario.turnDelayMs, () => {
@@ -413,7 +415,8 @@ export class Member implements Resident {
       isForced: this.#isForced,
       halted: (error) => this.#halted(life, error),
       refuse: (error) => this.#refuse(error),
-      // Clear #isStray, which may still be set if the member crashed just before it formed a separate cluster.
+      // A member that joins is not in a separate cluster. #isStray may still be set from an earlier process, which was about to form a
+      // separate cluster but crashed first.
       joining: () => {
         this.#isStray = false;
       },

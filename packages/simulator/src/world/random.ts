@@ -1,8 +1,9 @@
 /**
- * Random numbers from one seed: xoshiro128** (Blackman, Vigna), seeded by splitmix over the seed and the stream's name.
+ * Generates random numbers from one seed with xoshiro128** (Blackman, Vigna). Splitmix derives the initial state of each stream from the
+ * seed and the stream's name.
  *
- * Each use has its own named stream, so that one more draw in one place does not change the draws elsewhere. The code uses only 32-bit
- * integer arithmetic and exact divisions by powers of two, so the numbers are equal on every machine.
+ * Each part of the simulation has its own named stream, so that an extra draw in one part does not change the draws in others. The code
+ * uses only 32-bit integer arithmetic and exact divisions by powers of two, so the numbers are the same on every machine.
  */
 import type { Random, RandomStream } from '@quorate/replica/internal';
 

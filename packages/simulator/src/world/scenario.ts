@@ -203,9 +203,9 @@ export type StoreAsk = (typeof STORE_ASKS)[number];
 
 /** Share of runs in which all members bootstrap the cluster together. */
 const TOGETHER_CHANCE = 0.25;
-/** Share of jointly bootstrapped runs that follow the plan `forgotten-founder`. */
+/** Probability of the plan `forgotten-founder` in a run where all members bootstrap the cluster together. */
 const FORGOTTEN_CHANCE = 0.15;
-/** Share of single-founder runs that follow the plan `forgetful-founder`. */
+/** Probability of the plan `forgetful-founder` in a run where one member creates the cluster. */
 const FORGETFUL_CHANCE = 0.04;
 
 /** Share of runs that simulate operator actions, such as a rolling upgrade. */
@@ -222,7 +222,10 @@ const MiB = 1024 * KiB;
 const SECOND_MS = 1_000;
 /** Share of runs that exercise the full store API. */
 const STORE_CHANCE = 0.35;
-/** Minimum election timeout for runs with leases. A shorter timeout would end the run before any lease expires. */
+/**
+ * Minimum election timeout for runs with leases. A run's length is based on the election timeout, whereas leases last whole seconds. With
+ * a shorter timeout, a run of the usual length would end before any lease expires.
+ */
 const LEASE_ELECTION_MS_MIN = 100;
 const NO_STORE_WORK = {
   storeClients: 0,
@@ -343,7 +346,7 @@ export function drawChanceScenario(random: Stream): Scenario {
 /** Adds clients that exercise the full store API. Only some runs have them, as they are slow and can mask single-key failures. */
 function withStoreWork(random: Stream, scenario: Scenario): Scenario {
   const electionMs = scenario.electionTicks * scenario.tickMs;
-  // Use leases only with long election timeouts. Otherwise the run would end before any lease expires.
+  // Use leases only with long election timeouts. With short ones, a run of the usual length ends before any lease expires.
   const hasLeases = electionMs >= LEASE_ELECTION_MS_MIN && random.chance(0.6);
   return {
     ...scenario,

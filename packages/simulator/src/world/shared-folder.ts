@@ -14,9 +14,9 @@ import {
 import type { Scenario } from './scenario.js';
 import type { Schedule } from './schedule.js';
 
-/** Number of election timeouts without a lock renewal after which another process may take over the folder. */
+/** Another process may take over the folder if the owner has not renewed its lock for this many election timeouts. */
 const STILL_ELECTIONS = 3;
-/** Number of times a waiting process checks whether the folder's owner is still alive, within STILL_ELECTIONS election timeouts. */
+/** A process that waits for the folder checks the owner's lock this many times per STILL_ELECTIONS election timeouts. */
 const LOOKS = 40;
 
 export interface FolderUser {

@@ -86,8 +86,9 @@ export class World implements Surroundings {
   #makeFounding(): Founding {
     const { founding, members } = this.scenario;
     if (founding === 'listed') return new ListedFounding(this, this.members[0] as Member);
-    // One-member clusters use LoneFounding. With CommonFounding, a member that lost its disk would have no peer to tell it that the
-    // cluster already exists (docs/decisions/0010). The plan `forgetful-founder` tests that case.
+    // A one-member cluster always uses LoneFounding. CommonFounding relies on peers to tell a member that lost its disk that the cluster
+    // already exists, and here there are no peers (docs/decisions/0010). The plan `forgetful-founder` tests a sole founder that loses its
+    // disk.
     return founding === 'alone' || founding === 'restored' || members === 1
       ? new LoneFounding(this)
       : new CommonFounding(this, this.members);
