@@ -1,12 +1,12 @@
 /**
  * Tracks log writes in flight, oldest first.
  *
- * Each write records the last log index that it will make durable. Truncating the log caps that index for every write in flight, so a
- * completed write never marks replaced entries as durable.
+ * Each write records the last log index that it will make durable. When the log is truncated, that index is lowered to the truncation
+ * point for every write in flight. So a completed write never marks replaced entries as durable.
  *
- * Comparing a completed write's index and term with the log would have an ABA problem. Suppose entries 3 and 4 of term 1 are being written.
- * A second leader replaces them with entry 3 of term 2, and a third leader restores them. The first write now matches the log, but the
- * pending second write will still remove entry 4 from disk. (See newStorageAppendRespMsg in etcd-io/raft.)
+ * It would not be enough to check whether a completed write's index and term still match the log (an ABA problem). Suppose entries 3 and 4
+ * of term 1 are being written. A second leader replaces them with entry 3 of term 2, and a third leader restores them. The first write now
+ * matches the log again, but the pending second write will still remove entry 4 from disk. (See newStorageAppendRespMsg in etcd-io/raft.)
  */
 import { assert } from './assert.js';
 import type { HardState } from './types.js';

@@ -1,4 +1,7 @@
-/** Configuration changes: quorums must intersect in random histories, and each rule has an example. */
+/**
+ * Tests configuration changes, with an example for each rule. Random sequences of changes check that the quorums before and after each
+ * change overlap.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import * as fc from 'fast-check';
@@ -95,7 +98,7 @@ function targetOf(config: ConfigState, list: readonly SingleChange[]): ConfigSta
   });
 }
 
-/** Tries all sets of members: no quorum of one configuration may be disjoint from a quorum of the other. */
+/** Checks by brute force that every quorum of one configuration shares a member with every quorum of the other. */
 function assertQuorumsIntersect(before: ConfigState, after: ConfigState): void {
   const members = [...new Set([...configMembers(before), ...configMembers(after)])];
   for (const subset of subsetsOf(members)) {

@@ -29,7 +29,7 @@ function runFolder(name: string, createHarness: () => (testCase: DataDrivenCase)
     it(name, { skip: 'ETCD_RAFT is not set' }, () => undefined);
     return;
   }
-  // A checkout has the cases in `testdata`; a copy of the cases alone may leave that folder out.
+  // A full checkout keeps the test cases in a `testdata` subfolder. Also accept a copy of the cases without that subfolder.
   const testdata = join(checkout, name, 'testdata');
   const folder = existsSync(testdata) ? testdata : join(checkout, name);
   const files = readdirSync(folder).toSorted();
@@ -53,7 +53,10 @@ interface QuorumCase {
   readonly said: ReadonlyMap<MemberId, string>;
 }
 
-/** Parses a quorum test case. The case lists one value per distinct voter, first for `cfg` and then for `cfgj`. */
+/**
+ * Parses a quorum test case. The arguments `cfg` and `cfgj` are the two voter sets of a joint configuration. The case lists one vote or
+ * index per distinct voter, starting with the voters in `cfg`.
+ */
 function readQuorumCase({ args, command, input }: DataDrivenCase): QuorumCase {
   assert.equal(input, '', 'quorum cases have no input');
   const valuesName = command === 'vote' ? 'votes' : 'idx';

@@ -1,4 +1,4 @@
-/** The in-flight window, compared with a plain list of messages. */
+/** Tests the window of in-flight messages against a simple model: a plain list of messages. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import * as fc from 'fast-check';

@@ -16,7 +16,7 @@ function settle(raft: Raft): Raft {
   return raft;
 }
 
-/** The only voter of a cluster, which leads and has applied one entry. */
+/** Creates the leader of a single-voter cluster, with one proposal already applied. */
 function leader(): Raft {
   const raft = new Raft(configOf(), initialOf([1]));
   raft.campaign();
@@ -25,7 +25,7 @@ function leader(): Raft {
   return settle(raft);
 }
 
-/** The core's state, writable. */
+/** Returns the core's state, cast to a type that lets the test modify it. */
 function writable(raft: Raft): Record<string, unknown> & { log: Record<string, unknown> } {
   return raft.core as unknown as Record<string, unknown> & { log: Record<string, unknown> };
 }

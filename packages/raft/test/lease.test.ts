@@ -43,7 +43,8 @@ test('[C5] a leader whose program was busy does not use an expired lease', () =>
   assert.equal(cluster.member(2).raft.role, 'leader');
   cluster.member(2).run((raft) => raft.propose(Uint8Array.of(1)));
   cluster.settle();
-  // The old leader has not ticked since it was replaced. The test cluster throws if a read gets a stale index.
+  // The old leader has not ticked since it was replaced, so only the clock can tell it that its lease has expired. If it answers this read
+  // with a stale index, the test cluster throws.
   cluster.read(1, 2);
   cluster.settle();
   assert.equal(cluster.readsAnswered, 1);
@@ -60,7 +61,8 @@ test('[C5] a follower whose ticks come all at once keeps its promise to the lead
   tick(1, 1);
   cluster.settle();
   clock.ticks += 1;
-  // Give member 2 enough ticks to vote for another member, and then enough to campaign itself.
+  // Tick member 2 without advancing the clock: first past one election timeout, then past two more. It must neither vote for member 3 nor
+  // campaign, because by the clock the lease is still valid.
   for (const count of [ELECTION_TICKS, 2 * ELECTION_TICKS]) {
     tick(count, 2);
     tick(2 * ELECTION_TICKS, 3);
@@ -70,7 +72,7 @@ test('[C5] a follower whose ticks come all at once keeps its promise to the lead
   cluster.read(1, 2);
   cluster.settle();
   assert.equal(cluster.readsAnswered, 2);
-  // The promise not to vote for another member has expired, and no message has renewed it.
+  // Advance the clock until the lease has expired. No message has renewed it, so member 2 may vote again.
   clock.ticks += ELECTION_TICKS;
   tick(2 * ELECTION_TICKS, 3);
   cluster.settle();

@@ -6,7 +6,7 @@ import { EMPTY_CONFIG, type Entry } from '../src/index.js';
 import { RaftLog } from '../src/log.js';
 
 const DATA = new Uint8Array(1);
-/** Unusual data sizes, keyed by entry number modulo 40. They test the size limit up to which the log copies data. */
+/** Unusual data sizes, keyed by entry number modulo 40. The log copies only small data, so these sizes probe both sides of that limit. */
 const ODD_SIZES: ReadonlyMap<number, number> = new Map([
   [3, 0],
   [7, 4096],
@@ -68,7 +68,10 @@ class Model {
   /** All entries from index 1 on, including compacted ones. */
   entries: Entry[] = [];
   disk: Entry[] = [];
-  /** Writes in flight. Each overwrites the disk's log starting at its first entry; a write after a snapshot replaces the whole log. */
+  /**
+   * Writes in flight. Each write replaces the entries on disk from its own first index onwards. A write that follows a snapshot replaces
+   * the whole log.
+   */
   writes: { readonly id: number; readonly entries: readonly Entry[] }[] = [];
   term = 1;
   commit = 0;

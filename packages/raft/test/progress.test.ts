@@ -1,4 +1,4 @@
-/** Progress: each rule has an example, and random histories must keep the invariants. */
+/** Tests the Progress class, with an example for each rule. Random sequences of events check its invariants. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import * as fc from 'fast-check';

@@ -1,4 +1,4 @@
-/** Quorums, compared with a definition that tries all subsets of voters. */
+/** Tests the quorum functions against a brute-force implementation that tries all subsets of voters. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import * as fc from 'fast-check';

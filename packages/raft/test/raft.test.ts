@@ -1,4 +1,4 @@
-/** Cases that the transcripts cannot express: wrong use, and rules of the Raft paper for a single member. */
+/** Tests what the transcript tests cannot express: misuse of the API, and the Raft paper's rules for an individual member. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {

@@ -1,11 +1,11 @@
 /**
- * Clusters with random faults: messages are lost, doubled and reordered; members crash during writes, are cut off, added, promoted and removed;
- * leaders hand over; logs are compacted.
+ * Tests clusters under random faults. Messages are lost, duplicated and reordered. Members crash during writes or are cut off from the
+ * network. Meanwhile the test adds, promotes and removes members, transfers leadership and compacts logs.
  *
- * After every step, the invariants in invariants.ts (S1-S7, T1-T6) and testing/cluster.ts (C1-C5) are checked. At the end all faults stop, and
- * the cluster must agree.
+ * After every step, the test checks the invariants in invariants.ts (S1-S7, T1-T6) and testing/cluster.ts (C1-C5). At the end all faults
+ * stop, and the members must converge.
  *
- * A failure names its seed; SEED=<n> runs only that one.
+ * A failure prints its seed. Set SEED=<n> to run only that seed.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -106,8 +106,8 @@ class Run {
   }
 
   /**
-   * Advances the clocks of all members. Lease reads need clocks that advance together. In other runs one member has a slow clock, so that as a leader it
-   * notices late that it was replaced.
+   * Ticks all members. In runs without lease reads, one member ticks slowly, so that as a leader it is late to notice that it was
+   * replaced. Runs with lease reads have no slow member, because leases need clocks that advance at the same rate.
    */
   #ticks(): void {
     for (const member of this.cluster.up) {

@@ -1,7 +1,8 @@
 /**
- * Runs the transcripts. Lines that begin with "> " are commands, and the lines after them describe what happened.
+ * Runs the transcript tests. In a transcript file, lines that begin with "> " are commands, and the lines after them are the expected
+ * output.
  *
- * REWRITE=1 writes the current output to the files; read the difference before you commit it.
+ * Set REWRITE=1 to replace the expected output with the actual output. Review the diff before you commit it.
  */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';

@@ -1,16 +1,19 @@
 /**
- * Reads test cases in the format of Go's datadriven package: comments (#), a command with arguments (name, name=value, name=(a, b)), input
- * lines, `----`, and the expected output up to an empty line. Output with empty lines is between doubled fences.
+ * Reads test cases in the format of Go's datadriven package. Lines that start with # are comments.
+ *
+ * A case consists of a command line, optional input lines, a `----` line and the expected output. The command's arguments have the form
+ * name, name=value or name=(a, b). An empty line ends the output. Output that contains empty lines must have two `----` lines before it
+ * and two after it.
  */
 
 export interface DataDrivenCase {
   /** Line number of the command, from 1. */
   readonly line: number;
   readonly command: string;
-  /** Values of each argument: none for a name alone, several for a list in parentheses. */
+  /** Maps each argument's name to its values. `name` has no values, `name=a` has one, and `name=(a, b)` has two. */
   readonly args: ReadonlyMap<string, readonly string[]>;
   readonly input: string;
-  /** Ends with a newline unless empty. */
+  /** The expected output. It ends with a newline unless it is empty. */
   readonly expected: string;
 }
 
@@ -32,7 +35,7 @@ export function parseDataDriven(text: string): DataDrivenCase[] {
     const fence = lines.indexOf(FENCE, place);
     if (fence < 0) throw new Error(`line ${line}: no ${FENCE} after the command`);
     const inputLines = lines.slice(place + 1, fence);
-    // A blank line ends a test case, so a `----` after one belongs to a later command.
+    // A blank line ends a test case. If the next `----` comes after a blank line, it belongs to a later case, and this case has none.
     if (inputLines.includes('')) throw new Error(`line ${line}: no ${FENCE} before a blank line`);
     const input = inputLines.join('\n');
     const output = readOutput(lines, fence + 1);

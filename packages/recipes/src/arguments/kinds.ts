@@ -1,6 +1,6 @@
 /**
  * Argument validators. Each returns the value, or throws an `invalid` StoreError with the argument's name, value and allowed values.
- * Clients reuse the messages with their own error class.
+ * Client packages also use these validators, and rethrow the messages in their own error class.
  */
 import type { inspect } from 'node:util';
 import { invalid, type StoreError } from '../common/errors.js';
@@ -115,7 +115,10 @@ export function isBytes(value: unknown): value is Bytes {
 
 const BYTES = 'a string or a Uint8Array, such as a Buffer';
 
-/** Returns the bytes without copying them. Encode the request before the caller can change the bytes. */
+/**
+ * Returns the bytes without copying them. So the request must be encoded before control returns to the application, which could modify the
+ * bytes.
+ */
 export const sharedBytes: Check<Uint8Array> = (name, value) => {
   if (typeof value === 'string') return encoder.encode(value);
   if (isUint8Array(value)) {
@@ -165,8 +168,8 @@ export function textOf(value: Uint8Array): string {
 }
 
 /**
- * Validates the options and returns a copy. `owner` is the function name for error messages. Explicit undefined values are preserved: they
- * mean "use the default", except in key selections (selection.ts).
+ * Validates the options and returns a copy. `owner` is the function name for error messages. An option that is set to undefined stays in
+ * the copy. It normally means "use the default", but selection.ts rejects it in key selections.
  */
 export function optionsOf<Options extends object>(owner: string, given: unknown, table: Table<Options>): Options {
   const taken: Record<string, unknown> = {};

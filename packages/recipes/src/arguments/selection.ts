@@ -45,8 +45,9 @@ type Present<Given> = {
 }[Known<Given> & Field];
 
 /**
- * Constraint for options that select keys, used as `<Given extends Selecting<Given, Options>>`. Rejects at compile time: unknown options,
- * mutually exclusive fields, and selection fields that may be undefined (even without exactOptionalPropertyTypes).
+ * A type constraint for options that select keys, used as `<Given extends Selecting<Given, Options>>`. It makes the compiler reject
+ * unknown options and mutually exclusive fields. It also rejects selection fields that may be undefined, even without
+ * exactOptionalPropertyTypes.
  */
 export type Selecting<Given, Options> = Options & { readonly [Name in Present<Given>]: Bytes } & {
   readonly [Name in Excluded[Present<Given>]]?: undefined;
@@ -72,7 +73,10 @@ export const SELECTION: Table<SelectionOptions> = { key: bytes, prefix: bytes, f
 
 const FIELDS = Object.keys(SELECTION) as readonly Field[];
 
-/** Converts validated options to a key range. `withoutFields` says how to treat options that have no selection field. */
+/**
+ * Converts validated options to a key range. If the options have none of `key`, `prefix`, `from` and `to`, then `withoutFields` decides
+ * whether to select every key or to throw.
+ */
 export function rangeOf(owner: string, options: SelectionOptions, withoutFields: 'every key' | 'refused'): KeyRange {
   const given = FIELDS.filter((field) => field in options);
   const named = given.filter((field) => options[field] !== undefined);
@@ -109,7 +113,7 @@ export function prefixRange(prefix: Uint8Array): KeyRange {
   // To get the first key past the prefix, increment the last byte that is below 0xff and drop the bytes after it.
   const last = prefix.findLastIndex((byte) => byte < 0xff);
   if (last < 0) return prefix.length === 0 ? EVERY_KEY : { key: prefix, rangeEnd: ZERO };
-  // Copy: slice() of a Buffer would share its memory.
+  // Copy with Uint8Array.from(). The prefix may be a Buffer, whose slice() does not copy.
   const end = Uint8Array.from(prefix.subarray(0, last + 1));
   end[last] = (end[last] ?? 0) + 1;
   return { key: prefix, rangeEnd: end };

@@ -9,7 +9,9 @@ export interface Bounds {
   readonly signal?: AbortSignal;
 }
 
-/** Shares one deadline across several requests. The returned function gives the remaining time and the signal. */
+/**
+ * Shares one deadline across several requests. Call the returned function before each request to get the remaining time and the signal.
+ */
 export function budget(clock: Clock, { deadlineMs, signal }: Bounds): () => Bounds {
   const endMs = clock.nowMs() + (deadlineMs ?? Infinity);
   return () => ({
@@ -18,7 +20,10 @@ export function budget(clock: Clock, { deadlineMs, signal }: Bounds): () => Boun
   });
 }
 
-/** Runs `work`, but rejects on timeout or abort with an error that carries `outcome`. The work itself is not cancelled. */
+/**
+ * Runs `work`, but rejects on timeout or abort. The work itself is not cancelled. `outcome` goes into the error and tells the caller
+ * whether the request may have been applied.
+ */
 export async function bounded<Result>(
   clock: Clock,
   { deadlineMs = Infinity, signal }: Bounds,

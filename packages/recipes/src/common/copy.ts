@@ -24,7 +24,8 @@ export function copyOf<Type>(value: Type, copies: Map<unknown, unknown> = new Ma
   } else if (!(copy instanceof Uint8Array)) {
     for (const [field, item] of Object.entries(copy)) Reflect.set(copy, field, copyOf(item, copies));
   }
-  // Forget the finished copy: the map is only for detecting cycles. Two fields that share an object must get separate copies.
+  // Remove the finished copy from the map, which exists only to detect cycles. If two fields refer to the same object, each must get its
+  // own copy.
   copies.delete(value);
   return copy as Type;
 }

@@ -1,6 +1,9 @@
 /** Async generators that stop promptly when the consumer exits its loop, even in the middle of an await. */
 
-/** Wraps a generator so that return() first calls `left` to wake the generator. Otherwise return() would block until the next yield. */
+/**
+ * Wraps a generator so that its return() first calls the callback `left`, which must interrupt any await in the generator. Otherwise
+ * return() would block until the generator's next yield.
+ */
 export function leaving<Item>(
   generator: AsyncGenerator<Item, void, undefined>,
   left: () => void,

@@ -1,11 +1,11 @@
 /**
  * Barriers: processes wait for each other.
  *
- * Each arriving process writes a leased key. All processes see these writes in the same order, so none misses the moment when the barrier
- * fills, even if some processes have left since.
+ * Each arriving process writes a key with a lease, and the barrier opens when `count` keys exist. Every process watches all changes in
+ * order, so it sees that moment even if other processes have left since.
  *
- * The barrier stays open while `count` processes are at it, so a restarted process can pass again. In a loop, use a new barrier name for
- * each iteration.
+ * The barrier stays open as long as `count` keys exist, so a restarted process can pass again. In a loop, use a new barrier name for each
+ * iteration.
  */
 import { name as nameOf, optionsOf, type Table, wholeNumber } from '../arguments/kinds.js';
 import { StoreError } from '../common/errors.js';

@@ -10,9 +10,12 @@ export interface Codec<Input, Output> {
   decode(bytes: Uint8Array): Output | Promise<Output>;
   /** Value to use when the key does not exist. */
   absent?(): Promise<Output | undefined>;
-  /** Validates an already decoded value, where possible. Rejects if decode() could never return `value`. */
+  /** Validates a value that is already in decoded form, if the codec supports that. Rejects if decode() could never return `value`. */
   checkOutput?(value: unknown): Promise<void>;
-  /** Rejects if `next`, the encoded new value, reuses a field from `old` that the schema would transform a second time. */
+  /**
+   * Checks an update from the decoded value `old` to the encoded value `next`. Rejects if `next` copies a field that the schema has
+   * already transformed, because the next read would transform it again.
+   */
   checkUpdate?(old: unknown, next: Bytes): Promise<void>;
 }
 
@@ -53,8 +56,8 @@ export function asJson<Type>(): Codec<Type, Type> {
 }
 
 /**
- * A JSON codec that validates with a schema. Stores the schema's input, not its output, so that transforms apply only once, on read. Writes
- * are validated after a JSON round trip, which can change a value (a Date becomes a string).
+ * A JSON codec that validates with a schema. It stores the schema's input, not its output, so that transforms apply only once, on read.
+ * Before a write, it validates the value as parsed back from JSON, because serialization can change a value (a Date becomes a string).
  */
 export function checkedBy<Input, Output>(schema: Schema<Input, Output>): Codec<Input, Output> {
   if (typeof (schema as Partial<Schema> | null)?.['~standard']?.validate !== 'function') {
@@ -112,8 +115,8 @@ function acceptsItsOutput(schema: Schema<unknown, unknown>): boolean {
 }
 
 /**
- * JSON.stringify() replacer that drops `required` and `additionalProperties: false`.
- * Defaults and stripped unknown fields make these keywords differ between a schema's input and output, even without a transform.
+ * JSON.stringify() replacer that drops the keywords `required` and `additionalProperties: false` from a JSON Schema. These keywords can
+ * differ between a schema's input and output even without a transform, because parsing adds defaults and strips unknown fields.
  */
 function widened(keyword: string, value: unknown): unknown {
   if (keyword === 'required' && Array.isArray(value)) return undefined;

@@ -12,7 +12,10 @@ export interface Deadline {
   readonly throwIfMissed: () => void;
 }
 
-/** Aborts `ends` after `deadlineMs`, unless the deadline is cleared first. `what` names the call in the error message. */
+/**
+ * Starts a timer that aborts the signal in `ends` after `deadlineMs`, unless clear() is called first. `what` is the name of the call, for
+ * the error message.
+ */
 export function deadlineOf(store: BasicStore, what: string, ends: Linked, deadlineMs: number = Infinity): Deadline {
   let timeout: StoreError | undefined;
   const expire = (): void => {

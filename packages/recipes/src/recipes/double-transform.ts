@@ -15,11 +15,12 @@ export async function transformedTwice(
   const suspects = [...copiedAndChanged(old, JSON.parse(json), output, [])];
   if (suspects.length === 0) return undefined;
   try {
-    // Ignore random fields, which differ between parses, and derived or normalized fields, which stop changing after one parse.
+    // Rule out two harmless cases. A random field changes when the same input is parsed again. A derived or normalized field stays the
+    // same when the output is parsed again.
     const [again, further] = [await parse(json), await parse(JSON.stringify(output))];
     return suspects.find((path) => at(again, path) === at(output, path) && at(further, path) !== at(output, path));
   } catch {
-    // The schema rejects its own output as input, so normal validation already catches copied fields.
+    // The schema does not accept its own output as input. So ordinary validation already catches a field copied from the output.
     return undefined;
   }
 }

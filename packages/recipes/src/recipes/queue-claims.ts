@@ -72,13 +72,14 @@ export class Claims {
       ends.end();
     }
     const [held, found] = [firstOf(results[1]), firstOf(results[2])];
-    // Check the claim key's lease, not `succeeded`: a retried transaction fails if its first attempt already claimed the job.
+    // The claim is ours if its key has our lease. Do not rely on the transaction's `succeeded` flag: it is false on a retry if the first
+    // attempt already claimed the job.
     if (found === undefined || held?.lease !== lease.id) return undefined;
     return { id, job: JSON.parse(textOf(found.value)) as StoredJob, key: claim, revision: held.createRevision };
   }
 
   /**
-   * Records the attempt as failed before the job runs, so that even a job that crashes the process uses up its attempts.
+   * Counts the attempt as a failure in advance, before the job runs. That way, a job that crashes the process still uses up its attempts.
    * Returns the revision of this write, or undefined if the job must not run.
    */
   async begin(claim: Claim): Promise<number | undefined> {

@@ -59,7 +59,7 @@ export async function work<Type>(
   }
 }
 
-/** Maximum number of ready jobs that a worker skips after losing races for claims to other workers. */
+/** When other workers claim jobs first, a worker skips ahead in the queue to avoid them. It skips at most this many ready jobs. */
 const SKIPPED_MAX = 64;
 
 class Worker<Type> {
@@ -139,7 +139,8 @@ class Worker<Type> {
       this.#state.get(idOf(octets(`${this.#queue.name}/${kind}/${id}`)));
     const [job, claim] = [find('jobs'), find('claims')];
     if (job === undefined) this.#claimed.delete(id);
-    // This worker's claim request may have succeeded despite timing out. Treat the job as ready then, since no other worker can run it.
+    // A claim request may time out and still succeed, leaving a claim that this worker owns but has not acted on. Treat such a job as
+    // ready, because no other worker can run it.
     const isFree =
       claim === undefined || (claim.lease === this.#leaseId && claim.createRevision > (this.#claimed.get(id) ?? 0));
     if (job !== undefined && isFree && find('delays') === undefined) this.#waiting.add(id);
@@ -226,7 +227,7 @@ class Worker<Type> {
     if (present !== undefined && !this.#hasEnded(present)) return present;
     const { signal } = this.#ends;
     const { ttlMs } = this.#options;
-    // Another job may have asked for a new lease meanwhile.
+    // Request a new lease only if no concurrent call has done so during the await above.
     if (this.#lease === undefined || (await this.#lease) === present) {
       this.#lease = persist(this.#store, signal, () => this.#store.leases.unused({ ttlMs, signal }), isPassingSomeDay);
     }

@@ -9,7 +9,8 @@
  *     <queue>/failed/<id>   all attempts have failed
  *     <queue>/done/<id>     the job is done; kept for `rememberMs` to detect duplicate ids
  *
- * If a worker is paused for too long, its job may run twice concurrently. As with locks, pass `signal` on and write with `fence: job`.
+ * If a worker is paused for too long, a second worker may run the same job at the same time. To be safe, a handler should stop when its
+ * `signal` is aborted, and pass `fence: job` to its writes.
  */
 
 import { CALL, type CallOptions } from '../arguments/call-options.js';

@@ -1,8 +1,9 @@
 /**
  * Rate limits: at most `count` calls in any `perMs` milliseconds, across all processes.
  *
- * Each allowed call occupies one of `count` slots: keys that the store deletes after `perMs`. So process clocks do not matter, and, unlike
- * with fixed windows, no burst is possible at a window boundary. A slot's value is its TTL in milliseconds.
+ * There are `count` slots. Each allowed call occupies a slot by writing a key, which the store deletes after `perMs`. The key's value is
+ * its TTL in milliseconds. Because the store does the timing, the clocks of the processes do not matter. Unlike a fixed-window limit, this
+ * one allows no burst at a window boundary.
  */
 import { CALL, type CallOptions } from '../arguments/call-options.js';
 import { name as nameOf, optionsOf, storedTime, type Table, textOf, wholeNumber } from '../arguments/kinds.js';
@@ -31,7 +32,7 @@ export interface RateLimitResult {
 const PREFIX = 'quorate/limits/';
 /** Maximum number of occupied slots fetched by a call's first read. */
 const LISTED_MAX = 64;
-/** Occupancy threshold. Up to this fraction of occupied slots, trying a random slot is cheaper than listing all slots. */
+/** If at most this fraction of the slots is occupied, trying a random slot is cheaper than listing all slots. */
 const SPARSE = 0.75;
 
 const RATE_LIMIT: Table<RateLimitOptions> = { ...CALL, count: wholeNumber(1), perMs: storedTime(1) };
@@ -43,7 +44,8 @@ export async function rateLimit(store: BasicStore, name: string, options: RateLi
   const left = budget(store.clock, limits);
   const prefix = `${PREFIX}${nameOf('name', name)}/`;
   const slotOf = ({ key }: KeyValue): number => Number(textOf(key).slice(prefix.length));
-  // Ignore keys of nested rate limits, whose slot number parses as NaN. Also ignore leftover slots from when `count` was higher.
+  // Ignore the keys of a rate limit with a nested name (`a/b` under `a`); their slot number parses as NaN. Also ignore slots left over
+  // from a higher `count`.
   const isSlot = (found: KeyValue): boolean => slotOf(found) < count;
   // Select the keys in which a digit follows the prefix. In ASCII, ':' comes right after '9'.
   const slots = { from: `${prefix}0`, to: `${prefix}:` };
@@ -71,7 +73,8 @@ async function untilFree(store: BasicStore, taken: readonly KeyValue[], call: Ca
   // Add a second, because the store rounds the remaining TTL down.
   const roundedMs = (Math.max(0, remainingSeconds) + 1) * 1000;
   const ttlMs = Number(textOf(oldest.value));
-  // Ignore the TTL stored in the key if it is missing (older releases omit it) or if etcd granted a longer lease than requested.
+  // The key's value is the exact TTL, which caps the estimate. Ignore the value if it is empty (as in older releases), or if etcd granted
+  // a longer lease than requested.
   const isTtlKnown = ttlMs > 0 && grantedSeconds <= Math.ceil(ttlMs / 1000);
   return isTtlKnown ? Math.min(roundedMs, ttlMs) : roundedMs;
 }

@@ -17,7 +17,7 @@ export function warn(what: string, error: unknown): void {
   else process.emitWarning(text, { code: 'QUORATE_BACKGROUND' });
 }
 
-/** Whether the same call may succeed later. */
+/** Whether the error is transient, so that a retry of the same call may succeed. */
 export function isPassing(error: unknown): boolean {
   return error instanceof StoreError && (error.kind === 'unavailable' || error.kind === 'outcome-unknown');
 }

@@ -136,8 +136,8 @@ export async function takeTurn(
 }
 
 /**
- * Runs `work` until it finishes, the caller aborts, or `waitMs` or `deadlineMs` elapses.
- * `work` can pass the reason for its wait to the `waits` callback, and a timeout error then includes that reason.
+ * Runs `work` until it finishes, the caller aborts, or `waitMs` or `deadlineMs` elapses. `work` can call `waits` with a description of
+ * what it is waiting for. If the time runs out, the error includes that description.
  */
 export async function patiently<Result>(
   store: BasicStore,
@@ -146,7 +146,7 @@ export async function patiently<Result>(
   work: (signal: AbortSignal, waits: (forWhat: string) => void) => Promise<Result>,
 ): Promise<Result> {
   const ends = linked(signal, store.closing);
-  // `waitMs: 0` means "try once". Do not use it as a timeout, because the attempt needs a round trip to the store.
+  // `waitMs: 0` means "try once". It must not become a timeout of 0 ms, because even one attempt needs a round trip to the store.
   const limitMs = Math.min(waitMs === 0 ? Infinity : waitMs, deadlineMs);
   const deadline = deadlineOf(store, name, ends, limitMs);
   let others = '';
@@ -199,7 +199,10 @@ async function enter(
   }
 }
 
-/** Swallows `lease-not-found`, so that a participant whose lease was revoked starts over. */
+/**
+ * Ignores a `lease-not-found` error and rethrows all others. A participant whose lease was revoked then rejoins the queue instead of
+ * failing.
+ */
 function withoutLease(error: unknown): undefined {
   if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;
 }

@@ -79,13 +79,14 @@ export class Value<Input, Output = Input, Absent = undefined> {
   }
 
   /**
-   * Atomically replaces the value with `change(old)`, calling `change` again after a conflicting write. Returns the written value, or the
-   * key's current value if `once` is set. Rejects if the key does not exist and has no initial value.
+   * Atomically replaces the value with `change(old)`, calling `change` again after a conflicting write. Returns the written value. Rejects
+   * if the key does not exist and has no initial value.
    *
-   * With a schema, `change` gets what get() returns, and must return what put() takes: convert transformed fields back. The result replaces
-   * the whole value, so fields that the schema strips are lost; `z.looseObject()` keeps them.
+   * With a schema, `change` receives the schema's output, as from get(), but must return the schema's input, as for put(). So it must undo
+   * any transforms. The result replaces the whole value, so fields that the schema strips are lost. Use `z.looseObject()` to keep them.
    *
-   * If an update with the same `once` has already succeeded, `change` is not called.
+   * With the `once` option, the call returns the key's current value instead. If an update with the same `once` id has already succeeded,
+   * `change` is not called.
    */
   async update(change: (old: Output) => Input | PromiseLike<Input>, options: PutOptions = {}): Promise<Output> {
     const make = callback<typeof change>()('change', change);
@@ -95,7 +96,8 @@ export class Value<Input, Output = Input, Absent = undefined> {
     const markerKey = taken.once === undefined ? undefined : markerOf(taken.once, [op.put(this.#key, '')]);
     for (let attempts = 1; ; attempts += 1) {
       const found = await this.#store.kv.get(this.#key, left());
-      // Read the value first and the `once` marker second. Otherwise `change` could run on a value that already includes this update.
+      // The marker key records that this `once` id was already applied. Read it after the value. In the other order, an earlier attempt
+      // could commit between the two reads, and `change` would run on a value that already includes this update.
       const marker = markerKey === undefined ? undefined : await this.#store.kv.get(markerKey, left());
       if (marker !== undefined) return await this.#repeated(marker.createRevision, left);
       const old = await this.#read(found);
@@ -156,7 +158,8 @@ export class Value<Input, Output = Input, Absent = undefined> {
   }
 
   /**
-   * Returns the result of an update that `once` skipped as a duplicate: the current value, or the value at `revision` if the key is gone.
+   * Computes the return value for a duplicate update (same `once` id). This is the key's current value. If the key has been deleted, it is
+   * the value at `revision`, when the original update was applied.
    */
   async #repeated(revision: number, left: () => Bounds): Promise<Output> {
     const current = await this.#read(await this.#store.kv.get(this.#key, left()));

@@ -3,7 +3,10 @@ import type { CallOptions } from '../arguments/call-options.js';
 import { STORE_CLOSED, StoreError } from '../common/errors.js';
 import type { Backend } from './backend.js';
 
-/** When close() interrupts a call, reports the error as `stopped`. The code `cancelled` is reserved for aborts by the caller. */
+/**
+ * Wraps a backend so that a call interrupted by close() fails with the code `stopped`. The code `cancelled` is reserved for calls that the
+ * caller aborted.
+ */
 export function withClosedErrors(backend: Backend): Backend {
   const { clock, name, closed, leases } = backend;
   const mapped = <Result>({ signal }: CallOptions, result: Promise<Result>): Promise<Result> =>

@@ -44,7 +44,10 @@ const PAGE_KEYS_DEFAULT = 1_000;
 const FIRST_PAGE_KEYS = 32;
 /** Intended size of a page in bytes. */
 const PAGE_BYTES = 1024 * 1024;
-/** Outcomes to store with a `once` id, so that a retry can report whether the original write created or deleted the key. */
+/**
+ * A write with a `once` id stores one of these outcomes next to the id. A retry can then report whether the original write created or
+ * deleted the key.
+ */
 const CREATED = 'created';
 const DELETED = 'deleted';
 

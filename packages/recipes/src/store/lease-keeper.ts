@@ -1,8 +1,9 @@
 /**
  * Keeps this process's leases alive by renewing each after a third of its TTL.
  *
- * A lease's signal is aborted one TTL after its last successful renewal was sent, which is before the store can expire the lease. A timer
- * alone would fire late after a process pause, so reading `aborted` also checks for expiry.
+ * If renewals fail, the lease's signal is aborted shortly before the store can expire the lease: just under one TTL after the last
+ * successful renewal was sent. A timer alone would fire late after a process pause, so reading the signal's `aborted` property also checks
+ * for expiry.
  */
 import type { Clock } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
