@@ -6,23 +6,27 @@
  * their own updates. Modules that are loaded on demand, such as the simulator, stay in separate files. Nothing is minified, so stack
  * traces show the original names. Comments are removed, because V8 keeps a script's whole text in memory.
  *
+ * The programs get their own copy of the code, which is tuned for V8: constants are inlined, and private members become ordinary
+ * properties (plain-members.ts).
+ *
  * Up-to-date bundles are not rewritten, because a member may be loading them at that moment: `make run1`, `make run2` and `make run3` may
  * run at the same time.
  */
 import { readdirSync, rmSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import type { InputOptions } from 'rolldown';
 import { LIBRARIES } from './libraries.js';
 
 const SELF = fileURLToPath(import.meta.url);
 const PACKAGES = path.join(path.dirname(SELF), '..', '..', 'packages');
 const DIST = path.join(PACKAGES, 'server', 'dist');
 const PROGRAMS = path.join(DIST, 'programs');
-const ENTRIES = {
+const PROGRAM_ENTRIES = {
   quorate: path.join(DIST, 'src', 'bin.js'),
   'quorate-etcd': path.join(DIST, 'src', 'etcd-bin.js'),
-  ...Object.fromEntries(LIBRARIES.map(({ name, module }) => [name, path.join(PACKAGES, module)])),
 };
+const LIBRARY_ENTRIES = Object.fromEntries(LIBRARIES.map(({ name, module }) => [name, path.join(PACKAGES, module)]));
 
 function modifiedMs(file: string): number {
   return statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0;
@@ -38,21 +42,34 @@ function newestMs(folder: string): number {
 
 function isUpToDate(): boolean {
   const inputs = readdirSync(PACKAGES).map((name) => newestMs(path.join(PACKAGES, name, 'dist', 'src')));
-  const outputs = Object.keys(ENTRIES).map((name) => modifiedMs(path.join(PROGRAMS, `${name}.js`)));
-  return Math.min(...outputs) > Math.max(modifiedMs(SELF), ...inputs);
+  const tools = [SELF, path.join(path.dirname(SELF), 'plain-members.js')].map(modifiedMs);
+  const names = Object.keys({ ...PROGRAM_ENTRIES, ...LIBRARY_ENTRIES });
+  const outputs = names.map((name) => modifiedMs(path.join(PROGRAMS, `${name}.js`)));
+  return Math.min(...outputs) > Math.max(...tools, ...inputs);
 }
 
-async function bundle(): Promise<void> {
+/** Writes one bundle, and returns the names of its files. */
+async function write(options: InputOptions): Promise<readonly string[]> {
   // Import late: rolldown takes a quarter of a second to load.
   const { rolldown } = await import('rolldown');
   const build = await rolldown({
-    input: ENTRIES,
+    ...options,
     platform: 'node',
     external: (id) => !id.startsWith('.') && !path.isAbsolute(id) && !id.startsWith('@quorate/'),
   });
   const { output } = await build.write({ dir: PROGRAMS, format: 'esm', comments: false });
   await build.close();
-  const written = new Set(output.map(({ fileName }) => fileName));
+  return output.map(({ fileName }) => fileName);
+}
+
+async function bundle(): Promise<void> {
+  const { withPlainMembers } = await import('./plain-members.js');
+  const programs = await write({
+    input: PROGRAM_ENTRIES,
+    optimization: { inlineConst: { mode: 'all', pass: 3 } },
+    plugins: [{ name: 'plain-members', transform: { filter: { code: 'this.#' }, handler: withPlainMembers } }],
+  });
+  const written = new Set([...programs, ...(await write({ input: LIBRARY_ENTRIES }))]);
   for (const name of readdirSync(PROGRAMS)) if (!written.has(name)) rmSync(path.join(PROGRAMS, name));
 }
 
