@@ -1,4 +1,5 @@
 /** Parts of a member for this repository's own packages, benchmarks and tests. They may change in every release. */
+export { readDirectly } from './adapters/direct-reads.js';
 export { FileDisk } from './adapters/file-disk.js';
 export { type ListenAddress, type Listening, listenAtHost, withPort } from './adapters/listen.js';
 export { idsOf, restoredToken, type StaticIds } from './adapters/member-ids.js';

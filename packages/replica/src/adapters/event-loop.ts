@@ -30,7 +30,7 @@ class LoopTimer implements Timer {
 }
 
 export const nodeLoop: EventLoop = {
-  next: (run) => next(run),
+  next,
   soon: (run) => void soon(run),
   timer: (run) => new LoopTimer(run),
 };

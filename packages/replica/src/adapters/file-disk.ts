@@ -30,7 +30,7 @@ import { GradualRemoval } from './gradual-removal.js';
 import { makeFolder } from './make-folder.js';
 import { PathOrder } from './path-order.js';
 import { patiently } from './patience.js';
-import { soon } from './timers.js';
+import { next, soon } from './timers.js';
 import { toDiskError } from './to-disk-error.js';
 
 /** Maximum number of open files. Above this limit, the oldest idle file is closed. */
@@ -241,9 +241,9 @@ export class FileDisk implements Disk {
 
   #run(operation: string, paths: readonly string[], done: DiskDone, start: (finished: FileCallback) => void): void {
     if (this.#closed) throw new Error(`assertion failed: ${operation} on a closed disk`);
-    this.#order.run(paths, (next) => {
+    this.#order.run(paths, (leave) => {
       const finished: FileCallback = (error) => {
-        next();
+        leave();
         const failure = error ? toDiskError(operation, paths[0] ?? '', error, this.#root) : undefined;
         if (failure?.code === 'full') this.#removal.hasten();
         try {
@@ -338,14 +338,14 @@ export class FileDisk implements Disk {
     try {
       written = writeSync(fd, only, 0, only.length, offset);
     } catch (error) {
-      process.nextTick(finished, error);
+      next(() => finished(error as Error));
       return;
     }
     const waitedMs = performance.now() - begunMs;
     this.awaitedWrites += 1;
     this.#pace.add(waitedMs);
     this.#waiting.waited(waitedMs);
-    if (written === only.length) process.nextTick(finished, null);
+    if (written === only.length) next(finished);
     else writeAll(fd, offset + written, [only.subarray(written)], finished);
   }
 

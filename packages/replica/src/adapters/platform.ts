@@ -1,5 +1,5 @@
 /** Implements Platform for Node.js. */
-import { crc32 } from 'node:zlib';
+import { crc32 as nativeCrc32 } from 'node:zlib';
 import type { Platform } from '../seams/index.js';
 
 /** Maximum lengths of strings that are converted to or from bytes in a JavaScript loop. For longer strings a native call is faster. */
@@ -59,6 +59,19 @@ function allocate(bytes: number): Uint8Array {
   const at = blockUsed;
   blockUsed += bytes;
   return new Uint8Array(block, at, bytes);
+}
+
+/** Maximum number of bytes whose checksum is computed in a JavaScript loop. For more bytes a native call is faster. */
+const LOOP_CRC_BYTES_MAX = 32;
+/** The CRC-32 remainder of each byte value. zlib inverts the bits before and after, which the seed and `~` undo. */
+const REMAINDERS = Int32Array.from({ length: 256 }, (_, byte) => ~nativeCrc32(Buffer.of(byte), 0xffff_ffff));
+
+function crc32(bytes: Uint8Array, seed: number): number {
+  const { length } = bytes;
+  if (length > LOOP_CRC_BYTES_MAX) return nativeCrc32(bytes, seed);
+  let crc = ~seed;
+  for (let i = 0; i < length; i += 1) crc = (crc >>> 8) ^ (REMAINDERS[(crc ^ (bytes[i] as number)) & 0xff] as number);
+  return ~crc >>> 0;
 }
 
 export const nodePlatform: Platform = {

@@ -60,7 +60,8 @@ export function frameBatch(platform: Platform, frames: readonly QueuedFrame[]): 
       start = offset;
     }
   }
-  if (offset > start) buffers.push(copied.subarray(start, offset));
+  if (start === 0) buffers.push(copied);
+  else if (offset > start) buffers.push(copied.subarray(start, offset));
   return buffers;
 }
 

@@ -9,6 +9,7 @@ import type { Socket } from 'node:net';
 import type { Platform } from '../seams/platform.js';
 import { WireError } from '../wire/error.js';
 import { commonVersion, FIRST_VERSION, type Versions } from '../wire/versions.js';
+import { readDirectly } from './direct-reads.js';
 import { FRAME_HEADER_BYTES, FrameError, FrameParser } from './tcp-framing.js';
 import {
   type Answer,
@@ -68,6 +69,7 @@ export class TcpInbound {
     this.#parser = new FrameParser(platform, limits.frameBytesMax);
     this.#timer = later(() => this.#abort('no hello in time', true), limits.handshakeTimeoutMs).unref();
     const handshake = new HandshakeReader(platform, 'hello', 'query');
+    readDirectly(socket);
     socket.on('data', (chunk: Uint8Array) => this.#data(handshake, chunk));
     socket.on('error', (error) => {
       this.#reason = error.message;

@@ -23,7 +23,7 @@ import { TcpInbound } from './tcp-inbound.js';
 import { checkTcpLimits, type PeerCounters, peerCounters, TCP_LIMITS, type TcpLimits } from './tcp-limits.js';
 import { TcpLink } from './tcp-link.js';
 import { formatAddress, type HostPort, listenAt, parseAddress, plainTransport, type Transport } from './tcp-sockets.js';
-import { forget, repeatedly } from './timers.js';
+import { forget, next, repeatedly } from './timers.js';
 
 export interface TcpNetworkOptions {
   readonly listenHost: string;
@@ -70,9 +70,6 @@ export interface TcpNetworkStats {
   /** Number of frames dropped before queueing, for example because the recipient is unknown or the frame exceeds frameBytesMax. */
   readonly undeliverableFrames: number;
 }
-
-/** A resolved promise for scheduling microtasks, which are much cheaper than process.nextTick(). */
-const RESOLVED = Promise.resolve();
 
 interface Peer {
   readonly address: PeerAddress;
@@ -184,7 +181,7 @@ export class TcpNetwork implements Network {
     }
     const link = peer.links.get(channel) ?? this.#link(peer, channel);
     link.enqueue(chunks);
-    if (this.#dirty.length === 0) void RESOLVED.then(this.#flushLater);
+    if (this.#dirty.length === 0) next(this.#flushLater);
     if (!this.#dirty.includes(link)) this.#dirty.push(link);
   }
 

@@ -4,6 +4,7 @@ import { closeSync, fstatSync, mkdtempSync, openSync, readFileSync, rmSync, stat
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
+import { crc32 } from 'node:zlib';
 import { DiskPace } from '../../src/adapters/disk-pace.js';
 import { FileDisk } from '../../src/adapters/file-disk.js';
 import { nodePlatform } from '../../src/adapters/platform.js';
@@ -322,5 +323,11 @@ describe('node platform', () => {
     const bytes = new TextEncoder().encode('123456789');
     assert.equal(nodePlatform.crc32(bytes, 0), 0xcbf43926);
     assert.equal(nodePlatform.crc32(bytes.subarray(4), nodePlatform.crc32(bytes.subarray(0, 4), 0)), 0xcbf43926);
+    // Short and long inputs take different paths.
+    const noise = Uint8Array.from({ length: 300 }, (_, at) => at * 167 + 13);
+    for (let start = 0; start < 256; start += 1) {
+      const [part, seed] = [noise.subarray(start, start + (start % 41)), (start * 0x0101_0101) >>> 0];
+      assert.equal(nodePlatform.crc32(part, seed), crc32(part, seed));
+    }
   });
 });

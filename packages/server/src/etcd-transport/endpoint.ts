@@ -7,6 +7,7 @@ import { type GrpcServer, type HealthMethod, type HealthObserver, HealthService,
 import type { MethodKind } from '@quorate/proto';
 import type { ServedDoor } from '@quorate/replica';
 import { directDoor, type Member, type StoreRights } from '@quorate/replica';
+import { readDirectly } from '@quorate/replica/internal';
 import { Callers } from '../auth/callers.js';
 import { Headers } from '../etcd/header.js';
 import type { EtcdOwner } from '../etcd/owner.js';
@@ -125,8 +126,12 @@ export class EtcdEndpoint {
 
   /** Takes over a gRPC connection. `head` contains the bytes already read from the socket. */
   accept(socket: Socket, head: Buffer): void {
-    if (this.#server === undefined || this.#isStopping) socket.destroy();
-    else this.#server.accept(socket, head, new Peer(socket).certificateName);
+    if (this.#server === undefined || this.#isStopping) {
+      socket.destroy();
+      return;
+    }
+    readDirectly(socket);
+    this.#server.accept(socket, head, new Peer(socket).certificateName);
   }
 
   /** Ends long-lived streams such as watches. Calls in flight may finish. */

@@ -147,8 +147,10 @@ export class StateMachine {
   }
 
   #advance(index: number, term: number, config: ConfigState): void {
-    if (index !== this.#index + 1) assertionFailed(`applying entry ${index} after ${this.#index}`);
-    if (!(term >= this.#term)) assertionFailed(`term goes back at entry ${index}`);
+    // One message covers both checks. With `index` in two messages, V8 would convert the number to a string before either check.
+    if (index !== this.#index + 1 || !(term >= this.#term)) {
+      assertionFailed(`applying entry ${index} of term ${term} after entry ${this.#index} of term ${this.#term}`);
+    }
     this.#index = index;
     this.#term = term;
     this.#config = config;

@@ -36,7 +36,7 @@ export class SpareHeartbeats {
   readonly #rounds: Rounds;
   readonly #send: (message: HeartbeatMessage) => void;
   /** Members whose answers confirmed the round `#confirmed`. */
-  readonly #quorum: MemberId[] = [];
+  #quorum: MemberId[] = [];
   #confirmed = 0;
 
   constructor(rounds: Rounds, send: (message: HeartbeatMessage) => void) {
@@ -49,7 +49,7 @@ export class SpareHeartbeats {
     const { confirmed, acknowledged } = this.#rounds;
     if (confirmed === this.#confirmed) return;
     this.#confirmed = confirmed;
-    this.#quorum.length = 0;
+    this.#quorum = [];
     acknowledged.forEach((round, member) => {
       if (round >= confirmed) this.#quorum.push(member);
     });
@@ -96,6 +96,6 @@ export class SpareHeartbeats {
   reset(): void {
     for (const { spare } of this.#followers.values()) if (spare !== undefined) this.#send(spare);
     this.#followers.clear();
-    this.#quorum.length = 0;
+    this.#quorum = [];
   }
 }
