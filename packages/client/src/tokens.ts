@@ -17,7 +17,7 @@ export class Tokens {
   #token: Promise<Token> | undefined;
   #isFetching = false;
 
-  /** `fetch` is undefined for a client without credentials, which never has a token. */
+  /** A client without credentials passes undefined here, and never gets a token. */
   constructor(fetch: ((connection: Connection) => Promise<Token>) | undefined) {
     this.#fetch = fetch;
   }

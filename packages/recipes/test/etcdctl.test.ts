@@ -1,4 +1,4 @@
-/** Locks and elections are shared with programs that use etcd's package `concurrency`, such as etcdctl. */
+/** Tests that our locks and elections interoperate with etcdctl, which uses etcd's `concurrency` package. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { test } from 'node:test';

@@ -1,4 +1,4 @@
-/** Tests the short forms that histories use for written values. A value that no client wrote is shown in full. */
+/** Tests how written values are abbreviated in a recorded history. A value that no client wrote is shown in full. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Values } from '../src/checks/values.js';

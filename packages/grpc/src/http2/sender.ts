@@ -36,7 +36,7 @@ const PREFIX_BYTES = 5;
 const NO_BYTES = new Uint8Array(0);
 /** Messages of at least this size are queued by reference instead of being copied. */
 const COPY_BYTES_MAX = 1024;
-/** Maximum DATA payload, which every client accepts. Larger frames would be no faster and would delay other streams. */
+/** Maximum DATA payload. Every client accepts this size. Larger frames would be no faster and would delay other streams. */
 const DATA_BYTES_MAX = FRAME_BYTES_DEFAULT;
 
 export interface SenderOwner {
@@ -44,8 +44,8 @@ export interface SenderOwner {
   /** Called after END_STREAM has been written. */
   localClosed(call: ServerCall): void;
   /**
-   * Called after a DATA frame has been written. The connection then allows for the window updates and pings that the client may send
-   * back.
+   * Called after a DATA frame has been written. Clients answer data with window updates and pings, so the connection must allow more of
+   * those frames.
    */
   dataSent(): void;
   readonly memory: QueuedMemory;
@@ -224,9 +224,9 @@ export class Sender implements CallSender {
   }
 
   /**
-   * Adjusts every stream's window by the change in the initial window size. Windows may become negative (RFC 9113 6.9.2). Returns the
-   * number of calls that it had to visit, so that the connection can rate-limit this work. It usually visits only calls with queued
-   * messages.
+   * Adjusts every stream's window by the change in the initial window size. Windows may become negative (RFC 9113 6.9.2).
+   * Returns the number of streams visited, so that the connection can rate-limit this work. Usually only streams with queued messages need
+   * a visit.
    */
   setPeerInitialWindow(bytes: number, calls: CallTable): number {
     const isLarger = bytes > this.#peerInitialWindowBytes;

@@ -36,8 +36,10 @@ export function serverSettings(limits: Limits): Uint8Array {
 }
 
 /**
- * Parses a SETTINGS payload. If a setting repeats, the last value wins. For the header table size, the smallest value wins instead,
- * because shrinking evicts entries. MAX_FRAME_SIZE is only validated: the server never sends frames above FRAME_BYTES_DEFAULT.
+ * Parses a SETTINGS payload.
+ * - If a setting repeats, the last value wins.
+ * - The header table size is an exception: the smallest value wins, because even a brief reduction evicts table entries.
+ * - MAX_FRAME_SIZE is validated and then ignored, because the server never exceeds the default frame size.
  */
 export function parsePeerSettings(bytes: Uint8Array, start: number, end: number): PeerSettings {
   if ((end - start) % ENTRY_BYTES !== 0) throw new ConnectionError(ErrorCode.frameSizeError, 'SETTINGS are cut off');

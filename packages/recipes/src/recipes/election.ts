@@ -38,7 +38,7 @@ export interface Leader {
   /** Name that the leader has given itself. */
   readonly name: string;
   readonly key: string;
-  /** Create revision of the leader's key. Increases with each new leader. */
+  /** The revision at which the leader's key was created. It increases with each new leader. */
   readonly revision: number;
 }
 
@@ -49,8 +49,10 @@ const LEADER: Table<LeaderOptions> = CALL;
 const CAUSES_MAX = 8;
 
 /**
- * Runs `work` each time this process becomes the leader. Resolves when `work` finishes while still leading, the signal is aborted, or the
- * store is closed. Rejects with the error that `work` throws, unless leadership was lost or the call was aborted first.
+ * Runs `work` each time this process becomes the leader. Resolves if `work` finishes before leadership is lost. Also resolves if the
+ * signal is aborted or the store is closed.
+ *
+ * If `work` throws, the call rejects with that error. Errors after an abort or a loss of leadership are ignored.
  */
 export async function lead(store: BasicStore, name: string, work: LeaderWork, options?: LeadOptions): Promise<void> {
   const { signal, deadlineMs, as = store.processName, ...turn } = optionsOf('lead', options, LEAD);

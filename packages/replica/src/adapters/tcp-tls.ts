@@ -28,14 +28,14 @@ export interface TlsTransportEvents {
 }
 
 export class TlsTransport implements Transport {
-  /** One round trip for the TCP handshake and one for TLS 1.3. */
+  /** Connecting takes two round trips: one for TCP and one for TLS 1.3. */
   readonly connectRoundTrips = 2;
   readonly #credentials: TlsCredentials;
   readonly #events: TlsTransportEvents;
   readonly #acceptors: TlsAcceptor[] = [];
   /** Inbound connections that are still in the handshake. */
   readonly #greeting = new Set<Socket>();
-  /** The addresses where a TLS handshake has just failed. They are dialled without TLS next. */
+  /** Addresses whose TLS handshake has just failed. The next connection to such an address uses plain TCP. */
   readonly #plain = new Set<string>();
   readonly #reports = new RareReports(() => performance.now());
 
@@ -74,7 +74,7 @@ export class TlsTransport implements Transport {
     socket.once('error', (error) => {
       if (!isConnected || (socket.authorized && error.message !== REVOKED)) return;
       if (options.plain === 'allowed' && error.message !== REVOKED) this.#plain.add(address);
-      // Report the error even when falling back to plain TCP: once TLS is required, this connection will fail.
+      // Report the error even if plain TCP still works, because the same error will break the connection when TLS becomes mandatory.
       const reason = tlsReason(error);
       if (isAboutTls(error) && this.#reports.passes(`${address} ${reason}`)) this.#events.failed(address, reason);
     });

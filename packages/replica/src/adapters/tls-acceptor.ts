@@ -25,7 +25,7 @@ export interface TlsAcceptorOptions {
   readonly credentials: TlsCredentials;
   /** The peer port's credentials. Certificates valid for that port are accepted on this one too. */
   readonly members?: TlsCredentials | undefined;
-  /** Milliseconds from accepting a connection to the end of its handshake. */
+  /** Time limit for a handshake in milliseconds, counted from when the connection is accepted. */
   readonly handshakeTimeoutMs: number;
   /** Maximum number of concurrent handshakes. */
   readonly handshakesMax: number;
@@ -183,8 +183,8 @@ function judge(
 ): Certified | string {
   const ofMembers = members !== undefined && socket.authorized && isIssuedFor(socket, members);
   const isMember = ofMembers && mayServe(certificate) && refusalOf(socket, certificate, members) === undefined;
-  // `isForeign` means that the peer port trusts the certificate's CA but this port does not. If both ports trust the CA, the certificate
-  // is checked like any client certificate.
+  // A certificate is foreign if its CA is trusted only for connections between members. If the CA is also trusted for clients, the
+  // certificate is checked like any client certificate.
   const isForeign = ofMembers && !isIssuedFor(socket, credentials);
   if (isForeign) return isMember || !credentials.requiresCertificate ? { name: undefined, isMember } : ONLY_CLIENTS;
   return (

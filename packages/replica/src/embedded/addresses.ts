@@ -4,8 +4,9 @@ import type { OpenOptions } from '../arguments/options.js';
 
 export interface ClusterOptions extends Omit<OpenOptions, 'cluster'> {
   /**
-   * Creates a cluster from the peer addresses (host:port) of all members. Open every member with the same list, which must include its
-   * `peer.advertise` or `peer.listen`. A majority is enough to start. To set member names or a token, pass a StaticCluster.
+   * Creates a cluster from the peer addresses (host:port) of all members. Open every member with the same list. Each member's
+   * `peer.advertise` or `peer.listen` must be in the list. A majority is enough to start. To set member names or a token, pass a
+   * StaticCluster.
    */
   readonly cluster?: readonly string[] | NonNullable<OpenOptions['cluster']>;
 }
@@ -14,7 +15,7 @@ function isList(cluster: ClusterOptions['cluster']): cluster is readonly string[
   return Array.isArray(cluster);
 }
 
-/** Converts an address list to a StaticCluster. The addresses also serve as member names, which all members must know in advance. */
+/** Converts an address list to a StaticCluster. Each member is named after its address, because all names must be known in advance. */
 export function memberOptions(options: ClusterOptions): OpenOptions {
   const { cluster, ...others } = options ?? {};
   if (!isList(cluster)) return options as OpenOptions;

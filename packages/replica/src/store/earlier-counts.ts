@@ -18,7 +18,7 @@ const REVISIONS_MAX = 4096;
 const KEYS_MAX = 1_000_000;
 /** Maximum number of changes processed per read: about a millisecond of work. */
 const CHANGES_PER_READ = 10_000;
-/** Cost of processing a key's creation or deletion, relative to an ordinary change. */
+/** Processing a key's creation or deletion costs about as much as this many ordinary changes. */
 const COMPARISON_CHANGES = 10;
 
 export class EarlierCounts {
@@ -33,8 +33,8 @@ export class EarlierCounts {
   }
 
   /**
-   * Counts the range's keys at the requested revision, which must not be compacted. Returns undefined if the cache cannot catch up with
-   * the changes since that revision in one call.
+   * Counts the range's keys at the requested revision, which must not be compacted. Returns undefined if there are too many later changes
+   * to process in one call.
    */
   count(operation: RangeOperation): number | undefined {
     const { revision } = operation;

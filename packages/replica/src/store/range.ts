@@ -41,8 +41,8 @@ function neverKept(): never {
 }
 
 /**
- * Two limits keep each batch of a range read to about a millisecond: SLICE_STEPS counts walk steps, and SLICE_BYTES counts the bytes of
- * returned keys and values.
+ * Maximum number of steps in one batch of a range read. A step visits one key or sorts one result. Together with the byte limit below,
+ * this keeps a batch to about a millisecond.
  */
 export const SLICE_STEPS = 1000;
 /** A range read that takes at most this many steps costs no more than an ordinary request. */

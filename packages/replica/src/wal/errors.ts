@@ -28,7 +28,7 @@ export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) assertionFailed(message);
 }
 
-/** Fails an assertion directly. Hot paths use this to build the message only on failure. */
+/** Throws an assertion error. Hot paths test the condition themselves and then call this, so they build the message only on failure. */
 export function assertionFailed(message: string): never {
   throw new Error(`assertion failed: ${message}`);
 }

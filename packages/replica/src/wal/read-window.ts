@@ -1,4 +1,4 @@
-/** Buffered sequential file reader. It reuses one buffer if the disk supports that. */
+/** Reads a file sequentially through a buffer. The buffer is reused if the Disk implementation can read into existing memory. */
 import type { Disk } from '../seams/index.js';
 
 /** Number of bytes read at once. */
@@ -16,10 +16,10 @@ export class ReadWindow {
     this.#path = path;
   }
 
-  /** The bytes of [offset, offset + length), or fewer at the end of the file. Valid until the next call. */
+  /** Returns `length` bytes from `offset`, or fewer if the file ends first. The result is valid until the next call. */
   bytes(offset: number, length: number): Uint8Array {
     if (offset < this.#offset || offset + length > this.#offset + this.#bytes.length) {
-      // Views of the former window are invalid now, so its memory can be reused.
+      // The buffer can be overwritten, because the results of earlier calls are no longer valid.
       this.#bytes = this.#disk.read(this.#path, offset, Math.max(length, READ_WINDOW_BYTES), this.#memory);
       this.#offset = offset;
       if (this.#bytes.length > (this.#memory?.length ?? 0)) this.#memory = this.#bytes;

@@ -1,4 +1,4 @@
-/** The store compared with a simple model, over random histories. */
+/** Compares the store with a simple model, using random sequences of operations. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
@@ -104,7 +104,7 @@ function checkControl(store: Store, model: StoreModel): void {
   assert.deepEqual(store.alarms(), byMember);
 }
 
-/** Compares reads with the model at every readable revision, and at one revision beyond each end of that range. */
+/** Checks that the store and the model agree at every readable revision. Also tries one compacted revision and one future revision. */
 function checkAll(read: (operation: RangeOperation) => Response, model: StoreModel): void {
   for (let revision = Math.max(1, model.compactRevision - 1); revision <= model.revision + 1; revision++) {
     const operation = { ...ALL, revision };
@@ -114,7 +114,7 @@ function checkAll(read: (operation: RangeOperation) => Response, model: StoreMod
 
 interface Held {
   readonly frozen: FrozenStore;
-  /** A snapshot stream that is read one chunk per test step, while the store keeps changing and freeing compacted versions. */
+  /** A snapshot stream from which each test step reads one chunk. Meanwhile the store applies commands and frees old versions. */
   readonly paused: PausedStream;
   readonly model: StoreModel;
   readonly hash: number;
@@ -144,7 +144,10 @@ class PausedStream {
 class Run {
   store: Store = new Store(platform, OPTIONS);
   readonly model: StoreModel = new StoreModel(OPERATIONS_MAX);
-  /** A reference store that gets the same commands but is never swept, frozen or reloaded. Both stores must always have the same hash. */
+  /**
+   * A reference store that only applies the commands: it never frees old versions, takes a snapshot or reloads. Its hash must always match
+   * that of the main store.
+   */
   readonly plain: Store = new Store(platform, { txnOperationsMax: OPERATIONS_MAX, collectEvents: false });
   readonly replayed: Store = new Store(platform, { txnOperationsMax: OPERATIONS_MAX, collectEvents: false });
   readonly held: Held[] = [];

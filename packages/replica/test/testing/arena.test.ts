@@ -1,4 +1,4 @@
-/** Simulations reuse each other's memory. Old content is never visible, and concurrent simulations share no memory. */
+/** Tests that simulations reuse memory safely: old content is never visible, and concurrent simulations share no memory. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Arena } from '../../src/testing/arena.js';

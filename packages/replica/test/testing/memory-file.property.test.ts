@@ -24,8 +24,8 @@ const sync = fc.constant({ do: 'sync' as const });
 const crash = fc.record({ do: fc.constant('crash' as const), keepsAll: fc.boolean() });
 
 /**
- * Returns a fake random generator that always yields its maximum (if `isMost`) or always its minimum. With the maximum, a crash keeps the
- * latest version of every sector and of the file size. With the minimum, it keeps the last synced version.
+ * Returns a fake random generator that always yields the same extreme. The maximum makes a crash keep the latest sectors and file size.
+ * The minimum makes a crash keep only what was synced.
  */
 function extreme(isMost: boolean): { integer(bound: number): number } {
   return { integer: (bound) => (isMost ? bound - 1 : 0) };

@@ -21,7 +21,7 @@ export interface CertificatesOptions {
   readonly hosts: readonly string[];
   /** User names to issue client certificates for. */
   readonly clients: readonly string[];
-  /** Validity period in days. By default, a renewed certificate keeps its previous period, and a new certificate gets DAYS. */
+  /** Validity period in days. By default, a renewed certificate keeps its previous period, and a new one is valid for a year. */
   readonly days?: number;
   readonly json: boolean;
 }

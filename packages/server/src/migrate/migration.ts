@@ -38,15 +38,15 @@ export interface MigrationOptions {
   readonly source: Client;
   readonly target: Client;
   /**
-   * Allows migrating into a non-empty target by deleting the keys that the source lacks. A number sets the maximum number of keys to
-   * delete. `true` sets that maximum to the number of keys in the source. An empty source is always rejected.
+   * Allows migrating into a non-empty target, and limits how many of the target's keys may be deleted. With `true`, the limit is the
+   * number of keys in the source. Only keys that the source lacks are deleted. An empty source is always rejected.
    */
   readonly replaceTarget: boolean | number;
   /** Called before any key of the target is deleted. */
   readonly onReplace?: (replacement: Replacement) => void;
   /** Called when the target has passed all checks, before anything is written to it. */
   readonly onAccepted?: () => Promise<void>;
-  /** Whether to cut over as soon as the target has everything, without waiting for `cutOver`. */
+  /** Whether to cut over as soon as the target has caught up, without waiting for the `cutOver` signal. */
   readonly untilSynced: boolean;
   /** Abort this signal to start the cut-over. */
   readonly cutOver: AbortSignal;
@@ -54,8 +54,8 @@ export interface MigrationOptions {
   readonly keysPerSecond: number;
   readonly onProgress: (progress: Progress) => void;
   /**
-   * Raises the target's revision above the given revision and marks all earlier ones as compacted. A client that resumes a watch on the
-   * target then gets a compaction error instead of silently missing changes.
+   * Raises the target's revision above the argument, and marks the history before the new revision as compacted. A client that resumes a
+   * watch on the target then gets a compaction error instead of silently missing changes.
    */
   readonly raiseRevision?: (above: number) => Promise<void>;
 }
@@ -71,11 +71,11 @@ export interface MigrationResult extends Contents {
 const VALUES_AT_ONCE = 100;
 const LOOK_MS = 500;
 /**
- * The target's revision is raised this far above the source's last known revision, because clients may have seen slightly newer revisions
- * of the source.
+ * Safety margin by which the target's revision must exceed the source's last known revision. Clients may have seen slightly newer
+ * revisions of the source.
  */
 const REVISION_MARGIN = 1_000;
-/** Maximum number of restarts in a row without progress, after compactions or lost leases. */
+/** Give up after this many consecutive restarts that make no progress. A compaction or a lost lease causes a restart. */
 const RESTARTS_MAX = 20;
 
 export class Migration {
@@ -154,7 +154,7 @@ export class Migration {
     }
     for (const part of parts(others)) {
       await this.#copyPart(batch, part, revision);
-      // Do not mark this part's last revision as complete, because the next part may contain more keys from the same revision.
+      // Keys from one revision can span two parts, so the last revision in this part may still be incomplete.
       batch.complete((part.at(-1)?.modRevision ?? 1) - 1);
       await batch.flush();
       await this.#paced(pace, part.length);
@@ -227,7 +227,10 @@ export class Migration {
     this.#changes += 1;
   }
 
-  /** Resolves with the source's revision at the cut-over, or with undefined if the keys must be compared again. */
+  /**
+   * Replays the source's changes until the cut-over, then resolves with the source's revision. Resolves with undefined if the target has
+   * lost a lease, in which case the keys must be compared again.
+   */
   async #follow(): Promise<number | undefined> {
     const { source, cutOver, untilSynced } = this.#options;
     const stop = new AbortController();

@@ -124,7 +124,7 @@ function distinct(all: readonly Possible[]): Possible[] {
 /** Whether the answer agrees with the model's response. */
 function isTold(response: unknown, told: Told): boolean {
   if ('response' in told) return isDeepStrictEqual(response, told['response']);
-  // The embedded API does not treat compacting already compacted history as an error.
+  // The embedded API reports success even if the revision was already compacted.
   if ('isCompacted' in told) return ['compact', 'compacted'].includes(codeOf(response));
   const { previous, responses } = response as {
     previous?: unknown;

@@ -223,8 +223,8 @@ describe('etcdctl', () => {
   it('grants, renews, shows and revokes leases', async (t) => {
     if (!(await tools(t))) return;
     const leases = new Map<ForeignSystem, string>();
-    // Send the commands to the leader. An etcd 3.4 follower lists leases from its own state but gets their keys from the leader, so its
-    // answers could disagree.
+    // Send the commands to the leader, because an etcd 3.4 follower can give inconsistent answers. A follower lists leases from local
+    // state, but asks the leader for the attached keys.
     const leaders = new Map<ForeignSystem, string>();
     for (const system of systems) {
       const { endpoint } = await system.leader();
@@ -279,7 +279,7 @@ describe('etcdctl', () => {
         const first = new RunningCommand(system, ['lock', 'mutex', '--ttl=10']);
         await first.lines(1);
         const second = new RunningCommand(system, ['lock', 'mutex', 'echo', 'second']);
-        // The second client is waiting once its key exists.
+        // Poll until the second client's key exists, which shows that the client is waiting for the lock.
         for (;;) {
           const { stdout } = await etcdctl(system, ['get', 'mutex/', '--prefix', '--keys-only']);
           if (stdout.split('\n').filter((line) => line.startsWith('mutex/')).length === 2) break;

@@ -16,7 +16,8 @@ const KEPT_SECONDS = 60;
 const NUMBER = 200;
 const TRANSFERS = 3;
 /**
- * Time allowed per leader change, in election timeouts. It covers leader discovery, the new leader's grace period and pending requests.
+ * Number of election timeouts allowed per leader change. This leaves time to find the new leader, wait out its grace period and finish
+ * pending requests.
  */
 const ELECTIONS_PER_TRANSFER = 4;
 /**

@@ -59,8 +59,8 @@ export class Departure {
   }
 
   /**
-   * Whether this member may stop now. A former leader waits one heartbeat interval, so that peers that still forward requests to it get a
-   * refusal instead of a broken connection.
+   * Whether this member may stop now. A former leader waits one heartbeat interval, because peers may still be forwarding requests to it.
+   * Those peers then get a refusal instead of a broken connection.
    */
   isFree(nowTick: number): boolean {
     this.tick(nowTick);

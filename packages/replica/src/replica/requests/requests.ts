@@ -43,7 +43,7 @@ export type Request =
 
 export type AdminRequest = Extract<Request, { kind: 'admin' }>;
 
-/** Receives a proposal's outcome: applied() if its entry was applied, or overwritten() if another entry took its log index. */
+/** Listens for a proposal's outcome. The proposal is either applied, or overwritten by another entry at the same log index. */
 export interface Proposed {
   readonly term: number;
   readonly deadlineTick: number;
@@ -61,8 +61,8 @@ export interface CommandOwner {
 }
 
 /**
- * A pending command, stored as one object without closures because thousands can be in flight. If the waiter's callback throws, the error
- * is reported to the owner and the turn continues.
+ * A pending command. It avoids closures to save memory, because thousands of commands can be in flight.
+ * An exception from the caller's callback is reported and does not interrupt the replica.
  */
 export class CommandRequest implements RequestBase, Proposed {
   readonly kind = 'command' as const;
@@ -151,7 +151,7 @@ interface Delayed {
 
 /** Maximum number of request ids in one query about lost replies. */
 const LOST_MAX = 1_000;
-/** Maximum number of queries about one lost reply. A leader that answers none of them probably runs a release without such queries. */
+/** Maximum number of times to ask the leader about a lost reply. A leader that never answers probably lacks this feature. */
 const QUESTIONS = 4;
 /** Maximum number of entry outcomes cached while recovering from lost replies. */
 const OUTCOMES_MAX = 10_000;
@@ -166,14 +166,14 @@ export class Requests {
   readonly #forwarded = new NumberWindow<Forwarded>();
   #delayed: Delayed[] = [];
   /**
-   * The outcomes of applied entries, by log index. They are cached only while this member recovers from lost replies, because it may then
-   * apply a forwarded command before it learns which log index the command has.
+   * The outcomes of applied entries, by log index. After a lost reply, this member may apply a forwarded command before learning the
+   * command's index. So this cache exists only during recovery from lost replies.
    */
   #outcomes: Map<number, Outcome> | undefined;
   #nextForwardId: number;
   failedTotal = 0;
 
-  /** `firstForwardId` is random at each start, so that a reply from before a restart cannot match a new request. */
+  /** The first request id is random at each start, so that a reply from before a restart cannot match a new request. */
   constructor(firstForwardId = 1) {
     this.#nextForwardId = firstForwardId;
   }
@@ -220,7 +220,7 @@ export class Requests {
     for (const former of this.#takeDisplaced((at) => at === index)) decide(former, term, response);
   }
 
-  /** Completes a proposal whose index has already been applied. Returns false if that entry's outcome was not cached. */
+  /** Completes a proposal from the cached outcome of the entry at `index`, which is already applied. Returns false on a cache miss. */
   decideLate(index: number, proposed: Proposed): boolean {
     const outcome = this.#outcomes?.get(index);
     if (outcome === undefined) return false;
@@ -240,7 +240,7 @@ export class Requests {
     for (const proposed of this.#takeDisplaced((at) => at <= index)) this.#failProposed(proposed, outcomeUnknown);
   }
 
-  /** Calls `answer` once `index` is applied locally. At the deadline, calls `answer` anyway, because the outcome is already known. */
+  /** Delays a known answer until this member has applied the entry at `index`. If the deadline comes first, the answer is given anyway. */
   delay(index: number, deadlineTick: number, answer: () => void): void {
     this.#delayed.push({ index, deadlineTick, answer });
   }
@@ -294,7 +294,7 @@ export class Requests {
     return forwarded?.to === from ? forwarded.parts : [];
   }
 
-  /** Called after reconnecting to `to`. Marks the commands forwarded over the old connection as possibly lost. */
+  /** Called after reconnecting to a member. Marks the commands forwarded over the old connection as possibly lost. */
   reconnected(to: MemberId): void {
     this.#forwarded.forEach((forwarded) => {
       if (forwarded.to !== to || forwarded.request.kind !== 'command') return;
@@ -316,7 +316,10 @@ export class Requests {
     }
   }
 
-  /** Returns the ids of commands whose replies from `leader` are presumed lost. Each id is returned at most once per `questionTicks`. */
+  /**
+   * Returns the ids of forwarded commands that the leader has not answered in time. After an id is returned, it is skipped for the next
+   * `questionTicks` ticks.
+   */
   takeLost(leader: MemberId, term: number, nowTick: number, questionTicks: number): readonly number[] {
     if (this.#forwarded.size === 0 || (this.#outcomes?.size ?? 0) > OUTCOMES_MAX) this.#outcomes = undefined;
     if (this.#forwarded.size === 0) return NONE;
@@ -336,7 +339,7 @@ export class Requests {
     return lost;
   }
 
-  /** Caps the deadlines of requests forwarded to a former leader at `graceUntilTick`, since that member may be down or partitioned. */
+  /** Shortens the deadlines of requests that were sent to a former leader, because that member may be down or partitioned. */
   leaderChanged(leader: MemberId, graceUntilTick: number, isUnreachable: (id: MemberId) => boolean): void {
     this.#forwarded.forEach((forwarded) => {
       if (forwarded.to === leader) return;
