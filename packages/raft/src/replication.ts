@@ -74,7 +74,7 @@ export function makeAppends(core: Core): void {
   core.appendsDue = false;
 }
 
-/** Sends one append that starts at `next`, or a snapshot if the entries are compacted. */
+/** Sends one append, starting at the follower's next index. Sends a snapshot instead if those entries have been compacted. */
 export function sendAppend(core: Core, to: MemberId, progress: Progress): void {
   const { log, options } = core;
   const previousIndex = progress.next - 1;
@@ -84,7 +84,7 @@ export function sendAppend(core: Core, to: MemberId, progress: Progress): void {
     sendSnapshot(core, to, progress);
     return;
   }
-  // If the window is full, send an empty append to detect whether earlier appends were lost.
+  // If too many appends are in flight, send one without entries to detect whether earlier ones were lost.
   const withheld = progress.state === 'replicate' && progress.inflights.full();
   const entries = withheld ? [] : log.slice(progress.next, options.appendBytesMax);
   const bytes = log.bytesBetween(previousIndex, previousIndex + entries.length);
@@ -103,8 +103,8 @@ export function sendAppend(core: Core, to: MemberId, progress: Progress): void {
 }
 
 /**
- * Queues an install-snapshot message, which tells the caller to send its current state machine (at index `applied`) to the follower. Later
- * entries stay in memory until the snapshot has arrived (see compact() in raft.ts).
+ * Queues an install-snapshot message. The message tells the caller to send the follower a snapshot taken at the last applied index.
+ * Entries after that index stay in memory until the snapshot has arrived (see compact() in raft.ts).
  */
 function sendSnapshot(core: Core, to: MemberId, progress: Progress): void {
   const { log } = core;

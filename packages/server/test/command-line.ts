@@ -1,4 +1,4 @@
-/** Runs the command line in this process, and provides endpoints that never answer. */
+/** Test helpers that run the CLI in this process and provide endpoints that never answer. */
 import type { AddressInfo } from 'node:net';
 import { createServer } from 'node:net';
 import type { TestContext } from 'node:test';
@@ -23,7 +23,7 @@ export async function quorate(
   return { code, out, err };
 }
 
-/** Accepts connections, reads, and hangs up without an answer. */
+/** Starts a server that closes each connection as soon as data arrives, without answering. */
 export async function runHangingUp(t: TestContext): Promise<string> {
   const server = createServer((socket) => {
     socket.on('error', () => {});

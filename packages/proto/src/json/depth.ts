@@ -10,7 +10,10 @@ const CLOSE_ARRAY = 0x5d;
 const OPEN_OBJECT = 0x7b;
 const CLOSE_OBJECT = 0x7d;
 
-/** Returns whether arrays and objects are nested deeper than JSON_DEPTH_MAX. The text may be malformed: only brackets and strings count. */
+/**
+ * Returns whether arrays and objects are nested deeper than JSON_DEPTH_MAX. Only counts the brackets outside strings, so the text need not
+ * be valid JSON.
+ */
 export function isNestedTooDeep(text: string): boolean {
   if (text.length <= JSON_DEPTH_MAX) return false;
   let depth = 0;
@@ -25,7 +28,9 @@ export function isNestedTooDeep(text: string): boolean {
   return false;
 }
 
-/** Returns the index of the quotation mark that ends the string at `start`, or the text's length if there is none. */
+/**
+ * Finds the closing quotation mark of the string that opens at index `start`. Returns its index, or the text's length if it is missing.
+ */
 export function endOfString(text: string, start: number): number {
   for (let end = text.indexOf('"', start + 1); end !== -1; end = text.indexOf('"', end + 1)) {
     let backslashes = 0;

@@ -50,7 +50,7 @@ export class Claims {
     this.#queue = queue;
   }
 
-  /** Claims a job. Returns undefined if another worker got it first, or `lost` if the lease no longer exists. */
+  /** Claims a job. Returns undefined if another worker claimed it first. Returns 'lost' if the lease no longer exists. */
   async take(id: string, lease: Lease): Promise<Claim | 'lost' | undefined> {
     const [at, claim, delay] = [this.#key('jobs', id), this.#key('claims', id), this.#key('delays', id)];
     const txn = this.#store
@@ -99,8 +99,8 @@ export class Claims {
   }
 
   /**
-   * Deletes a completed job and records its id for deduplication. Works even if the claim has expired, unless another worker has
-   * started the job since. `begun` is the revision returned by begin().
+   * Deletes a completed job and records its id for deduplication. An expired claim is accepted if no other worker has started the job in
+   * the meantime. The `begun` argument is the revision that begin() returned.
    */
   async done({ id, revision }: Claim, begun: number): Promise<void> {
     const [claimed, at] = [this.#key('claims', id), this.#key('jobs', id)];

@@ -14,7 +14,7 @@ import type { BasicStore } from '../store/basic-store.js';
 import { op, when } from '../store/operations.js';
 
 export interface RateLimitOptions extends CallOptions {
-  /** Number of calls that are allowed in any `perMs`. */
+  /** Maximum number of calls in any window of `perMs` milliseconds. */
   readonly count: number;
   /** Length of the window in milliseconds. Rounded up to seconds on etcd. */
   readonly perMs: number;
@@ -44,10 +44,10 @@ export async function rateLimit(store: BasicStore, name: string, options: RateLi
   const left = budget(store.clock, limits);
   const prefix = `${PREFIX}${nameOf('name', name)}/`;
   const slotOf = ({ key }: KeyValue): number => Number(textOf(key).slice(prefix.length));
-  // Ignore the keys of a rate limit with a nested name (`a/b` under `a`); their slot number parses as NaN. Also ignore slots left over
-  // from a higher `count`.
+  // Ignore keys that belong to a nested rate limit, such as `a/b` when this one is `a`. Their slot number parses as NaN. Also ignore slots
+  // left over from a time when the limit was higher.
   const isSlot = (found: KeyValue): boolean => slotOf(found) < count;
-  // Select the keys in which a digit follows the prefix. In ASCII, ':' comes right after '9'.
+  // This range covers the keys that have a digit after the prefix, because ':' follows '9' in ASCII.
   const slots = { from: `${prefix}0`, to: `${prefix}:` };
   for (;;) {
     let read = await store.kv.range({ ...slots, limit: LISTED_MAX, ...left() });
@@ -73,8 +73,8 @@ async function untilFree(store: BasicStore, taken: readonly KeyValue[], call: Ca
   // Add a second, because the store rounds the remaining TTL down.
   const roundedMs = (Math.max(0, remainingSeconds) + 1) * 1000;
   const ttlMs = Number(textOf(oldest.value));
-  // The key's value is the exact TTL, which caps the estimate. Ignore the value if it is empty (as in older releases), or if etcd granted
-  // a longer lease than requested.
+  // The key's value holds the slot's exact TTL, so the wait cannot be longer than that. There are two exceptions: older releases leave the
+  // value empty, and etcd may grant a longer lease than requested.
   const isTtlKnown = ttlMs > 0 && grantedSeconds <= Math.ceil(ttlMs / 1000);
   return isTtlKnown ? Math.min(roundedMs, ttlMs) : roundedMs;
 }

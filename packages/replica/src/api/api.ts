@@ -65,7 +65,7 @@ type Field = 'prefix' | 'from' | 'to';
 /** The property names of a type, or `never` for `any` and for types with an index signature. */
 type Known<Given> = string extends keyof Given ? never : keyof Given;
 
-/** The range bounds that are required properties of `Given`. Optional ones are checked at run time. */
+/** The names of those range bounds (`prefix`, `from`, `to`) that the given type requires. Optional bounds are checked at run time. */
 type Present<Given> = {
   [Name in Known<Given> & Field]-?: object extends Pick<Given, Name> ? never : Name;
 }[Known<Given> & Field];
@@ -102,7 +102,7 @@ export interface PutResult {
   readonly created: boolean;
 }
 
-/** Reads and writes. Every failed call rejects with a QuorateError, whose `outcome` says whether a write may have been applied. */
+/** The key-value API. Every failed call rejects with a QuorateError, whose `outcome` says whether a write may have been applied. */
 export interface Kv {
   get(key: Bytes, options?: GetOptions): Promise<KeyValue | undefined>;
   range<Given extends Selecting<Given>>(options?: Given): Promise<RangeResult>;
@@ -216,7 +216,7 @@ export interface MemberStatus {
   readonly members: readonly MemberInfo[];
   /** The highest command version allowed in the log. Release 0.1.0 does not send this field. */
   readonly clusterVersion?: number;
-  /** host:port at which this member currently reaches each member, by member id. Members of early releases do not send it. */
+  /** The addresses (host:port) that this member currently uses to reach the members, by member id. Early releases omit this field. */
   readonly reachedAt?: Readonly<Record<number, string>>;
   /** Index of the last log entry that each member has stored, by member id. Only the leader reports these indexes. */
   readonly matchIndex: Readonly<Record<number, number>>;
@@ -238,7 +238,7 @@ export interface Cluster {
   add(request: AddByUrls): Promise<JoinResult>;
   /** Replaces a member's peer URLs. Can fail with `member-not-found`, `member-exists` or `invalid-argument`. */
   update(id: number, peerUrls: readonly string[]): Promise<readonly MemberInfo[]>;
-  /** Promotes a learner to voter. If the member is already a voter, does nothing, or fails with `not-a-learner` if `learnerOnly` is set. */
+  /** Promotes a learner to voter. Promoting a voter has no effect, but fails with `not-a-learner` if `learnerOnly` is set. */
   promote(id: number, options?: { readonly learnerOnly?: boolean }): Promise<void>;
   remove(id: number, options?: RemoveOptions): Promise<void>;
   /**
@@ -297,19 +297,17 @@ export interface StateSnapshot {
   readonly revision: number;
   /** Estimated length of the stream in bytes. */
   readonly bytesEstimate: number;
-  /** The next piece of the stream, made on demand; undefined at the end. A piece may be empty: each call does a bounded amount of work. */
+  /** Produces the next piece of the stream, or undefined at the end. A piece may be empty, because each call does only limited work. */
   next(): Uint8Array | undefined;
   /** Frees the snapshot's memory. Call this after reading the snapshot, or when abandoning it. Idempotent. */
   release(): void;
 }
 
-/**
- * Callbacks for a put request whose caller needs only the revision. Each request results in exactly one call, to either put() or done().
- */
+/** Callbacks for a caller that writes a key and needs only the resulting revision. Exactly one of the two is called per request. */
 export interface PutWaiter {
   /** The put was applied at this revision. */
   put(revision: number): void;
-  /** Called instead of put() if the request failed, or to deliver a response that holds more than a revision. */
+  /** Receives a failure, or a response that holds more than a revision. In these cases put() is not called. */
   done(result: Result<StoreResponse>): void;
 }
 
@@ -325,17 +323,21 @@ export interface MemberDoor {
   execute(command: Command, done: (result: Result<StoreResponse>) => void): void;
   /** Like execute(), but takes a put command that is already encoded with encodeCommand(). */
   put(command: Uint8Array, waiter: PutWaiter): void;
-  /** Calls `done` once store() satisfies the requested consistency. Read the store inside the callback, since it may change afterwards. */
+  /**
+   * Waits until store() satisfies the requested consistency, then calls `done`. Read the store inside the callback, because the store may
+   * change afterwards.
+   */
   read(consistency: Consistency, done: (result: Result<undefined>) => void): void;
   /** The current state of this member. */
   store(): StoreReader;
   /**
-   * Returns the users, roles and permissions. The other methods of MemberDoor check permissions only for commands that have an `author`.
+   * Returns the users, roles and permissions, so that the caller can check access itself. The other methods of MemberDoor check
+   * permissions only for commands that have an `author`.
    */
   rights(): StoreRights;
   /**
-   * Watches a range of keys. The sink is never called synchronously, or after the member has stopped (see onStop()).
-   * Throws `busy` if `canWatch` is false.
+   * Watches a range of keys. The sink is always called asynchronously, and only until the member stops (see onStop()). Throws `busy` if
+   * `canWatch` is false.
    */
   watch(options: WatchOptions, sink: WatchSink): Watcher;
   /** False if the member has reached its watcher limit. */
@@ -348,8 +350,8 @@ export interface MemberDoor {
   quota(): { readonly bytesMax: number; readonly bytesUsed: number };
   hasLeader(): boolean;
   /**
-   * True if this member believes that it is the leader and has applied every committed entry. Not confirmed with a quorum: another member
-   * may just have been elected.
+   * True if this member believes that it is the leader and has applied every committed entry. The member does not ask a quorum, so it may
+   * be unaware of a newly elected leader.
    */
   isCurrentLeader(): boolean;
   /** Increments `MemberMetrics.leasesRenewed`. Call this for a lease renewal that was served without a log entry. */
@@ -358,7 +360,10 @@ export interface MemberDoor {
   isLearner(): boolean;
   /** Calls the listener with the id of each new leader; 0 means that none is known. Returns a function that removes the listener. */
   onLeaderChange(listener: (leaderId: number) => void): () => void;
-  /** Calls the listener once, when the member stops serving, or at once if it has stopped. Returns a function that removes the listener. */
+  /**
+   * Calls the listener when the member stops serving, or immediately if it has already stopped. The listener is called at most once.
+   * Returns a function that removes the listener.
+   */
   onStop(listener: () => void): () => void;
   snapshot(): StateSnapshot;
 }
@@ -397,7 +402,7 @@ export interface MemberMetrics {
   /** Compactions applied since the start, both manual and automatic. */
   readonly compactions: number;
   readonly leasesGranted: number;
-  /** Number of lease renewals that this member either served without a log entry or committed as the leader. */
+  /** Number of lease renewals. Includes those that this member served without a log entry and those that it committed as the leader. */
   readonly leasesRenewed: number;
   readonly leasesRevoked: number;
   readonly leasesExpired: number;
@@ -409,8 +414,7 @@ export interface MemberMetrics {
   readonly watchEventsDelivered: number;
   readonly walBytesWritten: number;
   /**
-   * Number of log writes done synchronously on the main thread. A write is synchronous if the disk is fast and no other request is
-   * waiting.
+   * Number of times that the main thread wrote to the log synchronously. It does so if the disk is fast and no other request is waiting.
    */
   readonly walWritesAwaited: number;
   readonly snapshotsTaken: number;
@@ -436,7 +440,7 @@ export interface WorkMetrics {
   readonly slowApplies: number;
   /** Seconds spent applying commands, per event loop turn. */
   readonly batchSeconds: HistogramSnapshot;
-  /** Seconds spent delivering events to watchers, per event loop turn. `watchEventSeconds` is the average per event. */
+  /** Seconds spent delivering events to watchers, per event loop turn. The next field divides that time by the number of events. */
   readonly watchSeconds: HistogramSnapshot;
   readonly watchEventSeconds: HistogramSnapshot;
   readonly walWriteSeconds: HistogramSnapshot;
@@ -450,18 +454,18 @@ export interface WorkMetrics {
   readonly versionsFreed: number;
   /** Time of the last compaction in milliseconds since 1970, or undefined if none has run since the member started. */
   readonly lastCompactionMs: number | undefined;
-  /** Seconds spent freeing memory after a compaction: for each incremental step, and for the whole sweep. */
+  /** Seconds per step of the sweep that frees memory after a compaction. The next field measures the whole sweep. */
   readonly sweepSliceSeconds: HistogramSnapshot;
   readonly sweepSeconds: HistogramSnapshot;
   /** Number of point-in-time views of the store that are open for snapshots, backups or hashing. */
   readonly openViews: number;
   /** Number of revisions not yet delivered to slow watchers, summed over those watchers. */
   readonly watchRevisionsPending: number;
-  /** Seconds spent taking local snapshots: encoding, the final sync, and the total. */
+  /** Seconds spent encoding a local snapshot. The next two fields measure the final sync and the whole snapshot. */
   readonly snapshotEncodeSeconds: HistogramSnapshot;
   readonly snapshotSyncSeconds: HistogramSnapshot;
   readonly snapshotSeconds: HistogramSnapshot;
-  /** Seconds spent receiving snapshots from a leader: the final sync, and the total. */
+  /** Seconds spent on the final sync of a snapshot received from a leader. The next field measures the whole transfer. */
   readonly receivedSyncSeconds: HistogramSnapshot;
   readonly receivedSeconds: HistogramSnapshot;
   readonly isReceivingSnapshot: boolean;

@@ -25,7 +25,7 @@ import type { Command, Response } from '../store/index.js';
 
 /** Options for put() on an in-process member. */
 export type MemberPutOptions = PutOptions & {
-  /** Limits for this write alone. Cannot be combined with `fence`, `once`, `ttlMs`, `lease`, `keepLease` and `previous`. */
+  /** Limits for this write alone. Cannot be combined with `fence`, `once`, `ttlMs`, `lease`, `keepLease` or `previous`. */
   readonly limits?: Limits;
 };
 

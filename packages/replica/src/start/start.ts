@@ -98,7 +98,7 @@ class StartListener {
     this.#transport = transport;
   }
 
-  /** Starts listening, and answers peers' membership queries with `own`. */
+  /** Starts listening, and answers the peers' membership queries with the given view. */
   async answer(own: PeerView): Promise<void> {
     this.#view = encodePeerView(own);
     await this.#listen();

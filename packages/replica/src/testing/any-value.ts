@@ -2,7 +2,7 @@
 
 import { types } from 'node:util';
 
-/** Relative probability of omitting or misspelling a field. Each replacement value in ANY_VALUES has weight 1. */
+/** Weight of omitting or misspelling a field when a corruption is picked at random. Each value in ANY_VALUES has weight 1. */
 const FIELD_WEIGHT = 6;
 
 function detached(): Uint8Array {
@@ -24,7 +24,7 @@ function fail(): never {
   throw new Error(OWN_FAILURE);
 }
 
-/** True for errors that the caller's own value or function throws when it is read or called. */
+/** True if the error came from the test value itself. Some values throw when they are read or called. */
 export function isOwnFailure(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   return error.message === OWN_FAILURE || /proxy that has been revoked|^Class constructor Some/.test(error.message);
@@ -55,7 +55,10 @@ function sparse(): unknown[] {
   return list;
 }
 
-/** Values to try as any argument. None is a host name, absolute path or parent folder, since the code under test might access it. */
+/**
+ * Values to try as any argument. The list has no host names, absolute paths or parent folders, because the code under test might access
+ * them.
+ */
 export const ANY_VALUES: readonly (() => unknown)[] = [
   () => undefined,
   () => null,
@@ -155,8 +158,8 @@ export function spoilt<Value extends object>(value: Value, where: number, what: 
 }
 
 /**
- * Corrupts one field of an object or array, at any depth: replaces the field's value, removes the field, or misspells its name. `where`
- * selects the field and `what` selects the change; both are non-negative integers. Frozen objects are not changed.
+ * Corrupts one field of an object or array, at any depth: replaces the field's value, removes the field, or misspells its name. The two
+ * non-negative integer arguments select the field and the change. Frozen objects are not changed.
  */
 export function spoil(value: object, where: number, what: number): void {
   const fields = fieldsIn(value);

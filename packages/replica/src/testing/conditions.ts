@@ -9,7 +9,7 @@ import { sleep } from '../adapters/timeouts.js';
 export const CONDITION_TIMEOUT_MS = 30_000;
 const POLL_MS_MIN = 5;
 const POLL_MS_MAX = 100;
-/** Pause between two checks, as a share of the time waited so far. */
+/** The pause between two checks is this fraction of the time waited so far. */
 const POLL_SHARE = 0.05;
 
 /** Thrown if the condition was not true in time. */
@@ -24,8 +24,8 @@ export interface ConditionOptions {
 }
 
 /**
- * Resolves with the first value of `condition` that is neither undefined nor false. Errors of `condition` count as "not yet"; the last one is
- * the `cause` of a timeout. `what` describes the condition.
+ * Polls a condition until it returns something other than undefined or false, and resolves with that value. If the condition throws,
+ * polling continues. On a timeout, the last attempt's error becomes the `cause`. The second argument describes the condition.
  */
 export async function waitUntil<T>(
   condition: () => Promise<T | undefined | false> | T | undefined | false,

@@ -41,7 +41,7 @@ function isList(flags: EtcdFlags | readonly string[]): flags is readonly string[
 export class EtcdServers {
   readonly folder: string;
   readonly members: readonly ProcessMember[];
-  /** Each member's host:port, prefixed with the scheme unless that is http. */
+  /** Each member's client endpoint: host:port for http, or scheme://host:port for any other scheme. */
   readonly endpoints: readonly string[];
   readonly #flags: readonly EtcdFlags[];
 

@@ -1,7 +1,7 @@
 /**
  * The identity of a data folder: a small JSON file with a checksum, readable by operators and replaced as a whole.
  *
- * Before the member joins a cluster, both ids are 0. Afterwards every segment of the log has the same ids.
+ * The cluster id and member id are 0 until the member joins a cluster. After that, every log segment also records these two ids.
  */
 import type { Disk, DiskDone, Platform } from '../seams/index.js';
 import { assert, WalError } from './errors.js';
@@ -42,7 +42,7 @@ function encode(platform: Platform, text: string): Uint8Array {
   return bytes;
 }
 
-/** All fields except the checksum, which is computed over them. */
+/** Returns the fields that the checksum covers, which is every field but the checksum itself. */
 function fields(identity: Identity): Readonly<Record<string, unknown>> {
   const { clusterId, memberId, name, instance } = identity;
   return { formatVersion: FORMAT_VERSION, clusterId, memberId, name, instance };

@@ -1,4 +1,4 @@
-/** Position of the first byte in [start, end) that is not zero, or `end`. */
+/** Returns the position of the first non-zero byte in [start, end), or `end` if all those bytes are zero. */
 export function firstNonZero(bytes: Uint8Array, start: number, end: number): number {
   let position = start;
   // Compare whole words if possible: recovery reads large preallocated areas.

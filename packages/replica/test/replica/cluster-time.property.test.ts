@@ -1,4 +1,4 @@
-/** [L1] No lease ends before its time to live has passed since its last renewal, whatever happens to the leaders. */
+/** [L1] A lease lasts for at least its TTL after its last renewal, whatever happens to the leaders. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import * as fc from 'fast-check';
@@ -38,7 +38,7 @@ class Follower {
   readonly #cluster: VirtualCluster;
   #lease = 1n;
   #asked: { readonly atMs: number; readonly answer: Answer }[] = [];
-  /** Running replicas whose store has contained the current lease at some point. A restart creates a new replica. */
+  /** The replicas that have seen the current lease in their store. A restarted member counts as a new replica. */
   readonly #holders = new Set<Replica>();
 
   constructor(seed: number) {

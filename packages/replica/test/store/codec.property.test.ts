@@ -1,4 +1,4 @@
-/** Commands, responses and snapshots as bytes: they read back unchanged, and damaged bytes are refused. */
+/** Tests that commands, responses and snapshots survive encoding and decoding unchanged, and that the decoders reject damaged bytes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isOwnFailure, spoilt } from '@quorate/replica/testing';
@@ -83,7 +83,7 @@ const { response: anyResponse } = fc.letrec<{ response: Response }>((tie) => ({
   ),
 }));
 
-/** Damage from a broken disk or a hostile peer. */
+/** Generates random byte corruption, such as a broken disk or a hostile peer could cause. */
 const anyDamage = fc.array(fc.tuple(fc.constantFrom('set', 'cut', 'insert', 'drop'), fc.nat(10_000), fc.nat(255)), {
   minLength: 1,
   maxLength: 4,

@@ -1,6 +1,6 @@
 /**
- * Checks whether two URL lists resolve to the same addresses, because etcd lets a member be listed by name but advertise an IP address. DNS
- * lookups are retried for 30 s, since a new container's name may not resolve immediately.
+ * Checks whether two URL lists resolve to the same addresses. In etcd, a member may be listed by host name and still advertise an IP
+ * address. DNS lookups are retried for 30 s, since a new container's name may not resolve immediately.
  */
 import { lookup } from 'node:dns/promises';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -28,7 +28,7 @@ export async function haveSameAddresses(
   return true;
 }
 
-/** Whether both lists use the same ports. If not, they differ and no DNS lookup is needed. */
+/** Whether both lists use the same ports. Lists with different ports cannot match, so they need no DNS lookup. */
 export function haveSamePorts(left: readonly string[], right: readonly string[]): boolean {
   return portsOf(left) === portsOf(right);
 }

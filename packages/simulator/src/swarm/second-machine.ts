@@ -1,7 +1,7 @@
 /**
- * A second machine starts a member on the same data folder while the first process is paused or wrongly presumed dead. If the second
- * process acquires the folder, the cluster continues with that process. The first process then resumes with pending frames, writes and
- * client requests.
+ * Simulates two processes that use one data folder. The first process is paused or wrongly presumed dead, and a second machine starts the
+ * same member. If the second process acquires the folder, it takes over in the cluster. Later the first process resumes, with its frames,
+ * writes and client requests still pending.
  */
 import type { Plan, Stage } from './stage.js';
 
@@ -28,7 +28,7 @@ export function* secondMachine(stage: Stage): Plan {
     member.resume();
     yield* stage.until(() => hasFolder !== undefined, 8);
   }
-  // In half of the cases, resume the old process before the new one has caught up, when their states differ most.
+  // In half of the cases, resume the old process immediately. The new one has not caught up yet, so their states differ the most.
   yield* stage.sleep(stage.random.chance(0.5) ? 0 : stage.random.between(0, 4 * stage.electionMs));
   member.resumeFormer();
   yield* stage.sleep(stage.random.between(0, 2 * stage.electionMs));

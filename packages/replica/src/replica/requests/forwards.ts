@@ -14,7 +14,10 @@ import type { Platform } from '../../seams/index.js';
 import { ByteReader, ByteWriter, type Forward, type ForwardReply } from '../../wire/index.js';
 import { FORWARD_PART_BYTES_MAX } from '../common/limits.js';
 
-/** The kind of a forwarded request, stored in its first byte. Earlier releases treat every kind except `admin` as `answered`. */
+/**
+ * The kind of a forwarded request, stored in its first byte. Earlier releases know only the kinds `admin` and `answered`, and treat any
+ * other kind as `answered`.
+ */
 export const FORWARD_KINDS = {
   /** A store command whose result the leader sends back. */
   answered: 0,
@@ -26,19 +29,19 @@ export const FORWARD_KINDS = {
 
 export type ForwardKind = keyof typeof FORWARD_KINDS;
 
-/** Values of a reply's `reason` field. With an empty reason, the body is the response, or a failure as JSON. */
+/** Values of a reply's `reason` field. If the field is empty, the body holds either the response or a JSON-encoded failure. */
 export const REPLY_REASONS = {
   /** The member is no longer the leader: the request had no effect. */
   notLeader: 'not-leader',
   /** The command is in the log: the body is its index and term. */
   placed: 'placed',
-  /** The body is the entry's index, then the response. */
+  /** The body holds the entry's index, followed by the response. */
   applied: 'applied',
   /** The body is a part of an `applied` answer that is too large for one frame. */
   part: 'part',
 } as const;
 
-/** The entry that contains a command. */
+/** Position of the log entry that contains a command. */
 export interface LogPosition {
   readonly index: number;
   readonly term: number;
@@ -83,7 +86,10 @@ export function readPosition({ body }: ForwardReply): LogPosition {
   return place;
 }
 
-/** Splits a large reply into parts of equal size. A small last part would travel on a different channel and could overtake the others. */
+/**
+ * Splits a large reply into parts of equal size. A message's size determines its channel, so a small last part could take another channel
+ * and overtake the earlier parts.
+ */
 export function partsOf(body: Uint8Array): readonly Uint8Array[] {
   const count = Math.max(1, Math.ceil(body.length / FORWARD_PART_BYTES_MAX));
   const bytes = Math.ceil(body.length / count);

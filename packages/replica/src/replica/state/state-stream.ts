@@ -1,7 +1,7 @@
 /** The serialised form of a state machine: the member directory's length, the directory, then the serialised store. */
 import { Directory } from '../members/directory.js';
 
-/** Bytes before the directory: its length, little-endian. */
+/** Size of the little-endian length field that precedes the directory. */
 const DIRECTORY_LENGTH_BYTES = 4;
 /** Sanity limit: a larger directory length is treated as corruption. */
 const DIRECTORY_BYTES_MAX = 16 * 1024 * 1024;
@@ -20,7 +20,7 @@ export class StateStream {
   #head = new Uint8Array(0);
   #directory: Directory | undefined;
 
-  /** `store` receives the store's stream. */
+  /** The `store` argument receives all bytes that follow the member directory. */
   constructor(store: { push(chunk: Uint8Array): void }) {
     this.#store = store;
   }

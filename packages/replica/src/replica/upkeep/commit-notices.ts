@@ -1,16 +1,16 @@
 /**
  * Commit notices: appends without entries, which carry only a newer commit index to a follower.
  *
- * The leader delays a notice briefly, because its next append would carry the commit index anyway. Under load, a follower then handles
- * one message per replication round instead of two (docs/decisions/0012-commit-notices.md). The delay only affects watchers and
- * serializable reads at the follower. A follower's pending notice is flushed before any reply to its read index requests or forwarded
- * requests.
+ * The leader delays a notice briefly, because its next append would carry the commit index anyway. Under load, a follower then handles one
+ * message per replication round instead of two (docs/decisions/0012-commit-notices.md). The delay only affects watchers and serializable
+ * reads at the follower. Before the leader answers a follower's read index request or forwarded request, it sends that follower's pending
+ * notice.
  *
  *     waiting --(next append or snapshot to that member)--> dropped
  *     waiting --(an answer to that member)--> sent
  *     waiting --(two calls of sendOld())--> sent
  *
- * This is safe, because to Raft a delayed or dropped notice is a late or lost message. A notice is harmless even if the term has changed
+ * Delaying or dropping a notice is safe, because Raft tolerates late and lost messages. A notice is harmless even if the term has changed
  * by the time it is sent. The entries that it reports as committed stay committed, and a follower in the newer term rejects the message.
  */
 import type { AppendMessage, MemberId } from '@quorate/raft';
@@ -45,7 +45,7 @@ export class CommitNotices {
     notice.isOld = false;
   }
 
-  /** Another message to this member carries the commit index: drop the notice. */
+  /** Drops a member's pending notice. Call this when another message to that member carries the commit index. */
   supersede(to: MemberId): void {
     const notice = this.#notices.get(to);
     if (notice !== undefined) notice.message = undefined;
@@ -69,7 +69,7 @@ export class CommitNotices {
     return this.hasWaiting;
   }
 
-  /** Flushes all notices when leadership ends, and clears the per-member state because the membership may change. */
+  /** Sends all pending notices when leadership ends. Also clears the per-member state, because the membership may change. */
   sendAll(): void {
     for (const to of this.#notices.keys()) this.sendTo(to);
     this.#notices.clear();

@@ -1,13 +1,13 @@
 /**
  * Measures how long this member has had no leader, and decides how long requests wait for one.
  *
- *     leader lost --(election timeout)--> requests stop waiting for a leader --(election timeout)--> proposed requests end, too
+ *     leader lost --(election timeout)--> waiting requests time out --(election timeout)--> requests already proposed time out
  *
- * After a start the other members may still be starting, so requests wait longer for the first leader, as in etcd.
+ * As in etcd, requests wait longer for the first leader after startup, because the other members may still be starting.
  */
 import { type MemberId, NO_MEMBER } from '@quorate/raft';
 
-/** Extra milliseconds that requests wait for a leader after startup, on top of two election timeouts. etcd uses the same value. */
+/** After startup, requests wait for a leader for two election timeouts plus this many milliseconds. etcd uses the same value. */
 const START_PATIENCE_MS = 5_000;
 
 export class Leaderless {
@@ -36,12 +36,12 @@ export class Leaderless {
     this.#patienceTicks = this.#electionTicks;
   }
 
-  /** True once requests that are waiting for a leader should time out. */
+  /** True if the member has had no leader for so long that waiting requests should time out. */
   get isLong(): boolean {
     return this.#ticks >= this.#patienceTicks;
   }
 
-  /** True once proposed requests should also time out, although another member may still commit them. */
+  /** True if even requests that were already proposed should time out. Another member may still commit them. */
   get isVeryLong(): boolean {
     return this.#ticks >= this.#patienceTicks + this.#electionTicks;
   }

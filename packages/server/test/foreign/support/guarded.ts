@@ -3,7 +3,7 @@ import type { TestContext } from 'node:test';
 import { Client, type ClientStore, connect } from '@quorate/client';
 import { type EtcdFlags, EtcdServers, type Issued, QUORATE_ETCD, TestCa } from '@quorate/replica/testing';
 
-/** `ETCD=<path of etcd>` runs the same tests with that etcd. */
+/** Set the environment variable ETCD to the path of an etcd binary to run the same tests against etcd. */
 const { ETCD = '' } = process.env;
 const COMMAND = ETCD === '' ? QUORATE_ETCD : [ETCD];
 const START_MS = 30_000;
@@ -13,7 +13,7 @@ export interface Guarded {
   readonly caFile: string;
   /** URL of a member that authenticates users by password. */
   readonly byPassword: string;
-  /** URL of a member that also asks for a client certificate, whose common name is the user. */
+  /** URL of a member that also asks for a client certificate. The certificate's common name identifies the user. */
   readonly byCertificate: string;
   /** Certificate of a user who may read and write below `jobs/`. */
   readonly worker: Issued;
