@@ -24,7 +24,7 @@ import { tuneEngine } from '@quorate/simulator/cli';
 
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
 const RESULTS = path.join(ROOT, 'bench', 'results');
-/** Number of runs until V8 has compiled most of the code. */
+/** Number of warm-up runs. After these runs, V8 has compiled most of the code. */
 const FIRST_RUNS = 40;
 
 /** Faults that the benchmark disables. The `add` fault adds members that are never removed, so a cluster could grow to nine members. */

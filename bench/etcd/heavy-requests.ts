@@ -29,7 +29,10 @@ const GRANT = '/etcdserverpb.Lease/LeaseGrant';
 const REVOKE = '/etcdserverpb.Lease/LeaseRevoke';
 const SNAPSHOT = '/etcdserverpb.Maintenance/Snapshot';
 const LEASE = 7n;
-/** A heavy read is repeated until this much time has passed. After a mass deletion, the small requests continue for this long. */
+/**
+ * Minimum duration of a measurement. A heavy read repeats for this long. A mass deletion runs once and is followed by a wait of this
+ * length.
+ */
 const HEAVY_MS_MIN = 2_000;
 /** Pause between two small requests. */
 const SMALL_PAUSE_MS = 1;
@@ -40,7 +43,7 @@ const PAGE_KEYS = 500;
 /** Stride for visiting the keys in shuffled order. It is prime, so each key is visited exactly once. */
 const SHUFFLING_STRIDE = 61_813;
 
-/** Makes one call. Resolves with whether it was answered. */
+/** Makes one call. Resolves to true if the call was answered. */
 type Ask = (rpc: string, message: Uint8Array) => Promise<boolean>;
 
 interface Heavy {
@@ -56,8 +59,8 @@ function one(name: string, rpc: string, message: Uint8Array): Heavy {
 }
 
 /**
- * Builds a heavy request that revokes a lease attached to a tenth of all keys. `step` is the distance between neighbouring leased keys. A
- * `stride` above 1 makes the setup write these keys in shuffled order.
+ * Builds a heavy request that revokes a lease. The lease holds a tenth of all keys: with `step` = 10, every tenth key. If `stride` is
+ * above 1, the setup writes the leased keys in shuffled order.
  */
 function revocation(name: string, step: number, stride = 1): Heavy {
   const prepare = async (origin: string, keys: number): Promise<void> => {

@@ -10,7 +10,7 @@ const COMMANDS: Readonly<Record<Kind, readonly string[]>> = {
   quorate: QUORATE_ETCD,
 };
 
-/** Returns node:test's `skip` option: the reason why this server is unavailable. In CI nothing is skipped, so the tests fail instead. */
+/** Returns the reason for skipping tests of this server, or false if they should run. In CI, a missing server fails the tests instead. */
 export function skipOf(kind: Kind): string | false {
   return kind === 'etcd' && skipWithoutEtcd();
 }

@@ -69,15 +69,12 @@ export class TestStore extends Store {
   }
 }
 
-/**
- * Maximum time that close() waits for background work. The test clock skips a wait this short by itself, so the test does not have to
- * advance it.
- */
+/** Maximum time that close() waits for background work. The test need not advance the clock, which skips short waits automatically. */
 const LEAVING_MS = 100;
 const START_DATE_MS = Date.UTC(2030, 0, 1);
 
 export function testStore({ seed = 1, startDate, ...network }: TestStoreOptions = {}): TestStore {
-  // The schedule recipes import this module lazily. Keep the clock from advancing until the module has loaded.
+  // The schedule recipes import '@quorate/recipes/times' lazily. The clock must not advance until that import has finished.
   const loaded = import('@quorate/recipes/times');
   const clock: TestClock = new TestClock(startDate?.getTime() ?? START_DATE_MS, loaded, {
     nextMs: () => member.store().nextLeaseDeadline() ?? Infinity,

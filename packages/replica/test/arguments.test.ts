@@ -230,7 +230,10 @@ describe('member.door', () => {
   });
 });
 
-/** Collects the values from watch events. The sink also zeroes each previous value, which must not affect the store. */
+/**
+ * Starts a watch and collects the values of its events. Also overwrites each event's previous value with zeros, so that a test can check
+ * that the store is unaffected.
+ */
 function seen(door: MemberDoor): Uint8Array[] {
   const values: Uint8Array[] = [];
   door.watch(WATCH, {

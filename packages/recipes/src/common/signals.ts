@@ -44,13 +44,13 @@ export interface Linked {
   readonly signal: AbortSignal;
   /** Aborts the signal. */
   abort(reason?: unknown): void;
-  /** Unsubscribes from the source signals. AbortSignal.any() cannot do this, and leaks memory on long-lived sources. */
+  /** Unsubscribes from the source signals. AbortSignal.any() has no way to unsubscribe, so it leaks memory if a source lives long. */
   end(): void;
 }
 
 /**
- * Returns a signal that aborts when any source signal does. Reading `aborted` also polls the sources, so that a lease that expired during a
- * process pause is detected before any timer runs.
+ * Returns a signal that aborts when any source signal does. Each read of its `aborted` property checks the sources again. This matters
+ * after a process pause: a source may belong to a lease that has expired, although its timer has not fired yet.
  */
 export function linked(...given: readonly (AbortSignal | undefined)[]): Linked {
   const controller = new AbortController();

@@ -11,7 +11,9 @@ interface Operation {
 const PATHS_KEPT = 64;
 
 export class PathOrder {
-  /** The last unfinished operation on each path. Idle entries are kept for reuse, because the log's path is written constantly. */
+  /**
+   * The last unfinished operation on each path. An entry stays after its operation ends, because the next log write will soon reuse it.
+   */
   readonly #last = new Map<string, { operation: Operation | undefined }>();
   #unfinished = 0;
 

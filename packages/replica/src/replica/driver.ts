@@ -46,7 +46,7 @@ export interface DriverSeams extends ReplicaSeams {
 }
 
 export interface DriverOwner extends Pick<ReplicaOwner, 'faulted' | 'leaderChanged' | 'turnEnded' | 'work'> {
-  /** The member cannot go on. The owner calls stop() and releases the network, the files and the folder's lock. */
+  /** Called when the member cannot go on. The owner must call stop(), and release the network, the files and the folder's lock. */
   halted(reason: HaltReason): void;
 }
 
@@ -72,7 +72,7 @@ export class Driver implements NetworkInput {
   readonly #tickMs: number;
   /** When the next tick is due, in the clock's milliseconds. */
   #dueMs: number;
-  /** Number of upcoming ticks that may be deferred and run in one batch with the following tick. */
+  /** Number of ticks that an idle member may postpone. If this is 3, the member runs four ticks at once when the fourth is due. */
   #together = 0;
   #turnRequested = false;
   #turnsAtOnce = 0;
@@ -102,8 +102,8 @@ export class Driver implements NetworkInput {
   }
 
   /**
-   * True if the load is light and at most one request is pending. Batching then gains nothing, and a blocking disk write delays no other
-   * request (decision 0004).
+   * True if the load is light and at most one request is pending. In this state, the member need not batch requests, and it can block on
+   * a disk write without delaying another request (decision 0004).
    */
   get isCalm(): boolean {
     const { turns, requests, reads } = this.replica;
@@ -113,8 +113,8 @@ export class Driver implements NetworkInput {
   // ---- inputs ----------------------------------------------------------------------------------------------------
 
   frame(from: MemberId, channel: Channel, frame: Uint8Array): void {
-    // Wake an idle member only if a tick is due. Waking restarts the timer, and doing that for every frame would slow down linearizable
-    // reads.
+    // An idle member must run its overdue ticks before it handles the frame. Skip #wake() if no tick is due, because restarting the timer
+    // for every frame would slow down linearizable reads.
     if (this.#together > 0 && this.#clock.nowMs() >= this.#dueMs) this.#wake();
     if (this.#isOver) return;
     try {

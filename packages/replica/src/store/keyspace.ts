@@ -13,7 +13,7 @@ import { isTombstone, NO_VERSION, ROW_BYTES, type Version, Versions } from './ve
 
 /** Estimated overhead per key in bytes: a string header plus two leaf slots, assuming leaves are two-thirds full. */
 export const KEY_OVERHEAD_BYTES = 40;
-/** Overhead per version in bytes, excluding its record and any unused rows in the version table. */
+/** Size of one row of the version table, in bytes. Each version needs one row in addition to its record. Unused rows are not counted. */
 export const VERSION_OVERHEAD_BYTES: number = ROW_BYTES;
 
 export class Keyspace {
@@ -30,7 +30,7 @@ export class Keyspace {
   bytes = 0;
   /** The part of `bytes` for history: old versions and deleted keys. */
   historyBytes = 0;
-  /** Total bytes that bury() has added to the memory estimate. Tracked separately, because a transaction rollback must not undo them. */
+  /** Total that bury() has added to the memory estimate, in bytes. A transaction rollback must keep this amount in the estimate. */
   chargedBytes = 0;
   chargedHistoryBytes = 0;
 
@@ -87,16 +87,18 @@ export class Keyspace {
   }
 
   /**
-   * Ends the per-key TTL leases that the command left empty (`leases.left`), so that they do not accumulate. Call this after each
-   * command. Leases that a range deletion leaves empty must not be ended. Each member detaches the keys of a large range at its own pace,
-   * so those leases would end at different times on different members.
+   * Ends each per-key TTL lease that lost its last key in this command (see `leases.left`). Call this after every command, so that empty
+   * leases do not accumulate.
+   *
+   * A lease that loses its last key to a range deletion must stay. Members detach the keys of a large range at different speeds, so they
+   * would disagree on when that lease ends.
    */
   endLeft(): void {
     const { leases, tree } = this;
     for (const lease of leases.left) {
       const keys = leases.keysNow(lease);
       for (const key of keys) {
-        // The lookup detaches the key from its lease if a lazy range deletion covers the key.
+        // Call find() for its side effect: if a range deletion has marked the key as deleted, find() detaches the key from its lease.
         tree.find(key);
         if (keys.has(key)) break;
       }
@@ -106,8 +108,8 @@ export class Keyspace {
   }
 
   /**
-   * Creates the tombstone for a lazily deleted key; the caller inserts it into the tree. Also updates the memory estimates. That update
-   * stays even if the current command is rolled back.
+   * Creates the tombstone for a key that a large deletion has only marked. The caller inserts the tombstone into the tree. The memory
+   * estimates grow accordingly, even if the current command is later rolled back.
    */
   bury(key: Key, head: Version, revision: number, order: number): Version {
     this.#buried.read(head);
@@ -121,7 +123,7 @@ export class Keyspace {
     return this.versions.addTombstone(revision, order, head);
   }
 
-  /** Undoes the newest change of `key`, so that `head` is its newest version again. The caller restores `bytes` and `historyBytes`. */
+  /** Undoes the newest change of a key and reinstates the given version. The caller must restore the memory estimates. */
   restore(key: Key, head: Version): void {
     const undone = this.tree.locate(key);
     if (undone === NO_VERSION) throw new Error('a change to be undone is not there');
@@ -176,7 +178,7 @@ export class Keyspace {
   }
 }
 
-/** Memory that a deletion turns into history: the key, its last version and the tombstone. */
+/** Returns how many bytes the history gains when a key is deleted. Counts the key, its last version and the tombstone. */
 function deletedBytes(key: Key, recordBytes: number): number {
   return 2 * VERSION_OVERHEAD_BYTES + recordBytes + KEY_OVERHEAD_BYTES + key.length;
 }

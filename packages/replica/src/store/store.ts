@@ -77,18 +77,21 @@ export interface StoreOptions {
   /** Size of each slab (a memory block for values), in bytes; default 1 MiB. It affects only memory layout. */
   readonly slabBytes?: number;
   /**
-   * Maximum number of operations in a transaction [E10]. Only tests change the default, TXN_OPERATIONS_MAX: all members must use the same
-   * limit.
+   * Maximum number of operations in a transaction [E10]; default TXN_OPERATIONS_MAX. Only tests set this option, because all members must
+   * use the same limit.
    */
   readonly txnOperationsMax?: number;
   /**
-   * Memory limit for slow readers of a range, whose results the store buffers; default 256 MiB. The store aborts these readers if the
-   * buffered results exceed the limit and the retained history exceeds it too.
+   * Memory limit for the results that the store buffers for slow range reads; default 256 MiB. Above the limit, the store stops
+   * buffering. If the history also grows beyond this size, the store aborts the slow reads.
    */
   readonly slowReadersBytesMax?: number;
   /** Whether apply() returns events; default true. Turn it off while there are no watchers. */
   readonly collectEvents?: boolean;
-  /** Minimum number of keys for a lazy deletion (range-deletion.ts, scattered-deletion.ts). It does not affect responses. */
+  /**
+   * A deletion of at least this many keys may just mark them and write their tombstones later (range-deletion.ts, scattered-deletion.ts).
+   * Responses do not depend on this option.
+   */
   readonly markedKeysMin?: number;
 }
 
@@ -96,7 +99,7 @@ export interface Applied {
   readonly response: Response;
   /** The changes of the command in order; empty if nothing changed or events are off. */
   readonly events: readonly StoreEvent[];
-  /** True if `events` may omit keys outside Store.watchedWithin(). */
+  /** True if the list of events may be incomplete. Events are omitted only for keys that nobody watches (see Store.watchedWithin()). */
   readonly isPartial?: boolean | undefined;
 }
 
@@ -110,7 +113,7 @@ const SLOW_READERS_BYTES_MAX = 256 * 1024 * 1024;
 
 /** The revision of an empty store. */
 const FIRST_REVISION = 1;
-/** Highest revision that raise-revision accepts. It leaves headroom for more writes than any store will see. */
+/** Highest value to which the revision can be raised artificially. It leaves room for more writes than any store will see. */
 export const REVISION_MAX: number = 2 ** 52;
 
 export class Store {
@@ -133,8 +136,8 @@ export class Store {
   /** Whether apply() returns events (see StoreOptions). May be changed between commands. */
   collectEvents: boolean;
   /**
-   * Returns the watched parts of `range` as sorted, disjoint ranges. The default treats the whole range as watched. Only lazy deletions
-   * call this.
+   * Returns the watched parts of a range, sorted and without overlaps. By default, the whole range counts as watched. The store calls
+   * this only for large deletions, to skip the events that nobody watches.
    */
   watchedWithin: (range: KeyRange) => readonly KeyRange[] = (range) => [range];
 
@@ -150,7 +153,7 @@ export class Store {
     const { leases } = this.#keyspace;
     const { clusterVersion = FIRST_CLUSTER_VERSION, timeMs = 0, alarms = [], rights } = loaded ?? {};
     this.#control = new Control(leases, clusterVersion, timeMs, alarms, new Rights(platform, leases, rights));
-    // A loaded snapshot contains no compacted versions, so the sweep has nothing to free up to the compacted revision.
+    // The sweeper can start at the compacted revision, because a snapshot omits the versions that were compacted.
     this.#sweeper = new Sweeper(this.#keyspace, this.#compactRevision);
     this.#txnOperationsMax = options.txnOperationsMax ?? TXN_OPERATIONS_MAX;
     this.#slowReadersBytesMax = options.slowReadersBytesMax ?? SLOW_READERS_BYTES_MAX;
@@ -158,7 +161,7 @@ export class Store {
     this.#markedKeysMin = options.markedKeysMin ?? MARKED_DELETION_KEYS_MIN;
   }
 
-  /** Loads the stream of FrozenStore.chunks(), in chunks of any size. */
+  /** Returns a loader that builds a store from the output of FrozenStore.chunks(). The loader accepts the bytes in pieces of any size. */
   static loader(platform: Platform, options: StoreOptions = {}): StoreLoader<Store> {
     const slabBytes = options.slabBytes ?? SLAB_BYTES_DEFAULT;
     return new StoreLoader(platform, slabBytes, (loaded) => new Store(platform, options, loaded));
@@ -196,7 +199,7 @@ export class Store {
     return this.#keyspace.historyBytes + this.#keyspace.changes.bytes;
   }
 
-  /** Estimated length of a snapshot, in bytes; too high if there is history. */
+  /** Estimated size of a snapshot, in bytes. The estimate is too high if the store holds old versions. */
   get streamBytes(): number {
     const { bytes, leases, slabs, tree } = this.#keyspace;
     return leases.bytes + Math.max(slabs.liveBytes, bytes - tree.liveCount * OBJECT_BYTES);
@@ -269,8 +272,8 @@ export class Store {
   }
 
   /**
-   * Returns a cursor over the range's changes since `revision`, which must not be compacted. The cursor may also yield other keys. Check
-   * each change with isCurrent().
+   * Returns a cursor over the changes in a range, starting at an uncompacted revision. The caller must filter the results: skip keys
+   * outside the range, and skip changes for which isCurrent() returns false.
    */
   changesFrom(revision: number, range: KeyRange): ChangeCursor {
     return this.#keyspace.changes.cursor(revision, range);
@@ -281,7 +284,7 @@ export class Store {
     return this.#keyspace.versions;
   }
 
-  /** Whether a change is still visible: see isCurrentAt(). */
+  /** Whether a change is still visible after compaction (see isCurrentAt()). */
   isCurrent(change: ChangeCursor): boolean {
     const { tree, versions } = this.#keyspace;
     return isCurrentAt(tree, versions, change, this.#compactRevision);
@@ -331,8 +334,10 @@ export class Store {
   }
 
   /**
-   * Fast path of apply() for a put without options in bytes[start, end). Skipping the full decode speeds up followers and log replay. On
-   * success the put's result is the new `revision`. Returns false, with nothing changed, if the caller must use apply().
+   * Applies a put request that has no options, straight from its encoded bytes. This is faster than decoding it for apply(), which helps
+   * followers and log replay.
+   * Returns true on success; the caller finds the new revision in `this.revision`. Otherwise nothing has changed, and the caller must use
+   * apply().
    */
   applyPlainPut(bytes: Uint8Array, start: number, end: number): boolean {
     const put = this.#plainPut;
@@ -470,8 +475,8 @@ export class Store {
   }
 
   /**
-   * Adds `by` to the revision and marks all earlier revisions as compacted, as etcd's --bump-revision and --mark-compacted do. Use this
-   * when replacing a cluster, so that clients that watched the old cluster notice the gap.
+   * Raises the revision by the given amount and marks all earlier revisions as compacted (etcd's --bump-revision and --mark-compacted).
+   * Use this when replacing a cluster: clients that watched the old cluster then notice the gap.
    */
   raiseRevision(by: number): void {
     this.#revision += by;
@@ -480,7 +485,7 @@ export class Store {
     this.#earlierCounts.compacted(this.#revision);
   }
 
-  /** Reads at the latest or an older revision. */
+  /** Reads a range of keys, either at the latest revision or at an older one. */
   range(operation: RangeOperation): RangeResponse | ErrorResponse {
     if (operation.key === '') return refusal('key-empty');
     return readRange(this.#view(), operation);
@@ -579,8 +584,8 @@ export class Store {
    */
   sweep(keysMax: number): boolean {
     this.#deletions.expand(keysMax);
-    // A slow range read keeps compacted history in memory if it began before the compaction. To free that history, buffer the read's
-    // remaining results, or abort the read if memory is short.
+    // Compacted history cannot be freed while a range read from before the compaction still needs it. So buffer the remaining results of
+    // each such read. If memory is short, abort the read instead.
     for (const [walk, { compactRevision }] of this.#walks) {
       if (compactRevision >= this.#compactRevision) continue;
       const hasMemory = this.#aheadMemory.bytes <= this.#slowReadersBytesMax;

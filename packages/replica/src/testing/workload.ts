@@ -14,7 +14,7 @@ import { hasWritten, historyLines, type Operation, type OperationKind, type Oper
 import { type HttpCall, type HttpResult, httpCall } from './http-call.js';
 
 export interface WorkloadOptions {
-  /** host:port of the members to ask, including dead ones. Called before each operation. */
+  /** Returns the host:port of every member, even if it is dead. Called before each operation. */
   readonly addresses: () => readonly string[];
   /** Prefix of all keys; different for each workload on the same cluster. */
   readonly prefix: string;
@@ -57,7 +57,7 @@ export class Workload {
   #isStopping = false;
   #sequence = 0;
   #acknowledgedWrites = 0;
-  /** The error that stopped a client, caused by an undocumented HTTP response. */
+  /** The first error that stopped a client. A client throws when it gets an undocumented HTTP response. */
   #fault: unknown;
 
   constructor(options: WorkloadOptions) {

@@ -104,7 +104,7 @@ describe('write-ahead log: a segment with only the header of its first write', (
   });
 });
 
-/** The second segment's first write fails after `bytes` bytes, and the member restarts on the same machine. */
+/** Makes the first write to the second segment fail after the given number of bytes. The member then restarts without a power loss. */
 function failedFirstWrite(bytes: number): World {
   const world = new World();
   // The disk's first random number decides how many bytes the failed write stores.
@@ -189,7 +189,7 @@ describe('write-ahead log: a segment that begins with a snapshot and entries aft
   });
 });
 
-/** Copies the files to another disk, because a start changes them. */
+/** Copies the log files to a new simulated disk, because recovery modifies the files that it opens. */
 function copyOf(world: World): World {
   const copy = new World();
   copy.succeed((done) => copy.disk.makeDirectory('wal', done));
@@ -209,7 +209,7 @@ describe('write-ahead log: a sector that reads as zeros', () => {
     let shortened = 0;
     for (let index = 1; index <= 69; index += 1) {
       world.append(wal, { hardState: hardState(1, 1, index - 1), entries: entries(index, index, 1, 100) });
-      // After each write, damage the first two sectors of every segment. After the last write, damage every sector.
+      // Choose the sectors to damage in each segment: all of them after the final write, but only the first two after earlier writes.
       const within = index === 69 ? options.segmentBytes : 2 * SECTOR_BYTES;
       for (const path of world.disk.list('wal').map((name) => `wal/${name}`)) {
         for (let offset = 0; offset < within; offset += SECTOR_BYTES) {

@@ -23,7 +23,7 @@ export interface ServeOptions {
   readonly envFile: string | undefined;
   readonly printConfig: boolean;
   readonly json: boolean;
-  /** This option is a command-line flag only. In a config file, it would take effect again at every restart. */
+  /** Only a command-line flag can set this option. In a config file, it would force a new cluster at every restart. */
   readonly forceNewCluster: boolean;
 }
 
@@ -52,7 +52,7 @@ export async function serve(io: CliIo, options: ServeOptions, load: () => Promis
   }
 }
 
-/** Wraps `modules` to open the member with `forceNewCluster`, which drops all other members from the cluster. */
+/** Returns a copy of the modules in which openMember() sets `forceNewCluster`. That option removes all other members from the cluster. */
 function forcing(modules: ServeModules): ServeModules {
   const openMember: OpenMember = (options) => {
     const forced = { forceNewCluster: true };
@@ -112,7 +112,9 @@ export async function runServer(
   }
 }
 
-/** Minimum cluster size for automatic removal (QUORATE_REMOVE_ABSENT_AFTER) when QUORATE_EXPECT is not set. */
+/**
+ * The automatic removal of absent members (QUORATE_REMOVE_ABSENT_AFTER) keeps at least this many members, unless QUORATE_EXPECT is set.
+ */
 const KEPT_MEMBERS = 3;
 
 /** Runs a member until it stops itself or the signal is aborted. */
@@ -155,8 +157,8 @@ function connectionsFor({ connectionsMax: wanted }: Config, log: Log): number {
 }
 
 /**
- * Calls `stop` on SIGINT and SIGTERM. SIGHUP also stops a server that runs in a terminal. Otherwise, as under systemd or nohup, SIGHUP
- * reloads the certificates.
+ * Calls `stop` on SIGINT and SIGTERM. In a terminal, SIGHUP calls it too. Without a terminal (systemd, nohup), SIGHUP reloads the
+ * certificates instead.
  */
 function onStopRequest(log: Log, stop: (signal: StopSignal) => void): () => void {
   if ([0, 1, 2].some(isatty)) return onStopSignals(['SIGINT', 'SIGTERM', 'SIGHUP'], stop);

@@ -21,7 +21,7 @@ export interface EtcdOwner {
   readonly sortedLists?: SortedLists | undefined;
   /** Checks a permission. Returns the error if it is denied, else undefined. Default: everything is allowed. */
   readonly refusalOf?: ((demand: Demand) => RpcFailure | undefined) | undefined;
-  /** Rechecks the permission for an open watch, even if the caller's token has become outdated. */
+  /** Whether the caller may keep an open watch. Checks the current users and roles, even if they changed after the caller logged in. */
   readonly stillMay?: ((demand: Demand) => boolean) | undefined;
   readonly headers: Headers;
   readonly settings: EtcdSettings;

@@ -6,7 +6,7 @@ import { Peer } from './peer.js';
 import * as answers from './responses.js';
 import type { HttpRequest, HttpResponse } from './types.js';
 
-/** Limits for draining the body of a rejected request. Closing immediately would reset the connection and lose the response. */
+/** Limits for discarding the body of a rejected request. Closing the socket with unread data would reset it and lose the response. */
 const LINGER_MS = 1000;
 const LINGER_BYTES_MAX = 4 * 1024 * 1024;
 
@@ -74,7 +74,7 @@ export class NodeExchange implements Exchange {
   }
 
   expire(): void {
-    // Report an unknown outcome if a write already reached the member, because it may still be applied.
+    // A write that has reached the member may still be applied, so report its outcome as unknown.
     const unknown = this.#handedOver && this.isWrite;
     this.#send(unknown ? answers.OUTCOME_UNKNOWN : answers.TIMED_OUT, !this.#incoming.complete);
   }

@@ -19,14 +19,15 @@ export interface CopiedUsers {
   readonly isEnabled: boolean;
 }
 
-/** Calls `keep` with each generated password before adding the user, so that a failure cannot lose a password. */
+/** Copies the users and roles. The `keep` callback gets each new password before its user is added, so a failure cannot lose one. */
 export async function copyUsers(
   source: Client,
   target: Client,
   keep: (user: string, password: string) => void,
 ): Promise<CopiedUsers> {
   const isEnabled = await asksForUsers(source);
-  // Use trial logins to find passwordless users only if the source is etcd. On Quorate, such logins reveal nothing and trigger throttling.
+  // A trial login shows whether an etcd user has a password. Skip the trials on Quorate, where they reveal nothing and trigger
+  // throttling.
   const mayProbe = isEnabled && !(await isQuorate(source));
   const roles = await source.auth.roles();
   for (const role of roles) {

@@ -1,12 +1,12 @@
-/** Prevents connections from exhausting the file descriptor limit. A member stops if it cannot open a new log file. */
+/** Keeps connections from using up all file descriptors, because a member that cannot open a new log file has to stop. */
 import { readFileSync } from 'node:fs';
 
 /** File descriptors reserved for the log, snapshots, peers and the runtime. This is several times what they need. */
 const KEPT_HANDLES = 256;
 
 /**
- * Returns the connection limit: `wanted`, reduced if necessary to leave KEPT_HANDLES file descriptors free. If the process has very few
- * descriptors, connections may still use half of them.
+ * Lowers the wanted connection limit if necessary, so that KEPT_HANDLES file descriptors stay free. However, it reserves at most half of
+ * all descriptors.
  */
 export function connectionsWithin(wanted: number, handlesMax: number): number {
   return Math.min(wanted, Math.max(Math.floor(handlesMax / 2), handlesMax - KEPT_HANDLES));

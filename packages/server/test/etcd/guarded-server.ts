@@ -70,7 +70,7 @@ export interface GuardedProcess {
   readonly revision: number;
 }
 
-/** Starts etcd or `quorate-etcd` with password logins and etcd's "simple" tokens, and returns the callers that use those tokens. */
+/** Starts etcd or `quorate-etcd`. Returns test clients that have logged in with passwords and hold etcd's "simple" tokens. */
 export async function startWithPasswords(t: TestContext, command: readonly string[]): Promise<GuardedProcess> {
   const servers = await EtcdServers.start({ command, flags: { 'bcrypt-cost': '4' } });
   const client = new Client({ endpoints: servers.endpoints });
@@ -80,10 +80,11 @@ export async function startWithPasswords(t: TestContext, command: readonly strin
   return { callers, revision: (await client.auth.status()).revision };
 }
 
-/** Starts etcd or `quorate-etcd` with client certificates and JSON Web Tokens, and returns the callers that use them. */
+/** Starts etcd or `quorate-etcd`. Returns test clients that authenticate with client certificates or JSON Web Tokens. */
 export async function startWithCertificates(t: TestContext, command: readonly string[]): Promise<GuardedProcess> {
   const ca = new TestCa(t);
-  // Name the server certificate "root": if the gateway wrongly authenticated with it, every caller would become root.
+  // The server's certificate has the name "root" to expose a possible bug. If the gateway used this certificate to authenticate, every
+  // caller would become root.
   const server = ca.issue('root', 'server');
   const secret = 'the secret that signs the tokens';
   const [plain = '', secure = ''] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);

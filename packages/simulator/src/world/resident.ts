@@ -33,7 +33,7 @@ export interface Resident {
   readonly isPaused: boolean;
   readonly life: Life | undefined;
   readonly replica: Replica | undefined;
-  /** Runs a callback in the member's process. The callback is deferred while the process is paused, and dropped if `life` has ended. */
+  /** Runs a callback in the given process of the member. The callback waits if that process is paused, and is dropped if it has ended. */
   enter(life: Life, run: () => void): void;
   crash(kind: CrashKind, why: string): void;
 }
@@ -44,13 +44,19 @@ export type Consultation = Extract<WaitingStep, { readonly kind: 'consult' }>;
 export interface Founding {
   /** Whether this member's id and address come from the initial member list. */
   lists(member: Resident): boolean;
-  /** Returns how a member with an empty data folder should start. `isAgain` is true if it will bootstrap a cluster that already exists. */
+  /**
+   * Decides how a member with an empty data folder starts. The result has `isAgain` set if the member will create the cluster a second
+   * time.
+   */
   begin(member: Resident): { readonly beginning: Beginning; readonly isAgain?: boolean };
   /** Whether this member may create the cluster instead of joining. Always false if a cluster already exists. */
   mayFound(member: Resident): boolean;
-  /** Queries the other members' status. Reports `give up` if an operator decides to add the member to the running cluster instead. */
+  /**
+   * Asks the other members for their status. The result is 'give up' if this member has waited so long that an operator adds it to the
+   * running cluster.
+   */
   consult(member: Resident, life: Life, step: Consultation, done: (answer: BootAnswer | 'give up') => void): void;
-  /** Stops this starting process from answering the other founders' status queries. */
+  /** Stops the given process from answering the status queries that members send each other while they bootstrap the cluster. */
   leave(life: Life): void;
 }
 
@@ -74,13 +80,16 @@ export interface Surroundings {
   belongs(member: Resident, clusterId: number): void;
   ended(member: Resident): void;
   /**
-   * Asks the members in `reached` for the peer addresses that they know. Also asks one more member, as if an operator had supplied its
-   * address.
+   * Asks each peer in the `reached` list which peer addresses it knows. Also asks the first other member that is running, as if an
+   * operator had supplied that member's address.
    */
   addressesFor(asking: Resident, reached: readonly PeerAddress[]): readonly PeerAddress[];
   /** Sends a join request to one member, or to two at once. `done` gets undefined on a timeout or refusal. */
   askToJoin(asking: Resident, request: AddRequest, done: (answer: AdminAnswer | undefined) => void): void;
-  /** Whether to drop the response to the member's join request. The member must then discover the cluster from incoming connections. */
+  /**
+   * Whether to drop the response to the member's join request. Without the response, the member learns about the cluster only when a peer
+   * connects to it.
+   */
   losesAnswer(member: Resident): boolean;
   /** Returns a peer that is trying to connect to `member`, if any. */
   callerOf(member: Resident): Caller | undefined;

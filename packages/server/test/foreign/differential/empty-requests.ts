@@ -11,7 +11,7 @@ const NEWER: ReadonlySet<string> = new Set([
   '/etcdserverpb.Auth/AuthStatus',
   // This request names neither a role nor a permission. Since 3.5, etcd reports the missing permission rather than the missing role.
   '/etcdserverpb.Auth/RoleGrantPermission',
-  // etcd's compacted revision begins at -1 (see requests.ts).
+  // etcd accepts a compaction at revision 0, because its compacted revision starts at -1 (see requests.ts).
   '/etcdserverpb.KV/Compact',
 ]);
 
@@ -30,8 +30,8 @@ export async function emptyRequestStatuses(client: GrpcClient): Promise<Readonly
   for (const path of emptyRequestPaths()) {
     const { code, message } = await client.callBytes(path, new Uint8Array(0));
     statuses[path] = { code, message };
-    // etcd silently drops a membership change if its Raft layer does not know yet that the previous change was applied. Send a
-    // linearizable read to wait until it does.
+    // etcd silently drops a membership change until its Raft layer has learned that the previous change was applied. A linearizable read
+    // gives the Raft layer time to catch up.
     if (path.includes('.Cluster/')) await client.callBytes(RANGE, KEY_A);
   }
   return statuses;
