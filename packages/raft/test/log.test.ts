@@ -6,7 +6,7 @@ import { EMPTY_CONFIG, type Entry } from '../src/index.js';
 import { RaftLog } from '../src/log.js';
 
 const DATA = new Uint8Array(1);
-/** Unusual data sizes, keyed by entry number modulo 40. The log copies only small data, so these sizes probe both sides of that limit. */
+/** Unusual data sizes, keyed by entry number modulo 40. Some are near 4,096 bytes, because the log copies data only up to that size. */
 const ODD_SIZES: ReadonlyMap<number, number> = new Map([
   [3, 0],
   [7, 4096],
@@ -181,7 +181,7 @@ class Model {
     this.writes = [];
     const compacted = { index: this.compacted, term: this.entries[this.compacted - 1]?.term ?? 0 };
     this.log = new RaftLog(compacted, this.entries.slice(this.compacted), this.applied, this.commit);
-    // A configuration change is proposed only after the previous one commits, so all but the last must be committed.
+    // All configuration changes except the last must be committed, because a leader proposes only one change at a time.
     const changes = this.entries.filter(({ type }) => type === 'config');
     this.commit = Math.max(this.commit, this.applied, changes.at(-2)?.index ?? 0);
   }

@@ -74,18 +74,23 @@ const LINGER_TICKS = 2;
 const FREE_HEAD_BYTES = 1024;
 
 /**
- * Each DATA frame that the server sends adds this many frames to the client's control-frame budget. The client may answer with one
- * WINDOW_UPDATE for the stream and one for the connection.
+ * Number of control frames that the client may send for each DATA frame that it receives. The client needs one WINDOW_UPDATE for the
+ * stream and one for the connection.
  */
 const FRAMES_PER_DATA = 2;
 
-/** Cancelling a call older than this does not count against the rate limit, because well-behaved clients also cancel slow calls. */
+/**
+ * A call that is older than this can be cancelled without counting against the rate limit. Well-behaved clients also cancel slow calls.
+ */
 const CANCEL_FREE_MS = 10;
 
 /** A client cancellation within this many milliseconds of the deadline is treated as a timeout. */
 const DEADLINE_SLACK_MS = 20;
 
-/** A change of the initial window size makes the server visit open calls. The rate limit charges one control frame per this many calls. */
+/**
+ * When the client changes the initial window size, the server has to update open calls. For the rate limit, updating this many calls costs
+ * as much as one control frame.
+ */
 const CALLS_PER_IDLE_FRAME = 8;
 
 const TOO_MUCH_HELD: Refusal = {
@@ -124,7 +129,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   #pingedMs = 0;
   #blockedSinceMs = 0;
   #closingSinceMs = 0;
-  /** True during a graceful close. The client then has `keepAliveTimeoutMs`, instead of `lingerMs`, to read the remaining output. */
+  /** True during a graceful close, which gives the client longer to read the remaining output (`keepAliveTimeoutMs`, not `lingerMs`). */
   #isPatient = false;
   #drainingSinceMs = 0;
   #isDrainAnnounced = false;
@@ -134,8 +139,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   /** Calls whose response is complete but whose client has not half-closed yet. */
   readonly #lingering = new CallQueue();
   /**
-   * Number of RST_STREAM frames for finished calls that the client may still send without being rate-limited. The number grows by one
-   * when a call ends without a reset from the client, because the client's reset may still be in flight.
+   * Number of late RST_STREAM frames that are exempt from the rate limit. Each call that the client did not reset adds one when it ends,
+   * because a reset may still be in flight.
    */
   #resetsDue = 0;
   #isChangingWindows = false;
@@ -302,10 +307,10 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   dataSent(): void {
-    // Each DATA frame sent refills the client's control-frame budget. The exception is data that a SETTINGS frame has just unblocked.
-    // Otherwise each SETTINGS frame could earn back its own cost, and a flood of them could go on forever.
+    // Sending a DATA frame refills the client's control-frame budget. Data that a SETTINGS frame unblocked earns no refill, because a
+    // flood of SETTINGS frames could then pay for itself forever.
     if (!this.#isChangingWindows) this.#idleFrames.give(FRAMES_PER_DATA);
-    // Allow another ping: grpc-go pings once per round trip during a long response to estimate bandwidth.
+    // Allow the client another ping. During a long response, grpc-go estimates bandwidth by sending one ping per round trip.
     this.#pings.forgive();
   }
 

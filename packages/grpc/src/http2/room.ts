@@ -24,7 +24,9 @@ const STALLED_TICKS = 2;
 const SERVED_CALLS_MAX = 64;
 const SERVED_BYTES_MAX = 1024 * 1024;
 
-/** Streams may queue this multiple of `queueBytesMax`, as long as the server uses less than half of `serverQueueBytesMax`. */
+/**
+ * Multiplies the queue limit (`queueBytesMax`) for streams while the server uses at most half of its total limit (`serverQueueBytesMax`).
+ */
 const STREAMS_FACTOR = 8;
 
 export class Room {
@@ -57,7 +59,7 @@ export class Room {
     return true;
   }
 
-  /** Whether a stream should wait before a large message. If so, its handler is called when there is room. */
+  /** Whether a stream should wait before sending a large message. If so, the stream's handler is resumed when there is room. */
   isFull(call: ServerCall): boolean {
     if (this.isLong(call)) return true;
     if (this.readyBytes <= this.#streamsBytesMax) return false;
@@ -71,7 +73,7 @@ export class Room {
     return this.#memory.bytes * 2 > serverQueueBytesMax ? queueBytesMax : STREAMS_FACTOR * queueBytesMax;
   }
 
-  /** Whether a unary call may build its response now. If not, its handler is called back when the send queues have space. */
+  /** Whether a unary call may build its response now. If not, the call's handler is resumed when the send queues have room. */
   mayRespond(call: ServerCall): boolean {
     if (this.#unary.size === 0 && this.#hasRoomForResponses) return true;
     call.awaitsRoom = true;

@@ -74,7 +74,7 @@ export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
       }
     }
   } finally {
-    // Stop retrying a read that missed the deadline.
+    // If the read missed its deadline, this stops its retries.
     ends.abort();
     ends.end();
   }

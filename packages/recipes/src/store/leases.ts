@@ -71,9 +71,8 @@ export class Leases {
   }
 
   /**
-   * Like grant(), but if the outcome of the request is unknown, throws an error with the outcome `rejected`. A lease that was granted
-   * after all has no keys and simply expires. The caller must not have written anything yet, because `rejected` promises that nothing
-   * changed.
+   * Like grant(), but reports an unknown outcome as `rejected`. This is safe because the lease, even if it was granted, has no keys and
+   * simply expires. Call this only before your first write, because `rejected` promises that nothing changed.
    */
   async unused(options: GrantOptions & { readonly ttlMs: number }): Promise<Lease> {
     try {

@@ -15,7 +15,7 @@ export async function makeFolder(folder: string): Promise<void> {
   for (const one of new Set([...missing, folder])) await syncNameOf(one);
 }
 
-/** Returns the path's missing folders, outermost first. Tests override `parentOf` to use other platforms' paths. */
+/** Returns the path's missing folders, outermost first. Tests replace `parentOf` to simulate other platforms. */
 export async function missingFolders(
   folder: string,
   isPresent: (path: string) => Promise<boolean>,

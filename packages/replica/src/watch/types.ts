@@ -18,8 +18,8 @@ export interface WatchOptions extends KeyRange {
 export type WatchEvent = StoreEvent;
 
 /**
- * Receives a watcher's events. It may open, close and resume watchers and apply commands from within its methods. If it throws, its watcher
- * is closed and the error is reported to the hub's owner; other watchers are not affected.
+ * Receives a watcher's events. A sink's methods may apply commands, and may open, close or resume watchers. If a method throws, the hub
+ * closes that sink's watcher and reports the error to the hub's owner. Other watchers are not affected.
  */
 export interface WatchSink {
   /**
@@ -33,8 +33,8 @@ export interface WatchSink {
    */
   events(events: readonly WatchEvent[], revision: number): boolean;
   /**
-   * Backpressure check before each events() call. Returning true pauses the watcher without delivering the events. Sinks that share a queue
-   * need this check; otherwise each of them would add a batch to a queue that is already full.
+   * Called before each events() call. Return true to pause the watcher without receiving the events. Implement this if several sinks share
+   * a queue, so that they do not each add a batch after the queue is full.
    */
   isFull?(): boolean;
   /**
@@ -48,8 +48,8 @@ export interface WatchSink {
 
 export interface Watcher {
   /**
-   * Whether the watcher has reached its start revision and receives events live. Send a progress notification only if this is true, and
-   * report the lowest `revision` among the stream's watchers, not the store's revision.
+   * Whether the watcher has reached its start revision and receives events live. Only a synced watcher may be sent a progress
+   * notification. That notification must carry the lowest `revision` of the stream's watchers, not the store's revision.
    */
   readonly isSynced: boolean;
   /** Whether the watcher is catching up or paused. WatchSink.caughtUp() is called once it has caught up. */
@@ -78,13 +78,13 @@ export interface WatchLimits {
   /** Soft limit on the bytes of keys and values per sink call during catch-up. The limit is exceeded only to finish a revision. */
   readonly bytesPerCallMax: number;
   /**
-   * Steps of catch-up work that one cohort gets before the next is served. Reading a change, calling a sink or moving a watcher is one
-   * step.
+   * Lagging watchers catch up in groups that take turns. This is the number of steps in one turn. A step reads one change, calls one sink
+   * or moves one watcher.
    */
   readonly sliceSteps: number;
   /**
-   * Distance in revisions within which lagging watchers catch up together as a cohort. The distance grows for watchers that are far
-   * behind: see catch-up.ts.
+   * Lagging watchers that are less than this many revisions apart can catch up as one group (a cohort). Watchers that are far behind may
+   * be further apart: see catch-up.ts.
    */
   readonly cohortRevisions: number;
 }

@@ -49,8 +49,8 @@ function leader(propose: () => number): RequestRouterOwner['raft'] {
 }
 
 /**
- * Returns the leader's replies to a forwarded request. The member that forwarded it is not receiving log entries, so it cannot compute the
- * response by applying the command. The leader must therefore send the response.
+ * Returns the leader's replies to a forwarded request. The leader must send the full response, because the forwarding member receives no
+ * log entries and cannot apply the command itself.
  */
 function answerOf(valueCount: number, kind: keyof typeof FORWARD_KINDS): readonly ForwardReply[] {
   const sent: PeerMessage[] = [];

@@ -84,7 +84,7 @@ class Pair {
     });
   }
 
-  /** Delivers all messages in both directions until none is left. `deliver` returns false to lose a message. */
+  /** Delivers messages in both directions until none is left. A message is dropped if the `deliver` callback returns false. */
   run(deliver: (message: PeerMessage) => boolean = () => true): void {
     for (;;) {
       this.scheduler.drain();
@@ -311,8 +311,8 @@ describe('a snapshot that is being sent', () => {
     const outcomes: string[] = [];
     const sent: [number, PeerMessage][] = [];
     const sender = new SnapshotSender({
-      // At this rate, sending one chunk takes longer than the resend interval (RESEND_TICKS). Resending to the member that never answers
-      // could therefore use up all the bandwidth.
+      // The rate is so low that one chunk takes longer than the resend interval (RESEND_TICKS). A naive sender would spend all its
+      // bandwidth on resending to the silent member.
       bytesPerTickMax: CHUNK_BYTES / 40,
       chunkBytes: CHUNK_BYTES,
       firstTransferId: 7,

@@ -23,7 +23,7 @@ import { anyCommand, anyRange } from '../store/arbitraries.js';
 import { del, load, platform, put, serialise, txn } from '../store/support.js';
 import { showEvent } from './support.js';
 
-/** `markedKeysMin` is so low that even deleting two keys counts as a bulk deletion, which produces events only for watched keys. */
+/** With these options, deleting just two keys counts as a bulk deletion. A bulk deletion produces events only for watched keys. */
 const STORE_OPTIONS: StoreOptions = { slabBytes: 256, collectEvents: false, markedKeysMin: 2 };
 
 type Act = 'open' | 'close-self' | 'close-other' | 'resume-other' | 'poll';
@@ -317,7 +317,7 @@ class World {
         step satisfies never;
     }
     assert.ok(this.#isAwake || !this.hub.hasWork, 'work without a call of wake');
-    // Closing a watcher may have removed all pending work. The hub must then call wake again for new work.
+    // Closing a watcher may have left the hub idle. In that case, expect another wake() call when new work arrives.
     this.#isAwake &&= this.hub.hasWork;
     for (const client of this.clients) client.check();
   }

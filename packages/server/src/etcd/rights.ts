@@ -13,7 +13,7 @@ export type Right =
   | 'operations'
   /** Authorized before the method runs. */
   | { readonly before: (request: never) => Demand }
-  /** Authorized at response time, against the state that the response was read from. */
+  /** The caller's rights are checked when the response is built, so the check and the response see the same state. */
   | { readonly answer: (request: never) => Demand };
 
 const USER: Right = { before: () => ({ kind: 'user' }) };

@@ -22,8 +22,8 @@ export class SortedLists {
   readonly #waiting: Waiting[] = [];
 
   /**
-   * Calls the callback `then` once there is enough memory to sort the results, which is usually immediately. The callback receives a
-   * function, `ended`, that it must call to release the memory.
+   * Runs the callback when there is enough memory to sort the results. Usually there is no wait. The callback receives a function that it
+   * must call to release the memory.
    */
   whenRoom(store: ServedStore, operations: readonly Operation[], then: (ended: () => void) => void): void {
     const keys = operations.reduce((sum, operation) => sum + keysToSort(store, operation), 0);

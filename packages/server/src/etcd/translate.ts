@@ -112,8 +112,8 @@ export function putOperation(request: PutRequest): PutOperation {
 function updatingPut(request: PutRequest): PutOperation {
   const { key, value, prevKv: returnPrevious, change, ttlMs, ignoreValue, lease, ignoreLease } = request;
   if (ignoreValue) throw new Refused(invalidArgument('ignore_value excludes change and ttl_ms'));
-  // Allow a lease if ignore_lease is also set. etcd forbids that combination, and Quorate's clients send it on purpose: a real etcd then
-  // rejects the request, whereas it would otherwise silently ignore the extension.
+  // Quorate's clients deliberately set both `lease` and `ignore_lease`, so allow that. etcd rejects this combination. Without it, a real
+  // etcd would accept the put and silently ignore `change` and `ttl_ms`.
   if (lease !== 0n && !ignoreLease) throw new Refused(invalidArgument('lease excludes change and ttl_ms'));
   if (ttlMs < 0) throw new Refused(invalidArgument(`ttl_ms is ${ttlMs}; allowed: milliseconds from 0`));
   const update = updateOf({ change, ttlMs: safeInteger(ttlMs) });
@@ -178,16 +178,16 @@ function compareOf(compare: CompareMessage): Compare {
 }
 
 /**
- * Translates a comparison with an unknown operator. As in etcd, the comparison is true, except that comparing the value of a missing key
- * is false.
+ * Translates a comparison with an unknown operator. As in etcd, the result is true. The exception is a value comparison on a missing key,
+ * which is false.
  */
 function unknownResult(range: Pick<Compare, 'key' | 'rangeEnd'>, isOfValue: boolean): Compare {
   return { ...range, target: 'version', result: 'greater', operand: isOfValue ? 0 : -1 };
 }
 
 /**
- * Translates a comparison with an unknown target. etcd treats the two sides as equal, so the outcome depends only on the operator. The
- * function returns `version > -1` (always true) for the operator `equal`, and `version < -1` (always false) for the others.
+ * Translates a comparison with an unknown target. etcd treats the two sides as equal, so only the operator `equal` gives true. The fixed
+ * result is expressed as a version comparison: `version > -1` is always true, and `version < -1` is always false.
  */
 function unknownTarget(key: Key, result: CompareResult): Compare {
   return { key, rangeEnd: undefined, target: 'version', result: result === 'equal' ? 'greater' : 'less', operand: -1 };

@@ -25,7 +25,7 @@ export class Difference {
   readonly #leased: SourceKey[] = [];
   readonly #others: SourceKey[] = [];
 
-  /** `target`: the target's keys by name. `copiedRevision`: the source revision up to which all changes were copied earlier. */
+  /** The map holds the target's keys, indexed by name. The source's changes up to `copiedRevision` have already been copied. */
   constructor(target: Map<string, TargetKey>, copiedRevision: number) {
     this.#target = target;
     this.#copiedRevision = copiedRevision;
@@ -42,7 +42,10 @@ export class Difference {
     if (!this.#isCopied(key, found)) this.#others.push(key);
   }
 
-  /** Returns the difference once all source keys are added. `leased` is sorted by creation revision, `others` by modification revision. */
+  /**
+   * Returns the difference. Call this after adding all source keys. Leased keys are sorted by creation revision, and the other keys by
+   * modification revision.
+   */
   finish(): { readonly deleted: Iterable<string>; readonly leased: SourceKey[]; readonly others: SourceKey[] } {
     const leased: SourceKey[] = [];
     let last = { source: 0, target: 0 };
@@ -69,8 +72,7 @@ export class Difference {
 }
 
 /**
- * Whether, in the target, `key` was created after the key `last`. Equal creation revisions are accepted only if the two keys also have
- * equal creation revisions in the source.
+ * Whether the target created this key after the previous key. A tie in creation revisions is accepted only if the source has the same tie.
  */
 function follows(
   key: SourceKey,

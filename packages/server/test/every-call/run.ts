@@ -49,9 +49,9 @@ const CALLS_AT_A_TIME_DEFAULT = 3_000;
 const CALLS_AT_ONCE = 24;
 const KILL_CHANCE = 0.5;
 const KILL_WITHIN_MS = 5_000;
-/** Time to wait until requests that a member sent just before it was killed have arrived. */
+/** How long to wait for the last requests of a killed member to arrive. */
 const SETTLE_MS = 3_000;
-/** Time for an exiting process to log why it exits. */
+/** How long to wait for an exiting process to log its reason. */
 const LAST_WORDS_MS = 200;
 const LOG_LINES = 40;
 
@@ -137,8 +137,8 @@ class Run {
   }
 
   /**
-   * Kills members and restarts them at once. The cluster may lack a quorum while they are down, because random calls may have added
-   * members to it.
+   * Kills members and restarts them immediately. The restart cannot wait, because the cluster may have no quorum without them: random
+   * calls may have added members, which makes the quorum larger.
    */
   async #kill(victims: readonly ProcessMember[], afterMs: number, writer: ProcessMember): Promise<void> {
     if (victims.length === 0) return;
@@ -181,7 +181,7 @@ class Run {
       for await (const line of createInterface({ input: socket })) return JSON.parse(line) as Report;
       return undefined;
     } catch (error) {
-      // A process that is killed before it has read its task resets the connection.
+      // The connection is reset if the process is killed before it reads its task.
       if (isReset(error)) return undefined;
       throw error;
     } finally {

@@ -86,7 +86,7 @@ test('clients with certificates are served without a failure while the members g
   for (let count = 0; done.calls < CALLS; count += 1) {
     newest = ca.issue('server', 'server');
     memberCa.issue('member', 'server');
-    // On every other rotation, signal the members to reload the files. Otherwise they must notice the change themselves.
+    // Send SIGHUP on every second rotation. On the remaining rotations, the members must notice the new files by themselves.
     for (const index of [0, 1]) if (count % 2 === 0) servers.signal(index, 'SIGHUP');
     await delay(100);
   }

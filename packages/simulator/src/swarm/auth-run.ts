@@ -11,7 +11,7 @@ import { Nemesis } from './nemesis.js';
 import { failureOf, type RunResult, scenarioOf } from './run.js';
 
 export interface AuthRunResult extends Pick<RunResult, 'seed' | 'failure' | 'lines'> {
-  /** Numbers of user commands in the log that were permitted and refused. */
+  /** How many user commands in the log were permitted, and how many were refused. */
   readonly counts: AuthModel['counts'];
 }
 

@@ -1,6 +1,11 @@
 /**
- * Reproduces figure 8 of the Raft paper, with variations. `leader` is the original leader, `holder` is the only follower that receives
- * its new entries, and `second` is the next leader. Braces show which members are connected in each step.
+ * Reproduces figure 8 of the Raft paper, with variations. Three members have special roles:
+ *
+ * - `leader`: the original leader.
+ * - `holder`: the only follower that receives the original leader's new entries.
+ * - `second`: the next leader.
+ *
+ * Braces show which members are connected in each step.
  *
  *   1  {leader, holder}            only these two get the new entries; the rest elect `second`, which cannot replicate
  *   2  {second, leader or holder}  `second` overwrites that member's new entries with an entry of its own term
@@ -28,7 +33,7 @@ export function* figureEight(stage: Stage): Plan {
     );
   };
   yield* stage.until(isHeld, 2);
-  // Waits for the acknowledgements to arrive.
+  // Wait for the acknowledgements to arrive.
   yield* stage.sleep(2 * stage.world.scenario.latencyMaxMs);
   const entries = lastIndex(leader);
   yield* stage.until(() => rest.some((member) => lead(member, term)), 4);

@@ -45,17 +45,14 @@ export const PLANS: Readonly<Record<PlanName, (stage: Stage) => Plan>> = {
   'second-machine': secondMachine,
 };
 
-/**
- * Waits until a random point in the interval between the leader's quorum checks. If the leader is cut off next, the time until it steps
- * down then varies from run to run.
- */
+/** Waits until a random moment between two of the leader's quorum checks. This varies how long an isolated leader takes to step down. */
 function* lateInItsCheck(stage: Stage, { leader }: Scene): Plan {
   const share = stage.random.between(0, 0.9);
   const { electionTicks } = stage.world.scenario;
   yield* stage.until(() => (leader.replica?.raft.core.electionElapsed ?? 0) >= share * electionTicks, 1);
 }
 
-/** Isolates the leader, alone or with less than half of the voters, until another leader has worked for a while. */
+/** Isolates the leader, alone or in a minority of the voters. Ends a random time after another leader takes over. */
 function* lonelyLeader(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -133,9 +130,9 @@ function* frozenLeader(stage: Stage): Plan {
 }
 
 /**
- * Tests lease-based reads. The leader holds its lease through some voters, and is cut off from the others. Just before the others
- * campaign, the first group restarts and so forgets the lease. The plan begins by waiting until all logs are equal, so that any candidate
- * can win.
+ * Tests lease-based reads. The plan first waits until all logs are equal, so that any candidate can win. It then cuts the leader off from
+ * some voters, while the remaining voters keep the lease alive. Just before an election starts, those remaining voters restart and forget
+ * the lease.
  */
 function* votersRestart(stage: Stage): Plan {
   const scene = yield* stage.scene(2);

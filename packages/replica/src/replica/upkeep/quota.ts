@@ -2,9 +2,10 @@
  * Enforces the store's quota: once keys, values and history use too much memory, writes that add data are refused.
  *
  * The leader checks the quota before proposing a put, a transaction with a put in any branch, or a new lease, and refuses these commands
- * while the no-space alarm is active. When a write first exceeds the quota, the leader proposes the alarm and then the write. The state
- * machine applies the alarm and therefore rejects the write (unless the write grants a lease). This order ensures that the alarm is
- * visible by the time the client gets the error.
+ * while the no-space alarm is active.
+ *
+ * The first write that exceeds the quota raises that alarm. The leader proposes the alarm before the write, so that the alarm is visible
+ * when the client gets the error. The state machine then rejects the write, unless it is a lease grant.
  *
  * Deletes, compactions, lease renewals, lease revocations and alarm commands are always allowed. The store may exceed the quota by the
  * writes in progress (uncommittedBytesMax in limits.ts).
@@ -13,8 +14,8 @@
  * first. If the store already exceeds a limit when this member becomes the leader, that limit is raised. Otherwise, upgrading from a
  * release with a larger limit would stop all writes.
  *
- * The alarm is cleared automatically once usage is below QUOTA_CLEAR of the quota and the write that triggered the alarm would fit. Without
- * that margin, the next put would raise the alarm again. An alarm that an operator raised while the store had room is not cleared.
+ * The alarm is cleared automatically when usage falls below a fraction of the quota (QUOTA_CLEAR) and the rejected write would fit.
+ * Without this margin, the next put would raise the alarm again. An alarm that an operator raised while the store had room is not cleared.
  */
 import type { Platform } from '../../seams/index.js';
 import { type Alarm, type Command, decodeCommand, type ErrorResponse, mayPut, type Store } from '../../store/index.js';
@@ -32,8 +33,8 @@ export class Quota {
   #bytesMax = 0;
   #heapBytesMax = 0;
   /**
-   * Members whose no-space alarms may be cleared automatically. An alarm qualifies if it was raised before this term, or if the store was
-   * nearly full at some point while the alarm was active.
+   * Members whose no-space alarms may be cleared automatically. This covers alarms from earlier terms, and alarms that were active while
+   * the store was nearly full.
    */
   #mine = new Set<number>();
   /** Size in bytes of the write that triggered the no-space alarm; 0 if this leader has not raised the alarm. */
@@ -69,7 +70,7 @@ export class Quota {
     return 'full';
   }
 
-  /** Returns an alarm that can be cleared, if any. Call at each tick on the leader, with `isNew` set on the first tick of its term. */
+  /** Returns an alarm that can be cleared, if any. The leader calls this at every tick. `isNew` is true on the first tick of a term. */
   review(store: Store, isNew: boolean): Alarm | undefined {
     if (isNew) {
       this.#makeWay(store);

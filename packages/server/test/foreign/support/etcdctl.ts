@@ -1,4 +1,4 @@
-/** Runs Debian's etcdctl against a system, and makes the outputs of both systems comparable. */
+/** Runs Debian's etcdctl against Quorate or etcd, and normalizes the output so that the two can be compared. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ForeignSystem } from './systems.js';
@@ -83,7 +83,7 @@ export async function etcdctl(
   return command.ended();
 }
 
-/** Replaces addresses and folders with names common to both systems, and run-specific values with placeholders. */
+/** Normalizes output so that Quorate and etcd can be compared. Addresses, folders and run-specific values become placeholders. */
 export function comparable(system: ForeignSystem, text: string): string {
   let shown = text.replaceAll(system.folder, 'FOLDER');
   for (const { name, endpoint, peerUrl } of system.members) {
@@ -99,7 +99,7 @@ export function comparable(system: ForeignSystem, text: string): string {
         'N',
       )
       .replaceAll(/(?<="(?:ClusterID|MemberID|RaftTerm|Leader|RaftIndex|DBSize|Hash)" ?: ?)\d+/g, 'N')
-      // Mask hexadecimal member, cluster and lease ids, including the spaces that pad ids shorter than etcd's.
+      // Mask the hexadecimal ids of members, clusters and leases. Mask their padding too, because an id may be shorter than etcd's.
       .replaceAll(/ *\b[0-9a-f]{8,16}\b/g, (id) => (id.startsWith(' ') ? ' HEX' : 'HEX'))
       .replaceAll(/\b3\.\d+\.\d+\b/g, 'VERSION')
       .replaceAll(/\b[\d.]+ (?:kB|MB|B)\b/g, 'SIZE')
