@@ -53,8 +53,8 @@ export async function callOnce(origin: string, rpc: string, message: Uint8Array)
 }
 
 /**
- * Retries a call until it succeeds. Both systems reject membership changes in quick succession, and a new Quorate cluster briefly rejects
- * changes to users.
+ * Retries a call until it succeeds. Both systems reject a membership change that comes too soon after the previous one. A new Quorate
+ * cluster also rejects changes to users for a short time.
  */
 export async function untilDone(origin: string, rpc: string, message: Uint8Array): Promise<Uint8Array> {
   const giveUpAt = performance.now() + REFUSED_TIMEOUT_MS;

@@ -7,10 +7,10 @@
  * failover   kill -9 of the leader: time until a put succeeds at another member
  * memory     resident memory of each member after the load, and after a restart of all members
  * disk       size of a member's folder after the load
- * restart    each member is stopped (SIGTERM) and started again, the leader last; then a follower after kill -9: time from the start until
- *            the member serves the last key from its own state
+ * restart    time from a member's start until it serves the last key from its own state. Measured for each member after SIGTERM (the
+ *            leader last), and for one follower after kill -9
  * catch-up   a follower is stopped while up to 100,000 keys are put again: time from its start until it serves the last of them
- * wiped      a follower loses its folder, is removed and added again: time from its start until it serves the last key
+ * wiped      a follower is wiped and rejoins as a new member: time from its start until it serves the last key
  *
  * `--keys 1000000 --trials 1 --failovers 0` takes three to four minutes, mostly to fill etcd.
  */

@@ -22,7 +22,10 @@ import type { Progress } from './progress.js';
 import { voteResult } from './quorum.js';
 import { type MemberId, NO_MEMBER } from './types.js';
 
-/** Among the other voters that satisfy `mayLead`, returns the one with the longest log, or NO_MEMBER. Ties go to the lowest id. */
+/**
+ * Returns the voter with the longest log, or NO_MEMBER if none qualifies. Skips this member, and any voter for which `mayLead()` returns
+ * false. Ties go to the lowest id.
+ */
 export function longestVoter(core: Core, mayLead: (progress: Progress) => boolean): MemberId {
   let best = NO_MEMBER;
   let bestMatch = -1;
@@ -40,8 +43,8 @@ function bestTransferee(core: Core): MemberId {
 }
 
 /**
- * Starts a leadership transfer to `to`, or to the active voter with the longest log if `to` is NO_MEMBER. Returns false and does nothing
- * if there is no valid target.
+ * Starts a leadership transfer to the given member. Pass NO_MEMBER to choose the active voter with the longest log. Returns false and does
+ * nothing if there is no valid target.
  */
 export function startTransfer(core: Core, to: MemberId): boolean {
   if (core.isRetiring) return false;
@@ -70,7 +73,7 @@ export function abortTransfer(core: Core): void {
   core.transferElapsed = 0;
 }
 
-/** Handles a heartbeat response at a removed leader, recording whether the sender has learned of the removal. */
+/** Called for a heartbeat response. If this leader has been removed, records whether the sender has learned of the removal. */
 export function acknowledgeFarewell(core: Core, from: MemberId, round: number): void {
   if (!core.isRetiring) return;
   const farewellRound = core.farewellRounds.get(from);

@@ -23,8 +23,8 @@ class Scene {
   }
 
   /**
-   * Advances the clock by `seconds` and runs the absence check every second. Only the members in `heard` send data during that time.
-   * Returns the ids of the remaining members.
+   * Advances the clock one second at a time, and runs the absence check after each second. Only the listed members send data during that
+   * time. Returns the ids of the members that are still in the cluster.
    */
   async pass(seconds: number, ...heard: readonly number[]): Promise<readonly number[]> {
     for (let passed = 0; passed < seconds; passed += 1) {

@@ -434,7 +434,7 @@ test('the revision is raised above a number, and other values are refused', asyn
 
 test('/health knows of an alarm that another member has heard of first', async () => {
   const { api, member } = setUp();
-  // Simulate a member that learns of an alarm only when a read makes it catch up.
+  // Simulate a lagging member: it learns of the alarm only while it catches up to serve a read.
   const kv = { ...member.kv };
   Object.assign(member.kv, {
     get: async (...args: Parameters<typeof kv.get>) => {

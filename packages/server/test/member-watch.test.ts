@@ -39,7 +39,7 @@ class Scene {
     });
   }
 
-  /** Advances time in steps of three seconds. Each step counts one message from each member in `hears`, and then runs the check. */
+  /** Advances time in steps of three seconds. In each step, one message arrives from each listed member, and then the check runs. */
   pass(seconds: number, ...hears: readonly number[]): void {
     for (let passed = 0; passed < seconds; passed += 3) {
       this.nowMs += 3000;

@@ -11,7 +11,7 @@ export class Inbox {
   from = 0;
   to = 0;
 
-  /** The buffer's capacity after `bytes` more are appended. */
+  /** Returns the capacity that the buffer will have after appending this many bytes. */
   capacityFor(bytes: number): number {
     const needed = this.to - this.from + bytes;
     if (needed <= this.buffer.length) return this.buffer.length;

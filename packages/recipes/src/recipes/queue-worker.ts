@@ -29,9 +29,12 @@ export interface WorkOptions {
   readonly parallel?: number;
   /** If this process dies, other workers take over its jobs after this many milliseconds. Default: 10,000. */
   readonly ttlMs?: number;
-  /** Timeout in milliseconds for the first contact with the store. The worker waits out later outages. Default: no limit. */
+  /**
+   * Timeout in milliseconds for the first contact with the store. During later outages, the worker waits indefinitely. Default: no
+   * timeout.
+   */
   readonly deadlineMs?: number;
-  /** Stops the worker when aborted. If a handler throws after the abort, its job is requeued without using up an attempt. */
+  /** Abort this signal to stop the worker. If a handler throws after the abort, its job is requeued without using up an attempt. */
   readonly signal?: AbortSignal;
 }
 
@@ -80,7 +83,7 @@ class Worker<Type> {
   /** Id of the lease used in this worker's latest claim attempt. */
   #leaseId: bigint | undefined;
   #lease: Promise<Lease | undefined> | undefined;
-  /** Leases that the store no longer has, although their signals are not aborted yet. */
+  /** Leases that the store has reported as gone. The worker can learn this before `lease.signal` is aborted. */
   readonly #lost = new WeakSet<Lease>();
   /** Number of ready jobs to skip, so that workers do not all compete for the same job. */
   #skipped = 0;
@@ -101,7 +104,7 @@ class Worker<Type> {
     this.#claims = new Claims(store, queue as WorkedQueue<never>);
   }
 
-  /** Works until stopped. Calls `reached` whenever the store has reported the queue's state. */
+  /** Runs jobs until the worker is stopped. Calls the `reached` callback each time the store reports the queue's state. */
   async run(reached: () => void): Promise<void> {
     const { signal } = this.#ends;
     try {
@@ -139,8 +142,8 @@ class Worker<Type> {
       this.#state.get(idOf(octets(`${this.#queue.name}/${kind}/${id}`)));
     const [job, claim] = [find('jobs'), find('claims')];
     if (job === undefined) this.#claimed.delete(id);
-    // A claim request may time out and still succeed, leaving a claim that this worker owns but has not acted on. Treat such a job as
-    // ready, because no other worker can run it.
+    // A claim request may time out and still succeed. This worker then owns a job that it has not started. Treat that job as ready,
+    // because no other worker can run it.
     const isFree =
       claim === undefined || (claim.lease === this.#leaseId && claim.createRevision > (this.#claimed.get(id) ?? 0));
     if (job !== undefined && isFree && find('delays') === undefined) this.#waiting.add(id);

@@ -26,14 +26,16 @@ import { warn } from './retry.js';
 
 export interface Initial<Output> {
   /**
-   * Value to use when the key does not exist. Each read returns a deep copy, although class instances are shared. If the schema supports
-   * Standard JSON Schema and has no transforms, reads also validate this value and reject if it is invalid.
+   * Value to use when the key does not exist. Each read returns a deep copy, but class instances inside the value are not copied.
+   *
+   * If the schema supports Standard JSON Schema and has no transforms, this value is validated too. An invalid value makes the read
+   * reject.
    */
   readonly initial: Output;
 }
 
 export interface FollowSettings {
-  /** Ends the loop when aborted. */
+  /** Abort this signal to end the loop. */
   readonly signal?: AbortSignal;
   /** Timeout in milliseconds for reading the current value; it does not limit the wait for changes. Default: none. */
   readonly deadlineMs?: number;
@@ -48,8 +50,10 @@ const INITIAL: Table<Initial<unknown>> = { initial: (_, value) => copyOf(value) 
 const PAUSE_MS_MAX = 100;
 
 /**
- * A key with a typed value. You write `Input` and read `Output`; the two differ if the schema transforms values or adds defaults. `Absent`
- * is get()'s result type for a missing key: `undefined`, or `never` if there is an initial value.
+ * A key with a typed value. `Input` is the type that you write, and `Output` is the type that you read. They differ if the schema
+ * transforms values or adds defaults.
+ *
+ * `Absent` is the type that get() returns for a missing key. It is `never` if there is an initial value, and `undefined` otherwise.
  */
 export class Value<Input, Output = Input, Absent = undefined> {
   readonly #store: BasicStore;
@@ -79,14 +83,14 @@ export class Value<Input, Output = Input, Absent = undefined> {
   }
 
   /**
-   * Atomically replaces the value with `change(old)`, calling `change` again after a conflicting write. Returns the written value. Rejects
-   * if the key does not exist and has no initial value.
+   * Atomically replaces the value with the result of `change(old)`, and returns the written value. After a conflicting write, the callback
+   * is called again. Rejects if the key does not exist and has no initial value.
    *
-   * With a schema, `change` receives the schema's output, as from get(), but must return the schema's input, as for put(). So it must undo
-   * any transforms. The result replaces the whole value, so fields that the schema strips are lost. Use `z.looseObject()` to keep them.
+   * With a schema, the callback receives the schema's output type but must return the schema's input type. It must therefore undo any
+   * transforms. The result replaces the whole value, so any fields that the schema strips are lost. Use `z.looseObject()` to keep them.
    *
-   * With the `once` option, the call returns the key's current value instead. If an update with the same `once` id has already succeeded,
-   * `change` is not called.
+   * With the `once` option, update() returns the key's current value instead of the written value. If an update with the same `once` id
+   * has already succeeded, the callback is not called.
    */
   async update(change: (old: Output) => Input | PromiseLike<Input>, options: PutOptions = {}): Promise<Output> {
     const make = callback<typeof change>()('change', change);
@@ -117,7 +121,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
       if (succeeded) {
         const written = await this.#codec.decode(octets(next));
         if (taken.once === undefined) return written;
-        // Reread the key: if this write was deduplicated by `once`, the original write may have stored a different value.
+        // Read the key again. If an earlier write had the same `once` id, this write was skipped, and the stored value may be different.
         return (await this.#read(await this.#store.kv.get(this.#key, left()))) ?? written;
       }
       await pause(this.#store.clock, this.#store.random() * Math.min(PAUSE_MS_MAX, 2 ** attempts), taken.signal);
@@ -125,8 +129,8 @@ export class Value<Input, Output = Input, Absent = undefined> {
   }
 
   /**
-   * Yields the current value, then every change. A missing or deleted key yields the initial value if there is one, and is skipped
-   * otherwise. Ends when the signal is aborted or the store is closed.
+   * Yields the current value, then every change. When the key is missing or deleted, yields the initial value, or nothing if there is no
+   * initial value. Ends when the signal is aborted or the store is closed.
    */
   follow(options?: FollowSettings): AsyncGenerator<Output, void, undefined> {
     return endable((left) => this.#follow(options, left));
@@ -158,8 +162,8 @@ export class Value<Input, Output = Input, Absent = undefined> {
   }
 
   /**
-   * Computes the return value for a duplicate update (same `once` id). This is the key's current value. If the key has been deleted, it is
-   * the value at `revision`, when the original update was applied.
+   * Returns the result for an update whose `once` id was already used: the key's current value. If the key has since been deleted, returns
+   * the value that the original update wrote at the given revision.
    */
   async #repeated(revision: number, left: () => Bounds): Promise<Output> {
     const current = await this.#read(await this.#store.kv.get(this.#key, left()));

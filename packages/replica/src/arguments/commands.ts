@@ -37,7 +37,7 @@ import {
   type Shape,
 } from './kinds.js';
 
-/** Excludes auth operations, because users and roles are changed through `member.auth`. */
+/** Any operation except an auth operation. Users and roles are changed through `member.auth` instead. */
 type AnyOperation = Exclude<Operation | Command['operation'], { readonly kind: 'auth' }>;
 type Checks<Each extends { readonly kind: string }> = {
   readonly [Kind in Each['kind']]: Shape<Extract<Each, { readonly kind: Kind }>>;

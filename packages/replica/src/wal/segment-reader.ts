@@ -22,7 +22,9 @@ export type FrameReading =
 
 /** Result of scanning a segment past the end of the log. */
 export interface SearchResult {
-  /** Offset of a frame that proves data loss, if any: its header shows that bytes past the log's end had been synced. */
+  /**
+   * Offset of a frame that proves data loss, if there is one. Such a frame records that data beyond the end of the log was once synced.
+   */
   readonly proof: number | undefined;
   /** Offset after the last byte that is not zero. */
   readonly dirtyEnd: number;
@@ -87,7 +89,7 @@ export class SegmentReader {
     return payload.subarray(0, length);
   }
 
-  /** Scans from `from` to the end of the file for nonzero bytes and for frames that prove data loss. Yields after each read window. */
+  /** Searches the rest of the file for nonzero bytes and for frames that prove data loss. Yields after every READ_WINDOW_BYTES bytes. */
   *searchAfter(from: number): Generator<void, SearchResult> {
     let dirtyEnd = from;
     for (let offset = from; offset < this.sizeBytes; offset += READ_WINDOW_BYTES) {
@@ -111,8 +113,8 @@ export class SegmentReader {
   }
 
   /**
-   * Whether any sector that holds part of the frame header was not fully written. In a fully written sector, a nonzero byte always comes
-   * somewhere after the header bytes: either the sector marker or FRAME_END.
+   * Whether part of the frame header lies in a sector that was not fully written. This is detectable: a fully written sector always has a
+   * nonzero byte somewhere after the header: either the sector marker or FRAME_END.
    */
   #isHeaderUnwritten(position: number, payloadStart: number): boolean {
     const sectorEnd = Math.ceil(payloadStart / SECTOR_BYTES) * SECTOR_BYTES;

@@ -18,7 +18,7 @@ export class EventSelection {
     this.#byFilter = [events, undefined, undefined, undefined];
   }
 
-  /** The events that pass `filter`, from revision `from` on. */
+  /** Returns the events that pass the filter and whose revision is at least `from`. */
   passing(filter: number, from: number): readonly WatchEvent[] {
     const events = this.#byFilter[filter] ?? this.#filtered(filter);
     const [first] = events;

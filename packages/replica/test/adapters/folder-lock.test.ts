@@ -32,7 +32,7 @@ const containerSkip =
 const linuxSkip = fs.existsSync('/proc/self/stat') ? false : 'there is no /proc';
 /** How long these tests wait for a lock to be renewed, in milliseconds. After that they take the lock, even if its holder may be alive. */
 const STILL_MS = 1_500;
-/** Options for locks that must be taken over immediately. If the code waited for a renewal instead, the test would time out. */
+/** Options for tests that expect an immediate takeover of the lock. A takeover that waits for a renewal makes the test time out. */
 const AT_ONCE = { stillMs: 600_000 };
 const SOON = { timeout: 60_000 };
 

@@ -30,7 +30,7 @@ const newcomer: AdminOperation = {
   request: { name: 'n4', peerAddress: 'n4:1', clientAddress: '', instance: 'y', promoteWhenCaughtUp: false },
 };
 
-/** Sends the leader four admin requests. Each one has to wait for a different reason before the leader can answer it. */
+/** Sends four admin requests to the leader. None can be answered immediately, each for a different reason. */
 function askAll(leader: VirtualMember, follower: VirtualMember): { answer?: string }[] {
   const proposed = ask(leader, newcomer);
   const waiting = ask(leader, { kind: 'remove', id: follower.id });

@@ -1,4 +1,4 @@
-/** Tests ending large leases whose keys are interleaved with other keys. The store must match the reference model. */
+/** Ends large leases whose keys are interleaved with other keys, and checks that the store matches the reference model. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
@@ -31,7 +31,7 @@ function leaseOf(number: number): bigint {
   return [2n, 3n][number % 5] ?? 0n;
 }
 
-/** Writes the initial keys in batches to save revisions, because the model copies its whole state for each revision. */
+/** Writes the initial keys in batches. This keeps the number of revisions low, since the model copies its whole state for each one. */
 const FILLING: readonly Operation[] = [
   ...LEASES.map(grant),
   ...Array.from({ length: KEYS / 100 }, (_, batch) => {
@@ -119,8 +119,8 @@ class Run {
   }
 
   /**
-   * Applies an operation to the store and the model. Compares events only within `watched`, because producing every event would make the
-   * store visit all tree nodes instead of deleting lazily.
+   * Applies an operation to the store and the model. Compares events only for keys in the `watched` range. If all keys were watched, the
+   * store could not delete lazily, because it would have to produce an event for each key.
    */
   #apply(operation: Operation, watched: KeyRange): void {
     const command = { operation, limits: undefined };
@@ -214,7 +214,7 @@ test('views from before and after the end of a lease keep their content while th
   }
 });
 
-/** Returns a store whose keys are assigned round-robin to leases 1 to `leases`. */
+/** Returns a store with the given number of leases. The keys are assigned to the leases round-robin, starting with lease 1. */
 function interleaved(leases: number, markedKeysMin: number): Store {
   const store = new Store(platform, { markedKeysMin, collectEvents: false });
   for (let lease = 1; lease <= leases; lease++) apply(store, grant(BigInt(lease)));

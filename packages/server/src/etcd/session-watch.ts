@@ -3,7 +3,7 @@
  *
  * While catching up, a watch batches events as etcd does: up to GATHERED_REVISIONS_MAX revisions per response.
  *
- * One write may notify thousands of watches, and most of that time goes to CPU cache misses. To touch less memory, the watch receives
+ * One write may notify thousands of watches, and CPU cache misses are the main cost of doing so. To touch less memory, the watch receives
  * events through its own methods instead of closures, and allocates nothing for events that it sends immediately.
  */
 import { type WatchRequest, WatchResponse, Writer } from '@quorate/proto';
@@ -24,8 +24,8 @@ import {
 /** Maximum number of revisions per response while a watch is catching up. */
 const GATHERED_REVISIONS_MAX = 1000;
 /**
- * Maximum bytes of keys and values in one catch-up response, unless a single revision has more. etcd has no such limit, but many gRPC
- * clients refuse messages above 4 MiB by default.
+ * Maximum bytes of keys and values in one catch-up response. A single revision may exceed this limit. etcd has no limit here, but many
+ * gRPC clients refuse messages above 4 MiB by default.
  */
 const GATHERED_BYTES_MAX = 3.5 * 1024 * 1024;
 
@@ -119,8 +119,8 @@ export class SessionWatch implements WatchSink {
   }
 
   /**
-   * Whether the send buffer is full. If so, queues this watch to be resumed later. Other watches on the same connection may have filled
-   * the buffer.
+   * Returns whether the send buffer is full. The buffer is shared with other watches on the same connection. If it is full, this watch is
+   * queued to be resumed later.
    */
   isFull(): boolean {
     if (!this.#stream.isFull) return false;
@@ -193,9 +193,8 @@ export class SessionWatch implements WatchSink {
   }
 
   /**
-   * Encodes the fields of a response that precede its events. The caller can append the encoded events, because protobuf merges
-   * concatenated encodings into one message. The returned bytes are valid until the next call. `hasMore` says whether more fragments
-   * follow.
+   * Encodes the start of a response: every field except the events. The caller can append the encoded events, because protobuf merges
+   * concatenated encodings into one message. The returned bytes are valid until the next call. Set `hasMore` if more fragments follow.
    */
   #head(revision: number, hasMore: boolean): Uint8Array {
     const { id } = this;

@@ -20,7 +20,7 @@ export interface ServerTlsOptions {
   /** Host names and addresses to put in self-signed certificates. */
   readonly hosts: readonly string[];
   readonly isProbe: (path: string) => boolean;
-  /** Listener for certificate reloads on the client port. The member itself reports reloads on the peer port. */
+  /** Notified when the client port reloads its certificates. For the peer port, the member does the reporting. */
   readonly listener: TlsListener;
   /** Called when a certificate of the client port is about to expire. */
   readonly onExpiry: (expiry: Expiry) => void;
@@ -67,7 +67,7 @@ export class ServerTls {
     }
   }
 
-  /** Whether clients must speak TLS, except for probes. */
+  /** Whether clients must use TLS. Health probes may be exempt. */
   get isRequired(): boolean {
     return this.#port !== undefined && this.#port.plain !== 'allowed';
   }
@@ -81,7 +81,7 @@ export class ServerTls {
     return { namesUsers: port.namesUsers, accept: (options) => new TlsAcceptor({ ...common, ...options }) };
   }
 
-  /** Returns the paths and protocols to serve on a client address. `serves` restricts the paths. */
+  /** Returns the paths and protocols to serve on a client address. The optional `serves` predicate selects the paths. */
   offerAt(address: string, serves?: (path: string) => boolean): Interface {
     const offer = this.#offers?.get(address);
     if (this.#port === undefined || offer?.tls === false) return { serves };
@@ -115,7 +115,7 @@ function optionsOf({ namesUsers: _namesUsers, plain: _plain, ...options }: Clien
   return options;
 }
 
-/** Substitutes self-signed certificates on the ports for which the plan requests them. */
+/** Creates self-signed certificates if the plan asks for them, and uses them in place of the configured ones. */
 async function withOwn(
   { clients, members, selfSigned: own }: TlsPlan,
   { dir, hosts }: ServerTlsOptions,

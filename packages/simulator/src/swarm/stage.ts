@@ -62,7 +62,7 @@ export class Stage {
     return true;
   }
 
-  /** Waits for a leader that has committed an entry in its term, and for at least `othersMin` other voters that follow it. */
+  /** Waits until a leader has committed an entry in its term and has enough followers: at least `othersMin` voters. */
   *scene(othersMin: number): Generator<void, Scene | undefined> {
     let scene: Scene | undefined;
     const look = (): boolean => {
@@ -157,7 +157,7 @@ export class Stage {
     this.world.isQuiet = false;
   }
 
-  /** Calls `event` for each of the member's trace events, across restarts. */
+  /** Passes each of the member's trace events to the listener, even after the member restarts. */
   watch(member: Member, event: TraceListener): void {
     member.onTrace = event;
     this.undoLater(() => {
@@ -191,7 +191,7 @@ export class Stage {
 
   // ---- queries -----------------------------------------------------------------------------------------------------
 
-  /** Whether any member is the leader of a term after `term` and has committed an entry in its own term. */
+  /** Whether a leader of a later term exists and has committed an entry in that later term. */
   isSucceeded(term: number): boolean {
     return this.world.members.some(({ replica }) => {
       const raft = replica?.raft;

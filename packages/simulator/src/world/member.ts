@@ -83,11 +83,11 @@ export class Member implements Resident {
   onStep: (() => void) | undefined;
   /** The member knows that it was removed from the cluster. */
   removed = false;
-  /** Corruption injected into the disk, if any. When set, the member is allowed to refuse to start. */
+  /** The damage that the simulator has done to the disk, if any. A member with a damaged disk may refuse to start. */
   #damage: Damage | undefined;
   /**
-   * True if the member rejected its data folder, or stopped because it belonged to another cluster (#isStray). An operator then replaces
-   * the folder.
+   * True if the member refused to start with its data folder, or stopped because it was in a separate cluster (see #isStray). An operator
+   * then replaces the folder.
    */
   refused = false;
   /** True if the member formed a separate cluster, by bootstrapping again [M6] or through `forceNewCluster`. Checks skip such a member. */
@@ -263,7 +263,7 @@ export class Member implements Resident {
     this.start();
   }
 
-  /** Resumes the processes that lost their data folder while paused, and checks that they serve no stale reads. */
+  /** Resumes each paused process whose data folder was taken over. Checks that such a process never returns stale data. */
   resumeFormer(): void {
     const { claims } = this.#world.rules;
     for (const life of this.#formerLives.splice(0)) {
@@ -385,7 +385,7 @@ export class Member implements Resident {
     return index;
   }
 
-  /** Runs `question` in the member's process. Returns false if the member is down. */
+  /** Runs the callback in the member's process. Returns false if the member is down. */
   #ask(question: (life: Life, replica: Replica) => void): boolean {
     const life = this.#life;
     const { replica } = this;
@@ -415,8 +415,8 @@ export class Member implements Resident {
       isForced: this.#isForced,
       halted: (error) => this.#halted(life, error),
       refuse: (error) => this.#refuse(error),
-      // A member that joins is not in a separate cluster. #isStray may still be set from an earlier process, which was about to form a
-      // separate cluster but crashed first.
+      // A joining member enters the existing cluster, so clear #isStray. The flag may be left over from an earlier process that crashed
+      // just before it could form a separate cluster.
       joining: () => {
         this.#isStray = false;
       },
@@ -444,8 +444,8 @@ export class Member implements Resident {
   }
 
   /**
-   * Aborts the start because the member has rejected its disk. Unless the simulator damaged that disk, this is a violation: the member
-   * itself has lost data.
+   * Aborts the start because the member has rejected its disk. This is allowed only if the simulator damaged the disk. Otherwise the
+   * member has lost data through a bug of its own, and the run fails.
    */
   #refuse(error: WalError): never {
     const isDamaged = this.#damage !== undefined;
@@ -561,8 +561,8 @@ export class Member implements Resident {
   }
 
   /**
-   * Crashes the member if its planned crash is due. Returns true if the process has ended, in which case the caller must skip the operation
-   * described by `what` and `path`.
+   * Call this before an operation. Crashes the member if its planned crash is due. Returns true if the process has ended; the caller must
+   * then skip the operation. The other arguments describe the operation for the crash message.
    */
   #isCrashPoint(life: Life, what: string, path?: string, suffix: string = ''): boolean {
     if (life.over) return true;

@@ -3,11 +3,11 @@
  *
  * All entries in this member's log count as committed. etcd instead truncates the log at the member's last known commit index. That can
  * lose an acknowledged write, because the member may have stored the write without learning that it was committed. Keeping the whole log
- * may commit entries that were uncommitted, but so may any election.
+ * may commit entries that were uncommitted. This is safe, because an ordinary election can do the same.
  *
- * Configuration entries of the current term are then appended and committed in a single write. Each is a change that a leader could have
- * made, so the result is an ordinary log [B61] [B62]. As with any removal, the member directory records the removed ids, so those members
- * are refused if they reconnect.
+ * A single write then appends and commits the configuration entries, in the current term. Each entry is a change that a leader could have
+ * made, so the result is an ordinary log [B61] [B62]. As with any removal, the removed ids are recorded in the member directory, so those
+ * members are refused if they reconnect.
  *
  * Use the flag only if the cluster has permanently lost its majority. If the other members are still running, the result is two clusters
  * that share an id and refuse each other's connections.

@@ -58,8 +58,8 @@ export class TakenRequests {
   }
 
   /**
-   * Returns a request's log index, PENDING or NEVER, or undefined if the request is too old to be tracked. A request that has not arrived
-   * is recorded as NEVER, so that it is not executed if it arrives later.
+   * Returns a request's log index, or one of the sentinels PENDING and NEVER. Returns undefined if the request is too old to be tracked. A
+   * request that has not arrived is recorded as NEVER, so that it is not executed if it arrives later.
    */
   find(from: MemberId, requestId: number): number | undefined {
     const { ids, indexes } = this.#of(from, requestId);

@@ -2,16 +2,15 @@
  * Expires leases. The leader proposes the expiry, and the state machine compares the lease's deadline with the proposal's timestamp. A
  * lease therefore survives if its renewal is applied first.
  *
- * A leader that resumes from a pause, detected as a long gap between ticks, must not expire leases at once [B71]. If it was deposed
- * during the pause, no harm is done, because its proposals cannot commit. If it is still the leader, unread renewals may be waiting in
- * its sockets, so it allows a grace period of one election timeout. A new leader allows the same grace period, so that clients can find
- * it.
+ * A long gap between ticks means that the leader was paused. Unread renewals may then be waiting in its sockets, so it expires no leases
+ * for one election timeout [B71]. A new leader allows the same grace period, so that clients have time to find it. A leader that was
+ * deposed during the pause does no harm, because its proposals cannot commit.
  *
  * Only one proposal is in flight at a time, because two would list the same leases. Each batch is proposed as soon as the previous batch
  * is applied, so a mass expiry finishes quickly, in small entries that do not block other requests.
  *
- * While leases exist but no timestamped commands arrive, the leader checkpoints cluster time with an empty proposal every TIME_MARK_MS.
- * Restarting all members therefore extends leases by about TIME_MARK_MS at most.
+ * After all members restart, cluster time continues from the last timestamp in the log, which extends the leases. To limit this extension,
+ * the leader makes an empty proposal whenever leases exist and the last timestamp is TIME_MARK_MS old.
  */
 import type { Clock } from '../../seams/index.js';
 import type { LeaseId, Store } from '../../store/index.js';
@@ -33,7 +32,9 @@ export interface LessorOwner {
   store(): Store;
   /** The current term if this member is the leader and has applied an entry of that term; otherwise undefined. */
   leaderTerm(): number | undefined;
-  /** Proposes expiring these leases, and calls `over` on success or failure. Returns false if the proposal is not accepted. */
+  /**
+   * Submits a proposal to expire these leases. Returns false if it is not accepted. Calls `over()` when the proposal succeeds or fails.
+   */
   propose(leases: readonly LeaseId[], over: () => void): boolean;
 }
 
@@ -83,10 +84,11 @@ export class Lessor {
 
   #over([first]: readonly LeaseId[]): void {
     this.#isUnderWay = false;
-    // Check that the lease is really gone: the store expires no leases while a corruption alarm is active.
+    // The lease may still exist, because the store does not expire leases while a corruption alarm is active.
     const hasEnded = first !== undefined && this.#owner.store().lease(first) === undefined;
     const nowMs = this.#owner.clock.nowMs();
-    // Continue with the next batch. If the term has changed or the process was paused, stop instead: the next tick starts a grace period.
+    // Continue with the next batch, unless the term has changed or the process was paused. In those cases, the next tick starts a grace
+    // period.
     if (hasEnded && this.#owner.leaderTerm() === this.#term && !this.#stoodStill(nowMs)) this.#endWhatIsDue(nowMs);
   }
 }

@@ -84,7 +84,7 @@ export class WatchPair {
     await this.#ask({ createRequest: request });
   }
 
-  /** Cancels a watch on both systems. `isKnown` says whether the watch exists, because cancelling an unknown watch gets no reply. */
+  /** Cancels a watch on both systems. Set `isKnown` to false if the watch does not exist, because no reply will come in that case. */
   async cancel(watchId: number, isKnown: boolean): Promise<void> {
     await this.#ask({ cancelRequest: { watchId } }, isKnown);
   }
@@ -113,7 +113,7 @@ export class WatchPair {
     return undefined;
   }
 
-  /** Discards the events that were already compared, but keeps each watch's last entry, which shows whether the watch has ended. */
+  /** Discards the events that were already compared. Keeps the last record of each watch, because it shows whether the watch has ended. */
   #forget(): void {
     for (const { lines } of this.#logs) {
       for (const told of lines.values()) told.splice(0, told.length - 1);
@@ -121,8 +121,8 @@ export class WatchPair {
   }
 
   /**
-   * Waits until all watches that started at past revisions have caught up, so that a compaction cannot cancel them. etcd updates such
-   * watches only every 100 ms. `key` and `revision` identify the latest change.
+   * Waits until all watches that started at past revisions have caught up, so that a compaction cannot cancel them. This takes time,
+   * because etcd updates such watches only every 100 ms. Pass the key and revision of the latest change.
    */
   async caughtUp(key: Uint8Array, revision: number): Promise<void> {
     for (const log of this.#logs) log.awaitNextWatch();
