@@ -4,8 +4,8 @@
  *
  *     node bench/dist/profile.js [--rows regex] [--seconds 3] [--with tls,users] [--out bench/results/profile]
  *
- * `--rows` selects benchmarks (rows) by name and phase, such as "put, 64 in flight, fresh". To compare two versions of the code, give
- * each its own `--out` folder. The folder receives these files, in which a "room" is a code area such as a package or folder:
+ * `--rows` selects benchmarks by name and phase, such as "put, 64 in flight, fresh". To compare two versions of the code, use a separate
+ * `--out` folder for each version. CPU time is grouped by code area, such as a package or folder. The output files are:
  *
  *     <row>.txt                   the CPU time of each code area, and the call tree
  *     <row>-<member>.svg          the call tree as a flame chart

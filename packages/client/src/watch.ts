@@ -35,7 +35,7 @@ import type { ClientStream } from './stream.js';
 import { pause } from './transport/backoff.js';
 import { Cancellation } from './transport/cancellation.js';
 
-/** Without `key`, `prefix`, `from` and `to`, the watch reports every key. */
+/** The watch reports every key unless you set `key`, `prefix`, `from` or `to`. */
 export interface WatchOptions extends StoreWatchOptions {
   /** Whether to fail over to another member when the connected member has no leader. Default: true. */
   readonly requireLeader?: boolean;
@@ -46,8 +46,8 @@ type Stream = ClientStream<WatchRequest, WatchResponse>;
 const WATCH: Table<WatchOptions> = { ...WATCH_OPTIONS, requireLeader: flag };
 
 /**
- * The events of a watch, which can be iterated only once.
- * The loop ends when you break out, abort the signal or close the client. It throws a ClientError if the watch cannot continue.
+ * An async iterable of a watch's events. You can loop over it only once. The loop ends when you break out, abort the signal or close
+ * the client. If the watch cannot continue, the loop throws a ClientError.
  */
 export class Watch implements AsyncIterable<WatchEvent> {
   readonly #calls: Calls;
@@ -92,8 +92,8 @@ export class Watch implements AsyncIterable<WatchEvent> {
   }
 
   /**
-   * Patches the generator's return() to abort the watch first. An unpatched return() would wait for a pending next(), which waits for the
-   * next event.
+   * Patches the generator's return() to abort the watch first. Otherwise return() could hang until the next event arrives, because it
+   * queues behind a pending next().
    */
   #leaving<T>(generator: AsyncGenerator<T, void, undefined>): AsyncGenerator<T, void, undefined> {
     const leave = generator.return.bind(generator);
@@ -171,7 +171,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
       const isComplete = (event: WireEvent): boolean => !fragment || (event.kv?.modRevision ?? 0) < lastRevision;
       const complete = all.filter(isComplete);
       incomplete = all.filter((event) => !isComplete(event));
-      // Use the header's revision only if the response has no events, because the header can be ahead of the events.
+      // The header's revision can be newer than the events, so use it only if the response has no events.
       const upTo = complete.at(-1)?.kv?.modRevision ?? (all.length === 0 ? revision : 0);
       if (upTo < this.#nextRevision) continue;
       this.#nextRevision = upTo + 1;

@@ -1,4 +1,4 @@
-/** Runs each case from protocol-cases.ts on a new connection, sending its bytes both at once and in pieces. */
+/** Runs each case from protocol-cases.ts on a new connection. Each case is sent as one chunk and also in pieces. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { CLIENT_PREFACE, FrameType } from '../src/common/protocol.js';

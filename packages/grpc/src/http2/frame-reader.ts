@@ -70,7 +70,7 @@ export class FrameReader {
   /** Buffers the partial frame at the end of the chunk. */
   #keep(chunk: Buffer, offset: number): void {
     const taken = Math.min(FRAME_HEADER_BYTES, chunk.length - offset);
-    // Safe to overwrite `#header`: if the previous frame were still incomplete, #resume() would have consumed the whole chunk.
+    // Overwriting `#header` is safe, because #resume() has already finished the previous frame.
     this.#header.set(chunk.subarray(offset, offset + taken));
     this.#headerBytes = taken;
     if (taken < FRAME_HEADER_BYTES) return;

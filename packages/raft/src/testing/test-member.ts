@@ -107,7 +107,7 @@ export class TestMember {
     this.run((raft) => raft.step(message));
   }
 
-  /** Takes a Ready and queues its write and its committed entries. The caller sends the Ready's messages. */
+  /** Takes a Ready from the core, and queues the disk write and the committed entries. The caller sends the Ready's messages. */
   take(): Ready {
     const promised = this.raft.hasReady();
     const ready = this.run((raft) => raft.ready());
@@ -126,7 +126,7 @@ export class TestMember {
     return ready;
   }
 
-  /** Completes the oldest write. The caller sends its messages and then calls reportPersisted(). */
+  /** Completes the oldest write and returns its Ready. The caller must send `messagesAfterPersist`, then call reportPersisted(). */
   write(): Ready {
     const oldest = this.writing.shift();
     assert(oldest !== undefined, () => `member ${this.id} writes nothing`);

@@ -32,15 +32,18 @@ export interface LockOptions {
   /** Called once if another process takes over the folder. The caller must then stop using the folder. */
   readonly lost?: (error: DiskError) => void;
   /**
-   * Milliseconds to wait for another process to renew its lock file before taking over the folder. The wait applies only if there is no
-   * other way to check whether that process is alive. Default: 10 s.
+   * If this process cannot tell whether the folder's owner is alive, it waits this many milliseconds. It takes over the folder unless
+   * the owner renews the lock file in that time. Default: 10 s.
    */
   readonly stillMs?: number;
 }
 
 const STILL_MS = 10_000;
 const LOOK_MS = 250;
-/** Number of attempts to lock the folder. Two processes that start together may both give up, so each retries after a random pause. */
+/**
+ * Number of attempts to lock the folder. If two processes start together, both attempts can fail. Each process therefore retries after
+ * a random pause.
+ */
 const ATTEMPTS = 3;
 const PAUSE_MS_MAX = 150;
 
@@ -123,7 +126,8 @@ class ClaimedFolder implements FolderLock {
     try {
       removeClaim(this.#folder, this.#name);
     } catch {
-      // Ignore the error (from a read-only file system, for example). Without its kernel lock, the leftover lock file counts as stale.
+      // Ignore the error (a read-only file system, for example). The leftover lock file is harmless, because it counts as stale once
+      // the kernel lock is released.
     }
     this.#lock?.release();
   }
@@ -183,8 +187,8 @@ class ClaimedFolder implements FolderLock {
 }
 
 /**
- * Calls `changed` as soon as the lock file is removed or renamed, without waiting for the next renewal. This is only needed on Linux,
- * where a Quorate 0.1.0 process in another container may delete this process's lock file.
+ * Calls `changed` as soon as the lock file is removed or renamed. A Quorate 0.1.0 process in another container may delete the file, and
+ * otherwise only the next renewal would notice. This can happen only on Linux.
  */
 function watchFor(folder: string, name: string, changed: () => void): FSWatcher | undefined {
   if (process.platform !== 'linux') return undefined;

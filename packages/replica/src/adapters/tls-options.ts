@@ -9,7 +9,7 @@ export interface TlsOptions {
   readonly clientCertFile?: string;
   /** Private key of `clientCertFile`. */
   readonly clientKeyFile?: string;
-  /** PEM file with the trusted CAs. Setting it makes client certificates required. Default: the system's CAs. */
+  /** PEM file with the trusted CAs. If set, clients must present a certificate by default. If not set, the system's CAs are trusted. */
   readonly caFile?: string;
   /** Whether inbound connections must present a certificate. Default: true if `caFile` is set. */
   readonly requireCertificate?: boolean;
@@ -32,6 +32,6 @@ export interface TlsOptions {
   readonly maxVersion?: 'TLSv1.2' | 'TLSv1.3';
   /** Allowed cipher suites, such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256. Default: Node.js's default suites. */
   readonly cipherSuites?: readonly string[];
-  /** `allowed`: connections without TLS are served too, so that a running cluster can migrate to TLS. Default: `refused`. */
+  /** Whether to accept connections without TLS. Accepting them lets a running cluster migrate to TLS. Default: `refused`. */
   readonly plain?: 'refused' | 'allowed';
 }

@@ -171,8 +171,8 @@ export class ReplicaDoor implements MemberDoor {
 }
 
 /**
- * Returns an error handler that calls `onFault` in a later event loop turn, so that an exception from `onFault` cannot reach the caller.
- * The default `onFault` rethrows the error.
+ * Returns an error handler that passes each error to `onFault`, which rethrows by default. The call is deferred to a later event loop
+ * turn, so that an exception cannot reach the handler's caller.
  */
 export function faultsTo(onFault: (error: unknown) => void = rethrow): (error: unknown) => void {
   return (error) => {

@@ -4,8 +4,8 @@ import { noTrace, type Trace, type Tracer } from '../seams/index.js';
 import { faultsTo } from './door.js';
 
 /**
- * Passes exceptions from `trace` to `onFault`. Without `onFault`, emits a process warning for the first exception: a logging failure must
- * not stop the member.
+ * Catches exceptions from the trace callback, because a logging failure must not stop the member. They are passed to `onFault`. If
+ * there is no such handler, the first exception is reported as a process warning.
  */
 export function guardedTrace(trace: Trace | undefined, onFault: ((error: unknown) => void) | undefined): Tracer {
   if (trace === undefined) return noTrace;

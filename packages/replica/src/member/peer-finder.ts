@@ -29,7 +29,8 @@ export class PeerFinder {
   #timer: NodeJS.Timeout | undefined;
   #isOver = false;
   /**
-   * True if there was no leader at the previous check. Address lookups need two such checks in a row, so a normal election causes none.
+   * True if there was no leader at the previous check. Addresses are looked up only if two checks in a row find no leader, so a normal
+   * election does not trigger a lookup.
    */
   #isLasting = false;
 

@@ -12,7 +12,7 @@ export interface KeyChange {
   readonly user: string | undefined;
 }
 
-/** Returns up to `changesMax` changes of the key, newest first. */
+/** Returns the key's changes, newest first. `changesMax` limits their number. */
 export function changesOf(
   { tree, versions, record }: Keyspace,
   compactRevision: number,

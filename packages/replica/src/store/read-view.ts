@@ -1,4 +1,4 @@
-/** A read-only view of the keyspace, and counting of the keys in a range. */
+/** Defines a read-only view of the keyspace, and counts the keys in a range. */
 import { EVERY_KEY_FROM } from './cursor.js';
 import type { RecordReader } from './record.js';
 import type { AheadMemory } from './results-ahead.js';
@@ -12,7 +12,7 @@ export interface ReadView {
   /** Revision that the response reports. */
   readonly revision: number;
   readonly compactRevision: number;
-  /** Memory counter for read-ahead results. Absent if the view is read within a single event loop turn. */
+  /** Counts the memory used by read-ahead buffers. Absent if the whole read finishes in one event loop turn. */
   readonly aheadMemory?: AheadMemory;
   /** Compares two values; by default byte by byte. */
   readonly compare?: ((left: Uint8Array, right: Uint8Array) => number) | undefined;

@@ -44,13 +44,13 @@ export interface KeyRange {
 /** Extends a put with a computed value or a TTL. Requires cluster version 3. */
 export interface PutUpdate {
   /**
-   * Computes the new value from the key's current value and the put's `value`. With a computation, an existing key keeps its lease. If
-   * undefined, the put stores `value` as is.
+   * How to compute the new value from the key's current value and the operation's `value`. If set, an existing key keeps its lease. If
+   * undefined, `value` is stored as is.
    */
   readonly computation: Computation | undefined;
   /**
-   * The key's TTL in milliseconds, or 0 for none. To implement the TTL, the put grants a lease whose id is the put's `lease` field. A put
-   * with a computation ignores the TTL if the key already exists, so the key's deadline does not change.
+   * The key's TTL in milliseconds, or 0 for none. The store implements the TTL as a new lease, whose id comes from the operation's
+   * `lease` field. If `computation` is set and the key already exists, the TTL is ignored and the key keeps its deadline.
    */
   readonly ttlMs: number;
 }
@@ -150,8 +150,8 @@ export interface CompactOperation {
 }
 
 /**
- * Raises the store's revision above `revision` and counts all earlier revisions as compacted. Use this when a new cluster replaces an old
- * cluster whose clients have seen higher revisions. Requires cluster version 2.
+ * Makes the store's revision jump past the given one, and marks the history before the jump as compacted. Use this when replacing a
+ * cluster, because its clients may have seen higher revisions than the new cluster has. Requires cluster version 2.
  */
 export interface RaiseRevisionOperation {
   readonly kind: 'raise-revision';
@@ -161,8 +161,8 @@ export interface RaiseRevisionOperation {
 export type Operation = PutOperation | DeleteOperation | RangeOperation | TxnOperation;
 
 /**
- * Grants a lease. Leases expire by cluster time, a replicated monotonic clock that only command timestamps advance. A leader change
- * therefore neither extends nor shortens a lease.
+ * Grants a lease. Lease deadlines use cluster time, which is a replicated monotonic clock. Only the timestamps in commands move this
+ * clock, so a leader change neither extends nor shortens a lease.
  */
 export interface LeaseGrantOperation {
   readonly kind: 'lease-grant';
@@ -187,7 +187,7 @@ export interface LeaseRevokeOperation {
 }
 
 /**
- * Expires each of `leases` only if its deadline is at or before `timeMs`, so a lease that was renewed in the meantime survives. Each
+ * Expires the listed leases. A lease survives if its deadline is after `timeMs`, which means that it was renewed in the meantime. Each
  * lease's keys are deleted in a separate revision. An empty list only advances cluster time.
  */
 export interface LeaseExpireOperation {
@@ -324,7 +324,7 @@ export interface ErrorResponse {
 }
 
 export type StoreErrorCode =
-  /** The key of a put with `ignoreValue` or `ignoreLease` does not exist. */
+  /** A put operation sets `ignoreValue` or `ignoreLease`, but the key does not exist. */
   | 'key-not-found'
   | 'key-empty'
   | 'value-provided'
@@ -332,9 +332,9 @@ export type StoreErrorCode =
   | 'lease-not-found'
   | 'lease-exists'
   | 'lease-ttl-too-large'
-  /** The no-space alarm is raised, or there are LEASES_MAX leases. */
+  /** The `no-space` alarm is active, or the number of leases has reached its limit (LEASES_MAX). */
   | 'no-space'
-  /** The corrupt alarm is raised. */
+  /** The `corrupt` alarm is active. */
   | 'corrupt'
   | 'compacted'
   | 'future-revision'

@@ -50,7 +50,7 @@ export class SegmentPreparer {
     return this.#sizeBytes;
   }
 
-  /** Calls back when no segment is being prepared. */
+  /** Calls `done` as soon as no segment is being prepared. */
   whenIdle(done: () => void): void {
     if (this.#state === 'preparing') this.#idle = done;
     else done();

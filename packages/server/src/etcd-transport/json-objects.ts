@@ -28,7 +28,7 @@ export class JsonObjects {
     this.#onObject = onObject;
   }
 
-  /** Whether the input so far ends between objects. */
+  /** True unless the input so far ends in the middle of an object. */
   get isEmpty(): boolean {
     return this.#depth === 0;
   }

@@ -9,8 +9,8 @@ import type { HttpRequest, HttpResponse } from '../listen/types.js';
 export const JOIN_TOKEN_HEADER = 'quorate-join-token';
 
 /**
- * Derives a token that is valid only for `GET /cluster/status`. Status requests do not carry the join token itself, because they may go to
- * a member's old address, which may now belong to someone else.
+ * Derives a token that is valid only for `GET /cluster/status`. Sending the join token itself would be unsafe, because a status request
+ * can reach a stranger who now has a member's old address.
  */
 export function statusTokenOf(joinToken: string): string {
   return createHmac('sha256', joinToken).update('GET /cluster/status').digest('base64url');
@@ -24,8 +24,8 @@ export interface AdmissionOptions {
 
 export class Admission {
   /**
-   * A hook that returns true if joining requires credentials even though no join token or certificates are configured. This is the case
-   * while user authentication is enabled.
+   * A hook that makes joining require credentials, even if no join token or certificates are configured. It returns true while user
+   * authentication is enabled.
    */
   demands: () => boolean = () => false;
   readonly #token: Buffer | undefined;

@@ -6,7 +6,7 @@ import type { TlsPlan } from '../tls/plan.js';
 export interface EtcdOptions {
   /** Client listen addresses (host:port) in addition to SERVER_ADDRESS. */
   readonly clientAddresses: readonly string[];
-  /** host:port of interfaces that serve health and metrics only. */
+  /** Listen addresses (host:port) that serve only health checks and metrics. */
   readonly metricsAddresses: readonly string[];
   /** Peer listen addresses (host:port) in addition to SERVICE_RAFT_ADDR. */
   readonly peerAddresses: readonly string[];

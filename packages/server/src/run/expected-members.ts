@@ -3,9 +3,9 @@
  * and create the cluster together.
  *
  * The members that create the cluster are called founders. They are the members at the first QUORATE_EXPECT addresses of
- * SERVICE_RAFT_JOIN_ADDR. If that list is too short and omits this member, this member counts as a founder too. Each founder collects the
- * names and peer addresses of all founders, so that they all write the same first log entries (docs/decisions/0010). All other members
- * join the cluster afterwards.
+ * SERVICE_RAFT_JOIN_ADDR. If that list has fewer addresses, this member is a founder even if it is not listed. All other members join
+ * the cluster afterwards. The founders must all write the same first log entries, so each one collects the names and peer addresses of
+ * the others (docs/decisions/0010).
  *
  *     node1 asks node2 and node3:   node2 is empty, node3 does not answer     wait: node3 may belong to a cluster
  *                                   node2 and node3 are empty                 create a cluster of all three
@@ -33,7 +33,7 @@ export interface FounderAnswer {
   readonly founder?: Founder | undefined;
   /** The founders of the responding member's cluster. Reported only while that cluster has no leader. */
   readonly founders?: readonly Founder[] | undefined;
-  /** Whether the responding member already belongs to a cluster, which has no leader at the moment. */
+  /** True if the responding member belongs to a cluster that currently has no leader. */
   readonly isMember?: boolean;
 }
 
@@ -55,8 +55,8 @@ export class ExpectedMembers {
   learn(answers: readonly FounderAnswer[]): readonly Founder[] | undefined {
     const { instance } = this.#self;
     const written = answers.find(({ founders }) => founders?.some((founder) => founder.instance === instance));
-    // If a peer reports a founder list that includes this member, use that list. Starting with an empty log is safe, because this member
-    // has never voted: the list has its current instance id, so it has not lost its data folder.
+    // If a peer reports a founder list that includes this member, use that list. The list has this member's current instance id, which
+    // proves that the data folder was not lost. So this member has never voted, and can safely start with an empty log.
     if (written !== undefined) return written.founders;
     for (const [position, { kind, founder }] of answers.entries()) {
       if (kind === 'self') this.#known.set(position, this.#self);

@@ -29,7 +29,7 @@ const LOST_MAJORITY =
 
 export interface WatchOptions {
   readonly electionMs: number;
-  /** host:port of this member's Raft transport for the other members. */
+  /** The host:port at which the other members reach this member's Raft transport. */
   readonly peerAddress: string;
   readonly access?: MemberAccess;
   readonly nowMs?: () => number;

@@ -1,12 +1,12 @@
 /**
- * Queries the join addresses to locate peers whose addresses changed while this member was down. peer-finder.ts in @quorate/replica decides
- * when to run the query.
+ * Queries the join addresses to find peers that moved while this member was down. The query is triggered by peer-finder.ts in
+ * @quorate/replica.
  */
 import type { MemberPlace } from '@quorate/replica';
 import type { MemberAccess } from '../http-api/member-status.js';
 import { statusesAt } from './former-cluster.js';
 
-/** Collects the peer addresses that each member reports for itself and its reachable peers. Ignores responses from other clusters. */
+/** Asks each member for its own peer address and for the addresses of the peers that it can reach. Ignores other clusters. */
 export async function locateMembers(
   addresses: readonly string[],
   clusterId: number,

@@ -11,7 +11,7 @@ import { Pods } from './pods.js';
 import { DEPLOY, ROOT, toolFor } from './tools.js';
 
 const CHART = path.join(DEPLOY, 'helm', 'quorate');
-/** Removes absent members after two seconds, because the chart's ten minutes are too long for a test. */
+/** Removes absent members after two seconds. The chart's setting, ten minutes, is too long for a test. */
 const SOONER = { QUORATE_REMOVE_ABSENT_AFTER: '2s' };
 const RENDERED = path.join(DEPLOY, 'kubernetes.yaml');
 
@@ -54,7 +54,7 @@ describe('the pods', { skip: process.platform !== 'linux' && 'each needs a loopb
       await pods.settle();
       for (const name of pods.names) pods.kill(name, { losesVolume: name === 'quorate-1' });
       await pods.settle();
-      // Kill the pod before scaling down, so that its preStop hook cannot run and remove its member from the cluster.
+      // Kill the pod before scaling down. Otherwise its preStop hook would remove the member from the cluster.
       pods.kill('quorate-3', { losesVolume: false });
       await pods.scale(3);
       await pods.settle();

@@ -444,7 +444,7 @@ test('a watch that catches up gets up to 1,000 revisions at once, with the prese
   const server = await runEtcd(t);
   // Clients accept messages up to 4 MiB, so these events need four messages.
   for (let count = 0; count < 8; count += 1) await server.member.kv.put('large', Buffer.alloc(1_400_000));
-  // Change the key `sparse` only once in 1,000 revisions, so that its events are far apart in the history.
+  // Only every 1,000th revision changes the key `sparse`, so its events are far apart in the history.
   for (let count = 0; count < 3000; count += 1) await server.member.kv.put(count % 1000 === 0 ? 'sparse' : 'other', '');
   const watching = new Watching(server);
   for (const [key, events, answersMax] of [

@@ -2,7 +2,7 @@
  * Checks serializable and historical reads of a member's local state. Results may be stale, but must obey three rules:
  *
  * - All members return the same value for a given key and revision, until that revision is compacted.
- * - Every value read was written by some client.
+ * - Reads return only values that some client wrote.
  * - Repeated reads from one member never go back in time.
  */
 import type { KeyValue, RangeResponse, Store, StoreErrorCode } from '@quorate/replica/internal';
@@ -35,14 +35,20 @@ export class PastReads {
     this.#values = values;
   }
 
-  /** Records a read of a member's current state. `before` is the last revision that this client saw from the same process. */
+  /**
+   * Records what a client sees in a member's current state. `before` is the last revision that the client saw from the same server
+   * process.
+   */
   present(who: string, key: string, store: Store, before: number): void {
     const { revision } = store;
     require(revision >= before, RULE, () => `${who} shows revision ${revision} after ${before}`);
     this.#note(who, key, revision, store.get(key));
   }
 
-  /** Records the result of reading a key at revision `at`. `revision` and `compactRevision` describe the responding member's store. */
+  /**
+   * Records a member's answer to a read at a given revision (`at`). The fourth argument holds the member's current and compacted
+   * revisions.
+   */
   view(
     who: string,
     key: string,
@@ -62,7 +68,7 @@ export class PastReads {
     this.#note(who, key, at, answer.keyValues[0]);
   }
 
-  /** Checks that every value read was written by some client. */
+  /** Checks that reads returned only values that some client wrote. */
   judge(history: readonly Operation[]): void {
     const written = new Set<string>();
     for (const { outcome, value } of history) if (outcome !== 'rejected' && value !== null) written.add(value);

@@ -26,7 +26,7 @@ export function* laggard(stage: Stage): Plan {
   yield* ending(stage, scene, victim);
 }
 
-/** The follower crashes soon after it has installed the snapshot, when some of its data may not be durable. */
+/** The follower crashes soon after installing the snapshot, while some writes may not be durable yet. */
 function* crashInstalling(stage: Stage, _scene: Scene, victim: Member): Plan {
   const { world, random } = stage;
   const kind = world.drawCrashKind(random);
@@ -40,7 +40,7 @@ function* crashInstalling(stage: Stage, _scene: Scene, victim: Member): Plan {
   yield* stage.until(() => isDone, 6);
 }
 
-/** The follower's disk hangs while it resets its log to the snapshot. The leader is then cut off, and the follower campaigns. */
+/** The follower's disk hangs during the log reset that follows a snapshot. The leader is cut off, and the follower starts elections. */
 function* campaignInstalling(stage: Stage, { leader, others }: Scene, victim: Member): Plan {
   let isDone = false;
   stage.watch(victim, (name) => {

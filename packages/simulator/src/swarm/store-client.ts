@@ -17,7 +17,7 @@ import { TimeLimit } from './time-limit.js';
 const CALL_MS_MAX = 2;
 const SWITCH_CHANCE = 0.2;
 const LEADER_CHANCE = 0.5;
-/** Maximum number of revisions by which a requested compaction trails the current revision. */
+/** A requested compaction is at most this many revisions behind the current revision. */
 const COMPACTED_BACK = 20;
 
 export class StoreClient {
@@ -34,7 +34,7 @@ export class StoreClient {
   /** Highest revision seen in a response. */
   #revision = 1;
   isIdle = true;
-  /** Number of reads by outcome. Other requests are recorded by the oracle. */
+  /** Counts the read requests for each outcome. The oracle records all other requests. */
   readonly reads = { ok: 0, rejected: 0, unknown: 0 };
 
   constructor(world: World, oracle: Oracle, number: number) {
@@ -208,7 +208,7 @@ export class StoreClient {
 
   // ---- the end of a request --------------------------------------------------------------------------------------
 
-  /** Wraps `end` so that it runs only once, on the response or on timeout, whichever comes first. */
+  /** Returns a wrapper that calls `end` a single time: when the response arrives or when the request times out. */
   #ending(end: (outcome: 'ok' | 'rejected' | 'unknown') => void): (outcome: 'ok' | 'rejected' | 'unknown') => void {
     let isOver = false;
     const once = (outcome: 'ok' | 'rejected' | 'unknown'): void => {

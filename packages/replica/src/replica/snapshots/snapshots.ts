@@ -16,13 +16,13 @@ import { type ArrivedSnapshot, SnapshotReceiver } from './snapshot-receiver.js';
 import { SnapshotSender } from './snapshot-sender.js';
 import { SnapshotTaker } from './snapshot-taker.js';
 
-/** Election timeouts without an answer after which a transfer fails. */
+/** A transfer fails if it gets no answer for this many election timeouts. */
 const GIVE_UP_ELECTIONS = 20;
 /** Upper bound of the random initial transfer id. Leaves room to count upwards without reaching 2^53. */
 const TRANSFER_ID_BOUND = 2 ** 52;
 /**
- * Each voter's snapshot threshold exceeds the previous voter's by 1/SNAPSHOT_STAGGER of the base threshold, so that the voters take
- * snapshots at different times.
+ * Spreads the voters' snapshots over time. With 8, the voters' snapshot thresholds are 8/8, 9/8 and 10/8 of the base threshold, and so
+ * on.
  */
 const SNAPSHOT_STAGGER = 8;
 
@@ -122,7 +122,7 @@ export class Snapshots {
     return this.#taker.active || this.isReceiving || this.floorIndex !== Number.POSITIVE_INFINITY;
   }
 
-  /** The lowest index of a snapshot being sent: the log after it must stay in memory. */
+  /** The log must stay in memory after this index, which is the index of the oldest snapshot that is still being sent. */
   get floorIndex(): number {
     return this.#sender.floorIndex;
   }
@@ -132,7 +132,10 @@ export class Snapshots {
     return this.#taker.hasSlice;
   }
 
-  /** Sends the state to a follower. Call it before applying the same Ready's entries: the state must match the message's index. */
+  /**
+   * Sends the current state to a follower as a snapshot. The state must still be at the index in the message, so call this before
+   * applying any more entries.
+   */
   send(message: InstallSnapshotMessage): void {
     const state = this.#owner.state().freeze();
     assert(
@@ -164,8 +167,8 @@ export class Snapshots {
   }
 
   /**
-   * Call after handling a turn's Ready. Discards a received snapshot that Raft did not accept in that Ready, then advances other snapshot
-   * work. Returns the bytes serialised.
+   * Advances the snapshot work and returns the number of bytes serialised. Call this once per turn, after handling Raft's Ready. If
+   * Raft has not accepted a received snapshot by then, the snapshot is discarded.
    */
   turn(): number {
     const arrived = this.#arrived;
@@ -237,9 +240,9 @@ export class Snapshots {
   #maybeTake(): void {
     const { store } = this.#owner.state();
     if (this.#taker.active || this.#receiver.active || this.#owner.state().appliedIndex <= this.index) return;
-    // Take a snapshot once the log is larger than the serialised state. The state's in-memory size would be a worse threshold: it can be
-    // three times larger, so restarts would replay more log. Cap the threshold at the last snapshot's size, so that a growing state
-    // cannot postpone snapshots forever.
+    // Take a snapshot when the log outgrows the serialised state. The in-memory size is not used, because it can be three times larger,
+    // which would make restarts replay more log. The threshold is capped at the last snapshot's size. Otherwise a growing state could
+    // postpone snapshots forever.
     const bytes = Math.min(store.streamBytes, this.#newest?.bytes ?? 0);
     const dueBytes = Math.max(this.#options.snapshotLogBytesMin, bytes) * this.#patience();
     if (this.#owner.wal.bytesAfter(this.index) < dueBytes) return;
@@ -260,7 +263,7 @@ export class Snapshots {
     this.#owner.wal.release(snapshot.index, this.#tolerate);
   }
 
-  /** Deletes a snapshot's file, unless the newest snapshot has the same index and term, and so the same file name. */
+  /** Deletes a snapshot's file, unless the newest snapshot uses the same file. That happens if they have the same index and term. */
   #remove(snapshot: SnapshotFile): void {
     if (snapshot.file !== this.#newest?.file) this.#owner.disk.remove(snapshot.file, this.#tolerate);
   }

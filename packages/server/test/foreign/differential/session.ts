@@ -24,7 +24,7 @@ export interface DifferentialResult {
   readonly differences: readonly string[];
 }
 
-/** On average, one step out of every WATCH_STEP_IN is a watch operation. Watch events are compared every WATCH_CHECK_EVERY requests. */
+/** On average, one step in 80 is a watch operation. Watch events are compared every 200 requests. */
 const WATCH_STEP_IN = 80;
 const WATCH_CHECK_EVERY = 200;
 const WATCHES_MAX = 12;
@@ -99,7 +99,7 @@ export class DifferentialSession {
     if (granted.every((ID) => ID !== undefined)) await this.#giveBack(step, granted);
   }
 
-  /** Revokes a lease with a server-chosen id, which differs between the two systems. */
+  /** Revokes a lease whose id was chosen by the server. Each of the two systems has its own id for the lease. */
   async #giveBack(step: number, ids: readonly bigint[]): Promise<void> {
     const outcomes = await Promise.all(
       this.#clients.map((client, i) => client.call(LEASE.LeaseRevoke, { ID: ids[i] ?? 0n })),

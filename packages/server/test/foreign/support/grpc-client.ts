@@ -4,8 +4,8 @@ import { GRPC_PREFIX_BYTES, type MessageInit, type Method } from '@quorate/proto
 
 const CALL_TIMEOUT_MS = 30_000;
 /**
- * A generous memory limit for the HTTP/2 session. The unsent data of refused calls counts against this limit, and Node.js drops responses
- * once it is exceeded.
+ * A generous memory limit for the HTTP/2 session, because Node.js drops responses above the limit. Refused calls use up this memory
+ * with data that was never sent.
  */
 const SESSION_MEGABYTES = 4_096;
 /** Default flow-control window, large enough that it never delays a test. */
@@ -25,7 +25,7 @@ function framed(message: Uint8Array): Buffer {
   return bytes;
 }
 
-/** Splits incoming bytes into messages. A message may span thousands of chunks, so they are joined only once. */
+/** Splits incoming bytes into messages. One message may span thousands of chunks, so the chunks are not joined until it is complete. */
 class Unframer {
   #chunks: Buffer[] = [];
   #bytes = 0;
