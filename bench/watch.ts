@@ -29,7 +29,7 @@ function us(ms: number): string {
   return `${(ms * 1000).toFixed(2)} µs`;
 }
 
-/** Memory of objects (`heap`) and of values (`external`) after a garbage collection, in MB. */
+/** Runs a garbage collection and returns the memory in use, in MB. `heap` covers objects, and `external` covers the bytes of values. */
 function memory(): { heap: number; external: number } {
   globalThis.gc?.();
   const { heapUsed, arrayBuffers } = process.memoryUsage();

@@ -139,7 +139,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       assert.equal(Buffer.from(answer.kvs[0]?.value ?? []).toString(), 'level');
       const aborted = await failure(client.call(Range, { key }, { signal: AbortSignal.abort(new Error('no more')) }));
       assert.deepEqual([aborted.grpcName, aborted.outcome], ['CANCELED', 'rejected']);
-      // Check only the status code of a cancelled write. Its outcome is `rejected` only if it was cancelled before it was sent.
+      // Check the status code but not the outcome. The outcome of a cancelled write depends on whether the request had already been sent.
       const stop = new AbortController();
       const written = failure(client.call(Txn, { success: [op.put('low', 'x')] }, { signal: stop.signal }));
       stop.abort();

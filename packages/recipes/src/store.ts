@@ -72,8 +72,11 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   }
 
   /**
-   * Acquires the lock, runs `work`, and releases the lock. A process that pauses for too long loses the lock, so pass the lock as `fence`
-   * to writes and its `signal` to other work. Without `work`, returns the lock for `await using` or `release()`.
+   * Acquires the lock, runs `work`, and releases the lock. If `work` is omitted, the call returns the lock, for use with `await using` or
+   * `release()`.
+   *
+   * A process that pauses for too long loses the lock. To be safe, pass the lock as the `fence` option of each write, and use the lock's
+   * `signal` to abort other work.
    */
   lock<Result>(name: string, work: LockedWork<Result>): Promise<Result>;
   lock<Result>(name: string, options: LockOptions, work: LockedWork<Result>): Promise<Result>;
@@ -102,8 +105,10 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   }
 
   /**
-   * Resolves when `count` processes have reached the barrier. To leave, call release() on the result. The barrier stays open for
-   * latecomers, so use a new name in each loop iteration. Otherwise a fast process could pass again without waiting.
+   * Resolves when `count` processes have reached the barrier. To leave, call release() on the result.
+   *
+   * In a loop, use a new name for each iteration. A barrier stays open for latecomers, so a fast process could pass the same barrier again
+   * without waiting.
    */
   async barrier(name: string, options: BarrierOptions): Promise<Lock> {
     return kept(this, await barrier(this, name, options));
@@ -111,7 +116,8 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
 
   /**
    * Joins the election `name` and runs `work` whenever this process becomes the leader. `work` gets a `signal` that is aborted when
-   * leadership is lost. Resolves when `work` finishes while still leading, or when `options.signal` is aborted.
+   * leadership is lost. The call resolves when `work` finishes while this process is still the leader, or when `options.signal` is
+   * aborted.
    */
   async lead(name: string, work: LeaderWork, options?: LeadOptions): Promise<void> {
     await this.task(lead(this, name, work, options));

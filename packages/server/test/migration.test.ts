@@ -1,6 +1,6 @@
 /**
- * Tests `quorate migrate` between in-process servers. A migration must preserve the order in which keys were created. If it refuses to
- * run, it must do so before it deletes any key.
+ * Tests `quorate migrate` between in-process servers. A migration must preserve the order in which keys were created. A refused migration
+ * must not delete any key.
  */
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
@@ -12,7 +12,7 @@ import { Migration, type MigrationOptions } from '../src/migrate/migration.js';
 import type { Replacement } from '../src/migrate/replacement.js';
 import { doorWith, runEtcd } from './etcd/support.js';
 
-/** Imitates a separate cluster of etcd 3.7 or later, which omits lease ids from keys-only range responses. */
+/** Imitates a separate cluster of etcd 3.7 or later. Those versions omit lease ids when a range request asks only for keys. */
 function otherEtcd(door: MemberDoor): MemberDoor {
   const store = door.store();
   const range = (operation: RangeOperation): ReturnType<Store['range']> => {
@@ -67,7 +67,7 @@ describe('a migration', () => {
     const lease = await source.leases.grant(60);
     const candidates = ['e/3', 'e/1', 'e/2'];
     for (const key of candidates) await source.kv.put(key, key, { lease: lease.id });
-    // The election leader proclaims a value, so its key is now the last modified but still the first created.
+    // The election leader updates its value. Its key now has the highest modification revision, but still the lowest creation revision.
     await source.kv.put('e/3', 'new', { lease: lease.id });
     await migrate();
     const copied = await queue(target, 'e/');

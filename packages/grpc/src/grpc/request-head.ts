@@ -118,7 +118,7 @@ export function parseRequestHead(fields: readonly string[], methods: MethodTable
     const value = fields[at + 1] as string;
     if (!texts.isValue(value)) return undefined;
     if (name.charCodeAt(0) === 0x3a) {
-      // Pseudo-header fields come first, and each only once (RFC 9113 8.3).
+      // Pseudo-header fields must come first and must not repeat (RFC 9113 8.3).
       if (!isPseudo || seen.includes(name) || !takePseudo(request, name, value)) return undefined;
       seen += name;
       continue;
@@ -186,7 +186,7 @@ function takeField(request: RequestFields, name: string, value: string): boolean
   }
 }
 
-/** TextCheck uses its cache only for header lists with more than this many strings. Each name and each value counts as one string. */
+/** TextCheck skips its cache for a header list of up to this many strings. A header counts as two strings: its name and its value. */
 const SHORT_LIST = 64;
 
 /**

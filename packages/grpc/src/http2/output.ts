@@ -4,8 +4,8 @@
  * Frames are copied into blocks from a pool shared by all connections. At the end of the event-loop turn, flush() writes the blocks to
  * the socket together.
  *
- * With TLS, or when several blocks are written together, the write callback returns the blocks to the pool. A single unencrypted block is
- * returned immediately if the write completes synchronously. If it does not, the block is left to the garbage collector.
+ * Blocks go back to the pool in the write callback, unless the write consists of a single unencrypted block. Such a block goes back
+ * immediately if the write completes synchronously, and is otherwise left to the garbage collector.
  */
 import type { Socket } from 'node:net';
 
@@ -60,7 +60,10 @@ export class Output {
     return this.#socket.writableNeedDrain && this.#socket.writableLength >= this.#highWaterBytes;
   }
 
-  /** Returns a block with room for `bytes` at `offset`. The caller writes there, and then moves `offset` past its bytes. */
+  /**
+   * Returns a block that has enough free space, starting at `this.offset`. The caller writes its data there and then advances
+   * `this.offset`.
+   */
   reserve(bytes: number): Buffer {
     if (!this.isScheduled) this.schedule();
     if (this.#block !== undefined) {

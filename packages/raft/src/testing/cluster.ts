@@ -230,7 +230,7 @@ export class Cluster {
     for (; this.#commitMax < raft.commit; this.#commitMax++) {
       const { log } = raft.core;
       const index = this.#commitMax + 1;
-      // This check runs before any snapshot can include a newly committed entry, so the entry must still be in the log.
+      // The entry must still be in the log: this check sees each newly committed entry before a snapshot can replace it.
       assert(
         index > log.compactedIndex,
         () => `C4 ${index} was committed by nobody, but n${raft.id} has a snapshot of it`,

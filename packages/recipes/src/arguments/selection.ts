@@ -14,7 +14,7 @@ export type KeySelection =
   | { readonly from: Bytes; readonly to?: Bytes; readonly key?: undefined; readonly prefix?: undefined }
   | { readonly to: Bytes; readonly from?: Bytes; readonly key?: undefined; readonly prefix?: undefined };
 
-/** The fields of a selection, as options of reads and watches. */
+/** The options that select which keys to read or watch. */
 export interface SelectionOptions {
   /** Selects one key. */
   readonly key?: Bytes;
@@ -39,7 +39,7 @@ interface Excluded {
 /** The property names of a type, or `never` for `any` and for types with an index signature. */
 export type Known<Given> = string extends keyof Given ? never : keyof Given;
 
-/** The key selection fields that a type declares as required. Optional fields are checked at run time instead. */
+/** The selection fields that are required in the given type. Optional fields are left out, because they are checked at run time. */
 type Present<Given> = {
   [Name in Known<Given> & Field]-?: object extends Pick<Given, Name> ? never : Name;
 }[Known<Given> & Field];
@@ -59,7 +59,7 @@ export type SelectingKeys<Given> = Bytes | Selecting<Given, KeySelection>;
 /** A key range as it appears in etcd requests. */
 export interface KeyRange {
   readonly key: Uint8Array;
-  /** End of the range, exclusive. Empty: only `key`. One zero byte: no end. */
+  /** Exclusive end of the range. An empty array selects only `key`. A single zero byte means that the range has no end. */
   readonly rangeEnd: Uint8Array;
 }
 
@@ -74,8 +74,8 @@ export const SELECTION: Table<SelectionOptions> = { key: bytes, prefix: bytes, f
 const FIELDS = Object.keys(SELECTION) as readonly Field[];
 
 /**
- * Converts validated options to a key range. If the options have none of `key`, `prefix`, `from` and `to`, then `withoutFields` decides
- * whether to select every key or to throw.
+ * Converts validated options to a key range. If the options contain no selection field, the function selects every key or throws,
+ * depending on `withoutFields`.
  */
 export function rangeOf(owner: string, options: SelectionOptions, withoutFields: 'every key' | 'refused'): KeyRange {
   const given = FIELDS.filter((field) => field in options);

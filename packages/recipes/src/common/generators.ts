@@ -1,7 +1,7 @@
 /** Async generators that stop promptly when the consumer exits its loop, even in the middle of an await. */
 
 /**
- * Wraps a generator so that its return() first calls the callback `left`, which must interrupt any await in the generator. Otherwise
+ * Wraps a generator so that its return() first calls the given callback. The callback must interrupt any await in the generator. Otherwise
  * return() would block until the generator's next yield.
  */
 export function leaving<Item>(

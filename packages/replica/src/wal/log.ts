@@ -1,8 +1,9 @@
 /**
  * The write-ahead log: appends entries and hard state to segment files, and reports them when they are durable.
  *
- * Appends that arrive during a write are queued, and go into the next write together: one write and one sync (group commit). Only one write
- * runs at a time. So a crash can damage only the last write, or the last few if they contained only a commit index, which needs no sync.
+ * Appends that arrive during a write are queued, and go into the next write together: one write and one sync (group commit). Only one
+ * write runs at a time. A crash can therefore damage the last write, but not an earlier one. The exception is a write that just updates
+ * the commit index: such writes are not synced, so a crash can damage several.
  *
  * The term and vote are stored in the same files as the entries, so one write makes all of them durable [B2] [B3] [B68]. Each batch is
  * written in this order: a new term or vote (still with the old commit index), then the entries, then a new commit index. The log thus
@@ -30,7 +31,7 @@ export const SEGMENT_BYTES_DEFAULT: number = 64 * 1024 * 1024;
 export const FIRST_SEGMENT_BYTES: number = 4 * 1024 * 1024;
 /** Queued batches are combined into one write until the write reaches this size. */
 export const GATHERED_BYTES: number = 4 * 1024 * 1024;
-/** Maximum number of bytes that may remain unsynced. Only writes that just update the commit index can skip the sync. */
+/** Maximum number of bytes that may remain unsynced. A write can skip the sync only if it changes nothing but the commit index. */
 export const UNSYNCED_BYTES_MAX: number = 64 * 1024;
 
 assert(FIRST_SEGMENT_BYTES >= SEGMENT_BYTES_MIN && SEGMENT_BYTES_DEFAULT <= SEGMENT_BYTES_MAX, 'sizes of segments fit');
@@ -57,7 +58,7 @@ export interface WalBatch {
   readonly entries: readonly Entry[];
   /** If set, the log is discarded and restarts after this snapshot. The snapshot file must already be durable. */
   readonly reset: { readonly index: number; readonly term: number } | undefined;
-  /** See Ready.mustSync. The sync is skipped only if this is false and the batch changes nothing but the commit index. */
+  /** Forces a sync (see Ready.mustSync). A batch that changes more than the commit index is always synced. */
   readonly mustSync: boolean;
 }
 
@@ -80,7 +81,7 @@ export function segmentInfo(sequence: number, maxIndex: number): SegmentInfo {
 
 /** The result of recovery, from which the log continues. */
 export interface WalState {
-  /** In ascending order; empty in a new folder. */
+  /** The log's segments in ascending order. The list is empty for a new folder. */
   readonly segments: SegmentInfo[];
   /** Offset of the next frame in the last segment. */
   readonly offset: number;
@@ -123,7 +124,7 @@ export class Wal {
   /** Callbacks waiting for startup to finish. Undefined afterwards. */
   #starting: DiskDone[] | undefined = [];
 
-  // The last segment: offset of the next frame, length of the durable part, file size.
+  // The next three fields describe the last segment: where the next frame goes, how many bytes are durable, and how large the file is.
   #offset: number;
   #syncedBytes: number;
   #capacityBytes: number;
@@ -131,10 +132,12 @@ export class Wal {
   /** Preparation of the next segment starts when writes reach this offset. */
   #prepareAtBytes: number;
 
-  /** The log's end and hard state, including all encoded batches. */
+  /** The last log position and the hard state after all batches that have been encoded. */
   #last: LogPosition;
   #hardState: HardState;
-  /** The log's end and hard state including queued batches. The next append is validated against these. */
+  /**
+   * The last log position and the hard state after all batches, even those still queued. The next append is validated against both values.
+   */
   #acceptedLast: LogPosition;
   #acceptedHardState: HardState;
 
@@ -365,8 +368,8 @@ export class Wal {
     const at = { sequence, offset, syncedBytes: this.#syncedBytes, chain: this.#chain };
     this.#writer.begin(at, recordBytes);
     if (offset === 0) this.#writer.segmentHeader(this.#segmentHeader());
-    // Start each segment with the hard state, since earlier segments will be deleted. This also applies to a segment in which a crash left
-    // only the header. Exception: if the batch has a reset, the hard state must follow the reset, or its commit index would refer to
+    // Start each segment with the hard state, since earlier segments will be deleted. Do the same if a crash left only the header.
+    // If the batch has a reset, #encode() writes the hard state after the reset instead. Before the reset, the commit index would refer to
     // missing entries.
     const isReset = gathered[0]?.batch.reset !== undefined;
     if (offset <= SEGMENT_HEADER_BYTES && sequence > 1 && !isReset) this.#writer.hardState(this.#hardState);
@@ -408,7 +411,7 @@ export class Wal {
       this.#writer.reset(reset.index, reset.term, RESET_BYTES);
       this.#last = reset;
       if (reset.index > segment.maxIndex) segment.maxIndex = reset.index;
-      // Write the hard state right after the reset: once this segment is the oldest, no other record gives the current term.
+      // Write the hard state right after the reset. When the older segments are deleted, this may be the only record of the current term.
       this.#hardState = { term, vote, commit: reset.index };
       this.#writer.hardState(this.#hardState);
     }
@@ -438,8 +441,8 @@ export class Wal {
   }
 
   /**
-   * Syncs the snapshot directory, in case the member crashed or a sync failed right after a snapshot was renamed. The rename must be
-   * durable before the log is reset to that snapshot or an older snapshot is removed.
+   * Makes the rename of a snapshot file durable, in case a crash or a failed sync prevented that. This step must run before the log is
+   * reset to that snapshot, and before an older snapshot is removed.
    */
   readonly #syncSnapshots: Step = (next) =>
     this.#disk.syncDirectory(SNAPSHOT_DIRECTORY, (error) => next(error?.code === 'not-found' ? undefined : error));
@@ -460,7 +463,7 @@ export class Wal {
 
   #succeed(gathered: readonly Pending[]): void {
     this.#prepareNext();
-    // #busy is still set, so batches that these callbacks append are combined into the next write.
+    // These callbacks may append new batches. Because #busy is still set, the new batches are combined into the next write.
     for (const { done, recordBytes } of gathered) {
       this.#pendingBytes -= recordBytes;
       done(undefined);
@@ -540,8 +543,8 @@ export class Wal {
   /** Removes segments oldest first, making each removal durable before the next, so that a crash leaves no gap in the log. */
   #removeBefore(index: number, done: DiskDone): void {
     const oldest = this.#segments[0] as SegmentInfo;
-    // Keep the previous segment until the last segment's header and hard state are durable. After a crash the last segment may have only
-    // its header, and removing all earlier segments would lose the term and vote.
+    // A crash can leave the last segment with only its header. The term and vote then exist only in earlier segments. So keep the previous
+    // segment until the last segment's header and hard state are durable.
     const isDurable = this.#starting === undefined && this.#syncedBytes > SEGMENT_HEADER_BYTES;
     const removable = this.#segments.length - (isDurable ? 1 : 2);
     if (removable < 1 || oldest.maxIndex > index) {

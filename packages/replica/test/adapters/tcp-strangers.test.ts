@@ -1,4 +1,4 @@
-/** A member survives unknown clients and corrupt or meaningless data on its port, and reports why it closed each connection. */
+/** Tests that a member survives unknown clients and invalid data on its port. It must also report why it closed each connection. */
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { decodeAnswer, HandshakeReader } from '../../src/adapters/tcp-handshake.js';
@@ -58,7 +58,7 @@ async function countsBad(connections: number): Promise<void> {
   );
 }
 
-/** Connects two members, and then makes `host` treat `leaving` as removed from the cluster. */
+/** Connects two members. The member `host` then treats the other member as removed from the cluster. */
 async function removedWhileConnected(): Promise<{ readonly host: TestMember; readonly leaving: TestMember }> {
   const removed = new Set<number>();
   const host = await other(2, { isRemoved: (id) => removed.has(id), limits: QUICK });

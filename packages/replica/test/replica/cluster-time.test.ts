@@ -118,7 +118,7 @@ describe('ClusterTime', () => {
     time.follow(1_000, false);
     clock.now += 5_000;
     assert.equal(time.nowMs, 6_000);
-    // The next leader issues the same timestamp again, because it does so within a millisecond of applying the first one.
+    // The next leader repeats the timestamp 1,000. This happens if it stamps a command within a millisecond of applying the previous one.
     time.follow(1_000, false);
     assert.equal(time.nowMs, 1_000);
   });

@@ -10,7 +10,7 @@ const SECTOR_BYTES = 512;
 const SECTOR_STEP = 149;
 const OPTIONS = { segmentBytes: 1024 * 1024 };
 const ACKNOWLEDGED = entries(1, 3, 1, 200);
-/** Entries of the write that gets torn. They take up three frames. */
+/** The test tears the write that contains these entries. The entries take up three frames. */
 const TORN = entries(4, 9, 2, 100_000);
 
 interface Written {

@@ -4,8 +4,8 @@
  *
  *     TOKEN = CLAIMS.SIGNATURE, both in base64url; opaque to clients
  *
- * Deleting the user, changing the password or disabling authentication invalidates a token. Otherwise it expires `ttlMs` after it was
- * issued. Each use restarts that time, but only on the member that served the request.
+ * Deleting the user, changing the password or disabling authentication invalidates a token. A token also expires `ttlMs` after it was
+ * issued. Each request restarts that timer, but only on the member that served the request.
  */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { AuthState } from '@quorate/replica/internal';

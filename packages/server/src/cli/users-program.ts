@@ -68,7 +68,9 @@ function withKeys(command: Command): Command {
     .option('--from-key', 'this key and all after it');
 }
 
-/** Builds the key range as a separate object. It cannot be merged into the command's options, where `key` is the TLS private key. */
+/**
+ * Builds the key range. The range is kept apart from the command's options, because the option `key` already holds the TLS private key.
+ */
 function keysOf(key: string, end: string | undefined, { prefix = false, fromKey = false }: KeyFlags): Keys {
   return { key, end, prefix, fromKey };
 }

@@ -122,7 +122,7 @@ function readTokens(reader: Reader): string {
   return text;
 }
 
-/** Parses --host-whitelist. Returns undefined if it is unset, which selects the default of QUORATE_HTTP_HOSTS. */
+/** Parses --host-whitelist. Returns undefined if the flag is not set, so that the default value of QUORATE_HTTP_HOSTS applies. */
 function readHosts(reader: Reader): readonly string[] | undefined {
   const list = reader.given('host-whitelist') ?? '';
   const hosts = list === '' ? undefined : hostList.parse(list);
@@ -136,7 +136,7 @@ function advertisedClient({ advertisedClients: [first] }: GivenUrls): string {
   return first === undefined || parseAddress(first.address)?.port === 0 ? '' : first.address;
 }
 
-/** Adds a warning for each ignored flag and an error for each refused flag, unless its value is etcd's default. */
+/** Adds a warning for each ignored flag and an error for each refused flag. Skips flags that are set to etcd's default. */
 function judgeStandings(reader: Reader): void {
   for (const { name, kind, standing, remark, default: normal } of etcdFlags) {
     const value = reader.given(name);
@@ -294,7 +294,9 @@ function readRetention(reader: Reader): Retention {
     : { historyMode: mode, historyRetentionMs: Math.max(1, amount), ...WITHIN_QUOTA };
 }
 
-/** Parses --cors. Allows no origins by default: etcd's default, `*`, lets any web page that a user opens write to the store. */
+/**
+ * Parses --cors. By default, no origin is allowed. With etcd's default of `*`, any web page in a user's browser could write to the store.
+ */
 function readOrigins(reader: Reader): readonly string[] {
   const list = reader.given('cors') ?? '';
   const origins = list === '' ? [] : originList.parse(list);

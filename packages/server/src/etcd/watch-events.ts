@@ -93,14 +93,17 @@ function eventMessage(event: WatchEvent, withPrevious: boolean): Event {
   };
 }
 
-/** Whether the event creates its key. A key deleted and recreated in one revision counts as new, so no previous value is sent [E21]. */
+/**
+ * Whether the event creates its key. Such an event is sent without a previous value, even if the key was deleted earlier in the same
+ * revision [E21].
+ */
 function isCreation({ type, keyValue }: WatchEvent): boolean {
   return type === 'put' && keyValue.createRevision === keyValue.modRevision;
 }
 
 const NO_BYTES = new Uint8Array(0);
 
-/** Splits events into messages of at most `bytesMax` bytes. A message has at least one event, which may be larger. */
+/** Splits events into messages of at most `bytesMax` bytes. An event that exceeds this limit gets a message of its own. */
 export function fragmentsOf(
   events: readonly WatchEvent[],
   withPrevious: boolean,

@@ -5,8 +5,9 @@
  * resumes it from the store's history. A stalled client therefore costs only one cursor per watch and at most one queued message, which
  * references large values in the store instead of copying them.
  *
- * A progress response guarantees that no event at or below its revision will follow on this stream [E23] [B72]. It is sent only when all
- * watches are synced, reports the lowest revision that they have reached, and is queued after their events.
+ * A progress response guarantees that no event at or below its revision will follow on this stream [E23] [B72]. The session therefore
+ * sends one only when all watches have caught up, and queues it after their events. The response reports the lowest revision that the
+ * watches have reached.
  */
 import { GRPC_CODES, type WatchCreateRequest, type WatchRequest, WatchResponse } from '@quorate/proto';
 import { etcdFailure } from './errors.js';
@@ -26,7 +27,7 @@ const TOO_MANY = 'etcdserver: too many requests';
 /** Maximum number of ids that stay reserved after compaction has ended their watches. The oldest id is released first. */
 const ENDED_IDS_MAX = 10_000;
 /**
- * Maximum number of watches resumed per event loop turn. Any one watch may fill the send buffer again, so waking all of them would waste
+ * Maximum number of watches to resume per event loop turn. A single watch can refill the send buffer, so resuming them all would waste
  * work.
  */
 const RESUMED_MAX = 64;
@@ -128,7 +129,10 @@ export class WatchSession implements WatchOwner {
     this.#send({ watchId: id, canceled: true });
   }
 
-  /** Cancels a watch whose next revision is compacted [E19]. The response sets `compactRevision` and has revision 0 in its header. */
+  /**
+   * Cancels a watch because compaction has removed the next revision that it needs [E19]. The response sets `compactRevision` and has
+   * revision 0 in its header.
+   */
   compacted(id: number, compactRevision: number): void {
     this.#watches.delete(id);
     this.#ended.add(id);

@@ -5,9 +5,13 @@
 import { type AnyMethod, type MessageInit, type Method, SERVICES } from '@quorate/proto';
 
 /**
- * The callers that are identified by their token, or by having none. `reader` may read the key `mine`, and `writer` may write it. Both may
- * read keys with the prefix `shared`, and `writer` may also write them. `stranger` sends a made-up token. `former` sends the token of a
- * deleted user.
+ * The callers that differ in the token they send.
+ *
+ * - `nobody` sends no token.
+ * - `stranger` sends a made-up token.
+ * - `former` sends the token of a deleted user.
+ * - `reader` may read the key `mine` and the keys with the prefix `shared`.
+ * - `writer` may write the key `mine`, and may read and write the keys with the prefix `shared`.
  */
 export const TOKEN_CALLERS = ['nobody', 'stranger', 'former', 'outsider', 'reader', 'writer', 'root'] as const;
 export type TokenCaller = (typeof TOKEN_CALLERS)[number];
@@ -168,7 +172,7 @@ export const ROWS: readonly Row[] = [
   row(AUTH.RoleDelete, { role: 'missing' }, ADMIN),
   row(AUTH.RoleGrantPermission, { name: 'missing', perm: { key: MINE } }, ADMIN),
   row(AUTH.RoleRevokePermission, { role: 'missing', key: MINE }, ADMIN),
-  // Disabling authentication must be the last request, and root must be its last caller.
+  // This request disables authentication, so it must come last, and root must be the last caller to send it.
   row(AUTH.AuthDisable, {}, ADMIN),
 ];
 

@@ -22,7 +22,7 @@ export class Values {
   readonly #byName = new Map<number, Known>();
   readonly #byText = new Map<string, Known>();
 
-  /** Creates a value by padding `client.number.` to at least `length` bytes. Returns the value's short form. */
+  /** Creates a value such as `3.17.xxxx` for client 3 and number 17, padded to at least `length` bytes. Returns its short form. */
   make(client: number, number: number, length: number): string {
     const beginning = `${client}.${number}.`;
     const padding = length - beginning.length;

@@ -23,8 +23,8 @@ const TYPES = ['read', 'write', 'readwrite'] as const;
 const ENDS = [undefined, ...AUTH_KEYS.slice(1), '\0'] as const;
 
 /**
- * Probability that a member proposes a request although its own permission check has failed. Such a request can still succeed, because the
- * log may already contain an entry that grants the permission and that the member has not applied yet.
+ * Probability that a member proposes a request even though its own permission check has failed. The request can still succeed, because the
+ * member may not yet have applied an entry that grants the permission.
  */
 const UNJUDGED_CHANCE = 0.3;
 /** Probability that the root user is the author of an auth change. Otherwise the author is SYSTEM, meaning the member itself. */

@@ -25,7 +25,7 @@ export function* forcedMember(stage: Stage): Plan {
   yield* stage.sleep(stage.random.between(0, 8 * stage.electionMs));
 }
 
-/** All members go down, and one loses its volume and restarts first. That member must not bootstrap a new cluster on its own. */
+/** All members go down. One member loses its volume and is the first to restart. It must not bootstrap a new cluster on its own. */
 export function* lostVolume(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;

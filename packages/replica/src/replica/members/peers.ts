@@ -48,8 +48,8 @@ export class Peers {
     this.#met.add(peer.id);
     this.#versions.set(peer.id, version);
     this.#contact(peer.id);
-    // Ignore an address that the directory has since replaced. A peer reports its old address until it applies its own address change,
-    // although it is already reachable only at the new one.
+    // Ignore an address that the directory has since replaced. A peer that has moved keeps reporting its old, unreachable address until it
+    // applies the address change.
     if (this.#outdated.get(peer.id)?.has(peer.address) === true) return false;
     if (this.#introduced.get(peer.id) === peer.address) return false;
     this.#introduced.set(peer.id, peer.address);
@@ -68,7 +68,10 @@ export class Peers {
     return true;
   }
 
-  /** True if this member has peers but has not heard from a leader for `ticks`. The peers' addresses may have changed. */
+  /**
+   * True if no leader has been heard from for the given number of ticks, which may mean that the peers' addresses have changed. Always
+   * false for the only member of a cluster.
+   */
   isLost(leader: MemberId, ticks: number): boolean {
     if (leader === this.#self || this.isHeardAfter(leader, this.#nowTick - ticks)) return false;
     return this.#connected.length > 0 || this.#listed.size === 0;
@@ -129,14 +132,12 @@ export class Peers {
     return this.#removalReporters;
   }
 
-  /** The connection to the member broke, and it has sent nothing since. */
+  /** True if the connection to the member broke and the member has sent nothing since. */
   isUnreachable(id: MemberId): boolean {
     return this.#unreachable.has(id);
   }
 
-  /**
-   * Peers that have completed a handshake since this member started. Each of them has run before or is running, and has created its log.
-   */
+  /** Peers that have completed a handshake since this member started. A handshake proves that the peer has run and has created its log. */
   get met(): ReadonlySet<MemberId> {
     return this.#met;
   }
@@ -162,8 +163,8 @@ export class Peers {
   }
 
   #moved(id: MemberId, from: string, to: string): void {
-    // A handshake address overrides the directory, so forget it if it is the address that the peer has just left. Keep any other
-    // handshake address, because it may be newer than the directory's.
+    // Forget the peer's old address if a handshake reported it, because handshake addresses override the directory. If the handshake
+    // reported a different address, keep that one: it may be newer than the address in the directory.
     if (this.#introduced.get(id) === from) this.#introduced.delete(id);
     const outdated = this.#outdated.get(id) ?? new Set();
     outdated.add(from);
