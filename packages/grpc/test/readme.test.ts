@@ -1,4 +1,4 @@
-/** The README's example runs and prints what it says. */
+/** Tests that the README's example runs and prints the documented output. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';

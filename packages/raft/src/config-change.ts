@@ -59,7 +59,7 @@ export function applyConfigChange(config: ConfigState, change: ConfigChange): Co
 }
 
 /**
- * True if the change ends a joint configuration, which only an empty `auto` change does. An empty `joint-implicit` or `joint-explicit`
+ * True if the change ends a joint configuration. Only an empty `auto` change does that. An empty `joint-implicit` or `joint-explicit`
  * change starts a joint configuration instead.
  */
 export function leavesJoint(change: ConfigChange): boolean {

@@ -22,7 +22,10 @@ export interface Entry {
   readonly data: Uint8Array;
 }
 
-/** State that must be durable before messages that depend on it are sent (Raft paper, figure 2, "Persistent state"). */
+/**
+ * The "persistent state" in figure 2 of the Raft paper. A member must make this state durable before sending any message that depends on
+ * it.
+ */
 export interface HardState {
   readonly term: number;
   /** The candidate that this member voted for in `term`, or NO_MEMBER if it has not voted. */
@@ -71,8 +74,8 @@ export type SingleChange = {
 export interface ConfigChange {
   readonly changes: readonly SingleChange[];
   /**
-   * Controls joint consensus. `auto` uses a joint configuration only when needed; the other two always do. The leader leaves the joint
-   * configuration automatically, except with `joint-explicit`, where the application must propose an empty change.
+   * Controls joint consensus. `auto` uses a joint configuration only when needed; the two `joint-` modes always use one. The leader leaves
+   * the joint configuration automatically, except with `joint-explicit`, where the application must propose an empty change.
    */
   readonly transition: 'auto' | 'joint-implicit' | 'joint-explicit';
   /** Application data, such as the member's name and addresses. */
@@ -134,7 +137,7 @@ export interface VoteMessage extends MessageBase {
   readonly type: 'vote' | 'pre-vote';
   readonly lastIndex: number;
   readonly lastTerm: number;
-  /** True if the leader ordered the campaign, to hand over leadership. Voters then ignore their lease (Raft thesis 3.10). */
+  /** True if the campaign is part of a leadership transfer. Voters then ignore their lease (Raft thesis 3.10). */
   readonly transfer: boolean;
 }
 
@@ -152,14 +155,14 @@ export interface InstallSnapshotMessage extends MessageBase {
   readonly snapshot: SnapshotMetadata;
 }
 
-/** Sent by the leader to make the target of a leadership transfer campaign immediately (Raft thesis 3.10). */
+/** Tells a follower to campaign immediately. The leader sends this message to hand over its leadership (Raft thesis 3.10). */
 export interface TimeoutNowMessage extends MessageBase {
   readonly type: 'timeout-now';
 }
 
 /**
- * This message has two uses. A follower sends it to ask the leader to transfer leadership to `transferee`. A leader that has just stepped
- * down sends it to `transferee`, which then campaigns if it is eligible.
+ * This message has two uses. From a follower, it asks the leader to hand over leadership to `transferee`. From a leader that has just
+ * stepped down, it asks `transferee` to campaign if eligible.
  */
 export interface TransferLeaderMessage extends MessageBase {
   readonly type: 'transfer-leader';
@@ -193,7 +196,7 @@ export type Message =
 
 export type MessageType = Message['type'];
 
-/** Answer to readIndex(context): reads are linearizable once the state machine has applied `index`. */
+/** The answer to a readIndex() call. The read is linearizable once the state machine has applied the entry at `index`. */
 export interface ReadState {
   readonly context: number;
   readonly index: number;
@@ -279,7 +282,7 @@ export interface InitialState {
   readonly hardState: HardState;
   /** The last entry applied to the state machine, and the configuration at that entry. */
   readonly applied: SnapshotMetadata;
-  /** Log position just before the first element of `entries`. Its index is at most applied.index. */
+  /** The log position just before the first element of `entries`. This position is never after `applied`. */
   readonly compacted: { readonly index: number; readonly term: number };
   /** Entries after `compacted`, without a gap and all durable. */
   readonly entries: readonly Entry[];

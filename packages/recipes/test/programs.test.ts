@@ -16,7 +16,8 @@ function logIn(store: Store): ReturnType<Store['rateLimit']> {
   return store.rateLimit('login/1', { count: 5, perMs: 60_000 });
 }
 
-// Skip etcd and the browser client: these programs use only the common interface, which is tested on both separately.
+// Skip etcd and the browser client. These programs use only the common store interface, and other tests check that interface on those two
+// stores.
 for (const kind of STORES.filter(({ name }) => !/etcd|browser/.test(name))) {
   describe(`programs on ${kind.name}`, { skip: kind.skip }, () => {
     let opened: Opened;

@@ -1,4 +1,4 @@
-/** Reading many keys does not block the program that the member runs in. */
+/** Tests that a read of many keys does not block the member's host program. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { openStandalone } from '../src/index.js';

@@ -1,4 +1,4 @@
-/** The flags that make V8 optimize early. */
+/** Tests the flags that make V8 optimize code early. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';

@@ -97,7 +97,7 @@ test('the audit log takes only harmless fields from a request', () => {
   assert.deepEqual(aboutOf({ ...put, ignoreLease: false, change: 'SET' }), { key: 'a', lease: '1' });
 });
 
-/** Returns a store with the user anna, whose hash matches no password. */
+/** Returns a store with the user anna. No password matches her password hash. */
 function storeWithAnna(): Store {
   const store = new Store(nodePlatform);
   const changes = [

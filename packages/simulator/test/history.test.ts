@@ -114,7 +114,8 @@ test('an answer with an older revision than one that was known before is stale',
 });
 
 /**
- * Checks linearizability by trying every order, with and without each operation of unknown outcome. Only practical for short histories.
+ * Checks linearizability by trying every order. If an operation's outcome is unknown, the search tries both including and omitting it.
+ * Only practical for short histories.
  */
 function isLinearizableNaively(history: readonly Operation[], value: string | null = null): boolean {
   const pending = history.filter(({ outcome }) => outcome !== 'rejected');

@@ -2,7 +2,7 @@
 import { crc32 } from 'node:zlib';
 import type { Platform } from '../seams/index.js';
 
-/** Maximum lengths of strings that are converted to or from bytes in a JavaScript loop. For longer strings a native call is faster. */
+/** Strings up to these lengths are encoded or decoded in a JavaScript loop. For longer strings, a native call is faster. */
 const LOOP_WRITE_CHARS_MAX = 48;
 const LOOP_READ_CHARS_MAX = 6;
 
@@ -27,7 +27,10 @@ function writeLatin1(text: string, into: Uint8Array, offset: number): number {
   return text.length;
 }
 
-/** Matches characters that need more than one byte. For one-byte strings, V8 can skip the scan entirely. */
+/**
+ * Matches characters that need more than one byte. The test is cheap, because V8 can skip the scan if it stores the string with one byte
+ * per character.
+ */
 const BEYOND_LATIN1 = /[^\0-\xff]/;
 
 function beyondLatin1(): RangeError {
@@ -41,7 +44,10 @@ function latin1(bytes: Uint8Array, start: number, end: number): string {
   return text;
 }
 
-/** Size of the shared blocks from which small arrays are allocated. Arrays in a block, such as log entries, tend to be freed together. */
+/**
+ * Small arrays are allocated from shared blocks of this size. Sharing wastes little memory, because neighbouring arrays, such as log
+ * entries, tend to be freed together.
+ */
 const BLOCK_BYTES = 64 * 1024;
 const SMALL_BYTES_MAX = 4 * 1024;
 let block = new ArrayBuffer(BLOCK_BYTES);

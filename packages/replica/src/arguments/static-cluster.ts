@@ -17,11 +17,14 @@ export interface StaticCluster {
   readonly token: string;
   /** All members, including this one under its own name. */
   readonly members: readonly StaticMember[];
-  /** `new`: the members create the cluster together. `existing`: a running cluster has already added this member by its peer URLs. */
+  /**
+   * `new` means that the members create the cluster together. `existing` means that a running cluster has already added a member with this
+   * member's peer URLs.
+   */
   readonly state: 'new' | 'existing';
 }
 
-/** Validators for the token and the member list. The peer URLs are checked further in staticIds(). */
+/** Validators for the token and the member list. staticIds() makes additional checks on the peer URLs. */
 const LISTED = {
   token: text,
   members: listOf(foreignRecord<StaticMember>({ name: memberName, peerUrls: urls }), 'a list of { name, peerUrls }'),

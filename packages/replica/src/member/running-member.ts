@@ -24,12 +24,12 @@ import type { MemberTimes } from './member-times.js';
 import { PeerFinder } from './peer-finder.js';
 import { RoundTrips } from './round-trips.js';
 
-/** Minimum milliseconds that shutdown waits for a hung disk. */
+/** If the disk hangs, shutdown waits at least this long for it. */
 export const DISK_GRACE_MS = 2_000;
 /**
- * A log write may block the main thread only while the member is nearly idle. After more than this many serializable reads since the
- * previous write, the member counts as busy. These reads need their own limit because they bypass the replica's loop, where all other
- * load is measured.
+ * The member counts as busy if it has served more than this many serializable reads since the last log write. A busy member must not block
+ * the main thread on a log write. Serializable reads need their own limit because they bypass the replica's loop, which measures all other
+ * load.
  */
 const READS_BESIDE_WRITE_MAX = 4;
 
@@ -71,7 +71,7 @@ export class RunningMember implements Member, StoreOwner {
   #settleStopped: (reason: Error | undefined) => void = () => {};
   #haltError: QuorateError | undefined;
   #closing: Promise<void> | undefined;
-  /** Ends close()'s wait for in-flight requests. */
+  /** close() waits for in-flight requests. Calling this function ends the wait. */
   #drained: () => void = () => {};
 
   private constructor(options: RunningOptions, folder: OpenFolder, recovered: RecoveredState, times: MemberTimes) {
@@ -173,7 +173,7 @@ export class RunningMember implements Member, StoreOwner {
       ]);
       if (ended === 'ready') return;
       if (ended !== 'again') throw ended ?? new QuorateError('stopped', 'rejected', 'this member has stopped');
-      // Sleep before retrying. Without a leader readable() rejects immediately, so a tight loop would starve the election timer.
+      // Sleep before retrying. While there is no leader, readable() rejects immediately, so a tight loop would starve the election timer.
       await sleep(this.#options.tickMs);
     }
   }

@@ -7,12 +7,12 @@
  *     /   \                  ------->        /   \
  *  [d h]  [q]                        {a f} *[d h] [q]* {n q}
  *
- * At first only the root is marked. Marking a node subtracts the slice's length from its live key count. Opening an inner node divides its
- * slice among the children by binary search, and opening a leaf writes the tombstones.
+ * At first only the root is marked. A mark lowers the node's count of live keys by the length of the slice. The remaining work happens
+ * when the node is opened. An inner node then divides its slice among its children by binary search, and a leaf writes the tombstones.
  *
- * A marked node can take another mark without being opened. So when several leases end together, one deletion does not force the earlier
- * ones to expand. A reader that enters the node must then expand all marks of the node, oldest first; SCATTERED_DELETIONS_MAX limits
- * their number.
+ * A marked node can take another mark without being opened. So when several leases end together, a new deletion need not finish the
+ * earlier ones. A reader that opens the node must then process all its marks, oldest first. SCATTERED_DELETIONS_MAX limits the number of
+ * marks.
  */
 import { isBeforeEnd } from './cursor.js';
 import type { Keyspace } from './keyspace.js';
@@ -35,7 +35,7 @@ export class ScatteredDeletion implements LazyDeletion {
   readonly #keyspace: Keyspace;
   /** The tombstone of each key, or NO_VERSION if the tombstone has not been written yet. */
   readonly #tombstones: Int32Array;
-  /** Nodes that this deletion has marked but expand() has not visited yet. Reads may already have expanded some of them. */
+  /** Nodes that this deletion has marked and that are waiting for expand(). A reader may already have expanded some of them. */
   readonly #unvisited: Node[] = [];
 
   /** `keys` must be live, and in strictly ascending order. */
@@ -54,7 +54,7 @@ export class ScatteredDeletion implements LazyDeletion {
     changes.pushDeletion(this);
   }
 
-  /** Returns a replacement for the node `source` in which some keys are marked as deleted. `from` and `to` delimit those keys in #keys. */
+  /** Returns a replacement for the node `source`. In the new node, the slice [from, to) of #keys is marked as deleted. */
   #marked(source: Node, edition: number, from: number, to: number): Node {
     if (from === to) return source;
     const { live, keys, children, versions } = source;
@@ -63,7 +63,9 @@ export class ScatteredDeletion implements LazyDeletion {
     return node;
   }
 
-  /** Expands this deletion by one level at `node`. `part` says which of the node's keys are deleted. */
+  /**
+   * Pushes the deletion down to the node's children, or writes the tombstones if the node is a leaf. `part` says which keys are deleted.
+   */
   open(node: Node, part: Part): void {
     const { keys, children, versions } = opened(part.source);
     node.keys = keys.slice();
@@ -77,15 +79,15 @@ export class ScatteredDeletion implements LazyDeletion {
     node.children = children.map((child, index) => {
       const end = keys[index];
       const to = end === undefined ? part.to : lowerBound(this.#keys, end, from, part.to);
-      // Children inherit the parent's copy-on-write generation (`edition`), because any view that shares the parent also shares the
-      // children.
+      // Children inherit the parent's `edition` (its copy-on-write generation), because any view of the tree that shares the parent also
+      // shares the children.
       const replacement = this.#marked(child, node.edition, from, to);
       from = to;
       return replacement;
     });
   }
 
-  /** Writes the tombstone of keys[at] into the key's leaf. */
+  /** Writes a tombstone into the leaf for the key at index `at`. */
   #bury(leaf: Node, at: number): void {
     const key = this.#keys[at] as Key;
     const index = lowerBound(leaf.keys, key);
@@ -96,15 +98,15 @@ export class ScatteredDeletion implements LazyDeletion {
     this.#tombstones[at] = tombstone;
   }
 
-  /** Returns the tombstone of keys[at]. If the tombstone does not exist yet, looking up the key creates it. */
+  /** Returns the tombstone of the key at index `at`. A missing tombstone is created as a side effect of looking up the key in the tree. */
   #tombstoneAt(at: number): Version {
     if (this.#tombstones[at] === NO_VERSION) this.#keyspace.tree.find(this.#keys[at] as Key);
     return this.#tombstones[at] as Version;
   }
 
   /**
-   * Opens the nodes that this deletion marked, taking them from #unvisited. Finding them by a search from the root would be much slower,
-   * because the search would also expand later deletions.
+   * Continues the lazy deletion on the marked nodes in #unvisited. Searching for these nodes from the root would be much slower, because
+   * the search would also carry out later deletions.
    */
   expand(keysMax: number): boolean {
     const nodes = this.#unvisited;
@@ -134,7 +136,7 @@ export class ScatteredDeletion implements LazyDeletion {
   }
 }
 
-/** A deletion that is pending in a node's subtree. `from` and `to` delimit the affected keys in the deletion's sorted key list. */
+/** The part of a deletion that is still pending under one node. It covers the slice [from, to) of the deletion's sorted keys. */
 class Part implements Mark {
   readonly source: Node;
   readonly from: number;

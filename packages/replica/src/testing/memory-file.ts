@@ -52,7 +52,7 @@ class Image {
     return this.#bytes.subarray(number * MEMORY_SECTOR_BYTES, (number + 1) * MEMORY_SECTOR_BYTES);
   }
 
-  /** Removes all sectors from `number` on. */
+  /** Removes the given sector and all later sectors. */
   cut(number: number): void {
     if (number >= this.end) return;
     this.#there.fill(0, number);
@@ -99,7 +99,7 @@ export class MemoryFile {
   sizeBytes = 0;
   #durableSizeBytes = 0;
   readonly #durable: Image;
-  /** Durable writes that are not merged into #durable yet. Most files are removed before anyone reads them. */
+  /** Durable writes that are not merged into #durable yet. Merging is lazy because most files are removed without ever being read. */
   #unmerged: Change[] = [];
   #unmergedBytes = 0;
   /** Changes since the last sync, oldest first. */
@@ -109,12 +109,12 @@ export class MemoryFile {
   #shown: Image | undefined;
   #shownChanges = 0;
   /**
-   * The content that reads saw at the last sync. It is set only if a failed sync made it differ from the durable content. Whenever this
-   * field is set, #shown is set too.
+   * The visible content at the time of the last sync. This field is set only if a failed sync made the visible and the durable content
+   * differ. Whenever this field is set, #shown is set too.
    */
   #base: Image | undefined;
 
-  /** `allocateBytes` provides the memory for the content and for results of reads. */
+  /** `allocateBytes` provides the memory for the file's content and for the arrays that read() returns. */
   constructor(allocateBytes: Allocate = allocate) {
     this.#durable = new Image(allocateBytes);
   }
@@ -151,8 +151,8 @@ export class MemoryFile {
 
   sync(): void {
     const end = Math.ceil(this.sizeBytes / MEMORY_SECTOR_BYTES);
-    // Persist only dirty sectors: data that an earlier sync failed to write is not retried. The test of #durable.end below can ignore the
-    // writes in #unmerged, because syncing a truncation always merges them into #durable first.
+    // Persist only dirty sectors, so data that an earlier sync failed to write is not retried. The condition below can ignore #unmerged
+    // when it checks #durable.end, because the sync of a truncation always merges those writes first.
     if (this.#base === undefined && !this.#hasShrunk && this.#durable.end <= end) {
       this.#markDurable();
     } else {
@@ -230,7 +230,7 @@ export class MemoryFile {
     return this.#durable;
   }
 
-  /** Returns the content visible to reads, as an image separate from the durable image. */
+  /** Returns an image of the file's visible content. This image is separate from the durable image. */
   #shownImage(): Image {
     this.#shown ??= this.#durableImage().copy();
     for (; this.#shownChanges < this.#changes.length; this.#shownChanges += 1) {

@@ -277,8 +277,8 @@ export function listSnapshots(disk: Disk): readonly SnapshotFile[] {
 }
 
 /**
- * Removes abandoned temporary files and snapshots older than `keep`, after syncing the directory so that `keep` survives a crash. `keep`
- * must be known to be intact: this process must have written it or read it in full.
+ * Removes abandoned temporary files, and all snapshots that are older than the snapshot `keep`. Syncs the directory first, so that the
+ * kept snapshot survives a crash. The caller must know that this snapshot is intact, by having written it or read it in full.
  */
 export function removeSnapshots(disk: Disk, keep: SnapshotFile | undefined, done: DiskDone = () => {}): void {
   const files = filesUnderWay(disk);

@@ -108,7 +108,7 @@ function removeBelow<Item>(node: Node<Item> | undefined, interval: Interval): No
 function findBelow<Item>(node: Node<Item> | undefined, key: Key, found: (item: Item) => void): void {
   if (node === undefined || !isAfter(node.maxEnd, key)) return;
   findBelow(node.left, key, found);
-  // Skip the right subtree if this interval starts after the key: all intervals there do too.
+  // If this interval starts after the key, so does every interval in the right subtree. Skip them all.
   if (node.start > key) return;
   if (isAfter(node.end, key)) found(node.item);
   findBelow(node.right, key, found);

@@ -66,7 +66,7 @@ function request(changes: Partial<AddRequest> = {}): AddRequest {
   };
 }
 
-/** The new member's future role, or why it was refused. */
+/** Plans the admission of a new member. Returns its future role, or the error code if the admission is refused. */
 function admit(view: ClusterView, peerUrls: string[], isLearner = false, isStrict = false): string {
   const plan = planAdmit(view, { peerUrls, isLearner, isStrict }, NEW_ID, 1);
   if (plan.kind === 'refused') return plan.failure.code;
@@ -75,7 +75,7 @@ function admit(view: ClusterView, peerUrls: string[], isLearner = false, isStric
   return plan.member.promoteWhenCaughtUp ? 'to vote' : 'to learn';
 }
 
-/** The kind of plan, or why the request was refused. */
+/** Plans the removal of a member. Returns the kind of plan, or the error code if the removal is refused. */
 function remove(view: ClusterView, id: number, isStrict = false): string {
   const plan = planRemove(view, id, isStrict);
   return plan.kind === 'refused' ? plan.failure.code : plan.kind;

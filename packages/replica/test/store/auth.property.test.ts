@@ -102,7 +102,7 @@ function guarded(permissions: readonly Permission[]): Store {
   return store;
 }
 
-/** Sample keys that include every boundary of the ranges in this file, so checking them is as good as checking all keys. */
+/** The sample keys. They include every boundary of the ranges in this file, so a check of these keys covers all possible keys. */
 const POINTS = KEYS.flatMap((key) => [key, `${key}\0`]).concat('e', 'z');
 
 function contains({ key, rangeEnd }: KeyRange, point: string): boolean {
@@ -132,7 +132,7 @@ function mayNaively(store: Store, permissions: readonly Permission[], operation:
   );
 }
 
-/** Permissions without a repeated range, because a second grant of a range replaces the first. */
+/** Generates a list of permissions. Each range occurs only once, because a second grant on a range would replace the first. */
 const anyPermissions = fc.uniqueArray(anyPermission, {
   maxLength: 5,
   selector: ({ key, rangeEnd }) => `${key} ${rangeEnd}`,

@@ -1,5 +1,5 @@
 /**
- * Sends large range results as JSON, encoded in slices as the client reads:
+ * Sends large range results as JSON. The results are encoded slice by slice, at the pace of the client. Two example responses:
  *
  *     {"header":{...},"kvs":[{...},{...}],"more":true,"count":"2"}
  *     {"header":{...},"succeeded":true,"responses":[{"response_range":{"header":{...},"kvs":[...],"count":"2"}}]}
@@ -14,8 +14,8 @@ import type { JsonSender } from './json-sender.js';
 type KeyValues = RangeResponse['kvs'];
 
 /**
- * Streams a range response, starting with the results in `first`. Calls `ended` once, when the whole response is queued or the client
- * disconnects.
+ * Streams a range response. `first` holds the first slice of results. The `ended` callback runs once, when the whole response is queued or
+ * the client disconnects.
  */
 export function sendJsonList(
   { header, walks, succeeded, ended: releaseMemory }: List,
@@ -94,7 +94,10 @@ function fieldsOf(message: MessageInit<RangeResponse>): readonly JsonPart[] {
   return cut(RangeResponse.toJsonParts(message), 1, 1);
 }
 
-/** Trims `first` bytes from the start and `last` bytes from the end. The outermost parts must be text. */
+/**
+ * Removes bytes from both ends of the JSON. `first` is the byte count for the start, and `last` for the end. The parts at both ends must
+ * be text.
+ */
 function cut(parts: readonly JsonPart[], first: number, last: number): readonly JsonPart[] {
   const end = parts.length - 1;
   return parts

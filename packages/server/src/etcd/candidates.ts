@@ -99,7 +99,7 @@ export class Candidates {
     });
   }
 
-  /** Executes `then` if the comparison holds, else `otherwise`. */
+  /** Runs a transaction: the `then` operations if the comparison holds, and the `otherwise` operations if it does not. */
   decide(compare: Compare, then: readonly Operation[], otherwise: readonly Operation[], done: Done<TxnResponse>): void {
     const operation = { kind: 'txn', compares: [compare], success: then, failure: otherwise } as const;
     this.#owner.door.execute({ operation, limits: undefined }, (result) => {

@@ -1,6 +1,6 @@
 /**
- * Tests a founding member that loses its data while all members are down, restarts alone, and creates a second cluster. When the other
- * members return, it must notice that the original cluster still exists.
+ * Tests a founding member that loses its data while all members are down. The founder restarts alone and creates a second cluster. When
+ * the other members return, the founder must notice that the original cluster still exists.
  */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';

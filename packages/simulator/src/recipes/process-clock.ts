@@ -40,7 +40,7 @@ export class ProcessClock implements MovableClock {
     };
   }
 
-  /** Waits for `byMs` to pass. Only the simulation itself can advance time. */
+  /** Waits for the given time instead of advancing the clock, because only the simulation itself can advance time. */
   advance(byMs: number): Promise<void> {
     return new Promise((resolve) => void this.after(byMs, resolve));
   }

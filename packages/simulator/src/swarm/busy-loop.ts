@@ -1,14 +1,14 @@
 /**
- * The leader's application blocks the event loop, in one long call or many short ones, while the other members elect a new leader. When the
- * loop resumes, the old leader receives a read before its timers fire and before it hears from any peer.
+ * The leader's application blocks the event loop while the other members elect a new leader. The blocking work is either one long call or
+ * many short calls. When the loop resumes, the old leader receives a read before any timer fires or any peer message arrives.
  */
 import type { Member } from '../world/member.js';
 import { linksBetween } from './cuts.js';
 import type { Plan, Stage } from './stage.js';
 
 /**
- * While the plan waits for a new leader, it makes a random follower campaign with this probability at each check. The follower can win
- * only after the other voters have stopped waiting for the old leader.
+ * The probability that a random follower is told to campaign, each time the scenario checks for a new leader. The follower can win only
+ * after the other voters have stopped waiting for the old leader.
  */
 const CAMPAIGN_CHANCE = 0.5;
 

@@ -2,10 +2,10 @@
  * Initialises an empty data folder on a member's first start. The identity file and the log are written in this order, where "ids" means
  * the cluster id and the member id:
  *
- *   identity with name and instance, no ids  ->  log with ids (a founder's first entry in it)  ->  identity with ids
+ *   identity with name and instance, no ids  ->  log with ids (and a founder's first entry)  ->  identity with ids
  *
- * The log is created before the ids are added to the identity file. If that file has ids but there is no log, the log must therefore have
- * been lost. The member then refuses to start (WalOptions.mustExist), because it has forgotten its votes and must not vote again [B35].
+ * So if the identity file has ids but the log is missing, the log must have been lost. The member then refuses to start
+ * (WalOptions.mustExist), because it has forgotten its votes and must not vote again [B35].
  *
  * The founders of a static cluster all write identical first entries, derived only from the member list. These entries count as committed
  * although term 1 had no leader, because no member can have different entries at those indexes. The first election, in term 2, needs a

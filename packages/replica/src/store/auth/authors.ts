@@ -23,7 +23,7 @@ const BLOCKS_MAX = 512;
 const NOBODY = '';
 
 interface Block {
-  /** First revision of the first entry. */
+  /** The revision at which the block's first entry starts. */
   readonly revision: number;
   /** The encoded entries. Existing bytes never change: an append creates a new, longer view of the buffer. */
   readonly bytes: Uint8Array;
@@ -86,8 +86,8 @@ export class Authors {
   }
 
   /**
-   * Returns the user who wrote each revision, or undefined where there was no user or the user is unknown. Consecutive lookups in the same
-   * block decode the block only once.
+   * Returns the user who wrote each revision. The result is undefined for a revision whose author is anonymous or unknown. Consecutive
+   * lookups in the same block decode the block only once.
    */
   of(revisions: readonly number[]): readonly (string | undefined)[] {
     const blocks = this.blocks();
