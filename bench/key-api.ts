@@ -2,15 +2,15 @@
  * Measures the key API (POST /key, GET /key/...). `make bench` runs this program. The API was first defined by a demo program written in
  * Go, whose published figures are also printed. There are two benchmarks:
  *
- * 1. Calls the HTTP handlers directly for 100,000 sets and gets, without a socket and without Raft.
- * 2. Starts three member processes. Clients `POST` to one member and `GET` from another. First, one client pauses for a second after each
- *    set, as the demo's load script does. Then one client runs without pauses, and finally 64 clients do.
+ * 1. The first calls the HTTP handlers directly, without a socket or Raft. It writes and reads 100,000 keys.
+ * 2. The second starts three member processes. Clients `POST` to one member and `GET` from another. The load has three stages:
+ *    one client that pauses for a second after each write (like the demo's load script), one client without pauses, and 64 clients.
  *
- * The single-client test without pauses also runs against a three-member etcd cluster, through its JSON gateway. etcd-server is installed
- * if it is missing, and left out if that fails.
+ * The single-client test without pauses also runs against a three-member etcd cluster, through its JSON gateway. This program installs
+ * etcd-server if necessary, and skips etcd if the installation fails.
  *
- * The demo's figures come from another machine (Intel i7-6820HQ, 2.7 GHz) and another load tool, so they are no fair comparison. Writes
- * bench/results/key-api.json.
+ * The demo's figures come from another machine (Intel i7-6820HQ, 2.7 GHz) and another load tool, so the comparison is not fair. The
+ * results are written to bench/results/key-api.json.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { cpus } from 'node:os';
@@ -126,7 +126,7 @@ function gatewayCall(name: string, message: unknown): Call {
   return { method: 'POST', path: `/v3/kv/${name}`, body: JSON.stringify(message), status: 200 };
 }
 
-/** Runs one client until `until`. It sets a new key at the first member and then reads it at the second. */
+/** Runs one client until the given time. The client repeatedly writes a new key to one member and reads it from another. */
 async function client(
   target: Target,
   keyPrefix: string,
@@ -271,7 +271,7 @@ async function clusters(): Promise<Row[]> {
   }
 }
 
-/** Prints Quorate's medians divided by etcd's, for one client without pauses. */
+/** Prints the ratio of Quorate's median latency to etcd's, for one client without pauses. */
 function printRatios(rows: readonly Row[]): void {
   const median = (name: string): number | undefined => rows.find((one) => one.name === name)?.medianMs;
   const ratios = ['set', 'get'].map((what) => {

@@ -12,7 +12,7 @@ const DOCUMENTS: readonly string[] = [INVARIANTS, 'docs/etcd-contract.md', 'docs
 const DEFINITION = /^- \*\*\[([A-Z]{1,2}\d{1,3})\]\*\*/gm;
 const CITATION = /\[([A-Z]{1,2}\d{1,3})\]/g;
 
-/** Returns the problems found. `files`: everything that may cite a rule. */
+/** Returns the problems found. Pass every file that may cite a rule. */
 export function checkCitedIds(files: readonly string[], read: (file: string) => string): readonly string[] {
   const problems: string[] = [];
   const defined = new Map<string, string>();

@@ -9,7 +9,7 @@ const LINK = /\]\((?!\w+:)([^)#\s]*)(?:#([^)\s]+))?\)/g;
 const CITATION = /\bdocs\/([a-z][\w/-]*(?:\.md)?)/g;
 const CODE = /^```.*?^```|`[^`\n]+`/gms;
 
-/** Returns the problems found. `pages` and `sources` are paths from `root`. */
+/** Returns the problems found. All paths are relative to the root folder. */
 export function checkLinks(
   root: string,
   pages: readonly string[],

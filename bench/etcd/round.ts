@@ -21,7 +21,7 @@ export interface RoundOptions {
   readonly groups: readonly Group[];
   /** Number of warm-up calls before each group of benchmarks. */
   readonly warmUpCalls: number;
-  /** Number of puts in the burst that follows the fresh-store benchmarks. */
+  /** Number of puts in the burst. The burst runs after the benchmarks on a fresh store. */
   readonly burst: number;
   /** See SystemOptions. */
   readonly preload?: string;

@@ -39,7 +39,7 @@ const QUICK = { runs: '60', otherRuns: '20', seconds: '30' };
 
 interface Values {
   readonly wanted: readonly Mutant[];
-  /** Limits on the simulation runs per mutant. `limits.runsMax` applies to mutants that break safety, and `otherRuns` to all others. */
+  /** Limits on the simulation runs per mutant. The run limit here is for mutants that break safety; for all others, see `otherRuns`. */
   readonly limits: Limits;
   readonly otherRuns: number;
   readonly jobs: number;

@@ -1,7 +1,7 @@
 /** Mutants that break the on-disk log or member startup. */
 import { inRaft, inReplica, type Mutant, raftTest, replicaTest } from './mutant.js';
 
-/** Why the simulator cannot detect bugs in folder locking: each simulated member has its own disk. */
+/** The simulator cannot detect bugs in folder locking, because each simulated member has its own disk. */
 const LOCKS = 'who uses a folder is known to the operating system alone';
 
 export const storage: readonly Mutant[] = [
@@ -178,8 +178,8 @@ export const storage: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica('wal/log', 'this.#syncUnsynced((error) => {', '((next) => next(undefined))((error) => {'),
-      // This mutant also writes commit indexes without a sync, because the bug needs unsynced data at the end of the log. A correct member
-      // leaves such data only when it shuts down.
+      // The bug shows only if the log ends in unsynced data, which a correct member leaves only at shutdown. So this second edit makes the
+      // member append commit indexes without syncing them.
       inReplica(
         'replica/persistence',
         'this.#lazyHardState = ready.hardState ?? this.#lazyHardState;',

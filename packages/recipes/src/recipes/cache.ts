@@ -96,7 +96,10 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     for (const [name, value] of this.#values) callback(value, name, this);
   }
 
-  /** Resolves when the cache has every write that was acknowledged before this call. `deadlineMs` covers the whole wait. Default: 10,000. */
+  /**
+   * Resolves when the cache contains every write that was acknowledged before this call. The deadline (`deadlineMs`, default 10,000)
+   * applies to the whole wait.
+   */
   async current(options?: CallOptions): Promise<void> {
     const call = optionsOf('current', options, CALL);
     const ends = linked(call.signal);
@@ -121,7 +124,8 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
       ...call,
     });
     const lastPut = keyValues[0]?.modRevision ?? 0;
-    // Once the cache has seen the latest put, it can only be missing deletions. If the key counts also match, the cache is up to date.
+    // A cache that has seen the latest put can have missed only deletions. A missed deletion would leave it with more keys than the store,
+    // so equal key counts prove that the cache is up to date.
     const isCurrent = (): boolean =>
       this.#revision >= revision || (this.#revision >= lastPut && this.#keys === count && this.#revision > 0);
     while (!isCurrent()) {

@@ -79,7 +79,7 @@ export interface PutSettings {
 
 export const PUT: Table<PutSettings> = { lease: leaseId, keepLease: flag, previous: flag, ttlMs: storedTime(1) };
 
-/** Rejects unknown and mutually exclusive settings at compile time. Optional fields are checked at run time. */
+/** Makes unknown or conflicting put settings a compile error. A conflict between optional fields is caught only at run time. */
 type Putting<Given> = [Given] extends [
   | { readonly lease: bigint; readonly keepLease: true }
   | ({ readonly ttlMs: number } & ({ readonly lease: bigint } | { readonly keepLease: true })),
@@ -88,7 +88,10 @@ type Putting<Given> = [Given] extends [
   : { readonly [Name in Exclude<Known<Given>, keyof PutSettings>]: never };
 
 export interface UpdateSettings {
-  /** Time to live in milliseconds if this write creates the key; an existing key keeps its expiry. Rounded up to seconds on etcd. */
+  /**
+   * Time to live in milliseconds. Applies only if this write creates the key; an existing key keeps its expiry. On etcd, the time is
+   * rounded up to seconds.
+   */
   readonly ttlMs?: number | undefined;
 }
 

@@ -2,8 +2,8 @@
  * The real disk: one data folder. Reads are synchronous and happen only during member startup. Writes use Node's thread pool, so that a
  * hanging disk does not stop the main thread.
  *
- * The exception is a short synced write while the disk is fast and allowWaiting() permits blocking. Such a write runs on the main thread,
- * which saves a thread switch.
+ * There is one exception, which allowWaiting() enables. While the disk is fast, small writes that need a sync run on the main thread. This
+ * saves a thread switch.
  */
 import {
   close,
@@ -57,8 +57,8 @@ export interface DiskWaiting {
 }
 
 /**
- * Flags for open() that sync each write as part of the write call, which cuts a short write's latency by about a fifth. Linux only:
- * elsewhere O_DSYNC is missing or weaker than fdatasync.
+ * Flags for open() that make every write durable without a separate sync call. This cuts the latency of a small write by about a fifth.
+ * Used only on Linux: elsewhere, O_DSYNC is missing or weaker than fdatasync.
  */
 const SYNCED_WRITES: number | undefined =
   process.platform === 'linux' ? constants.O_RDWR | constants.O_DSYNC : undefined;
@@ -90,7 +90,7 @@ export class FileDisk implements Disk {
     this.#lock = lock;
   }
 
-  /** Allows the main thread to do short synced writes itself. */
+  /** Lets the main thread block on small writes that need a sync. */
   allowWaiting(waiting: DiskWaiting): void {
     this.#waiting = waiting;
   }

@@ -127,7 +127,7 @@ class MemberLeases implements LeaseBackend {
   ): Promise<GrantedLease> {
     const lease = id === 0n ? this.#newLeaseId() : id;
     const askedMs = this.#backend.clock.nowMs();
-    // The leader adds the time when it proposes the command.
+    // The leader fills in `timeMs` when it proposes the command.
     await this.#backend.execute({ kind: 'lease-grant', lease, ttlSeconds, timeMs: 0 }, call);
     return this.#keeper.begin({ id: lease, ttlSeconds, askedMs }, keepAlive);
   }

@@ -121,7 +121,7 @@ class Mailbox {
     this.#wake();
   }
 
-  /** Ends the stream. With an error, buffered batches are delivered first; otherwise they are discarded. */
+  /** Ends the stream. If an error is given, the reader still receives the buffered batches first. Without an error, they are discarded. */
   end(error?: StoreError): void {
     if (error === undefined) this.#batches.length = 0;
     this.#end ??= { error };

@@ -1,8 +1,8 @@
 /**
- * The turn loop of one member of a cluster: a state machine that does all its I/O through injected interfaces (the seams).
+ * The main loop of a cluster member. It does all its I/O through injected interfaces, called seams.
  *
- * Inputs (requests, frames from other members, ticks, completions of the disk) only change state and request a turn. A turn handles all
- * inputs received so far, by taking ONE Ready from Raft and processing it:
+ * One iteration of the loop is a turn. An input (a request, a frame from a peer, a tick or a finished disk write) only updates state and
+ * asks for a turn. The turn handles all inputs so far by processing ONE batch of Raft's output, called a Ready:
  *
  *   inputs ... -> turn:  all waiting reads share one read index
  *                        send Ready.messages                      followers write while this member writes (thesis 10.2.1)
@@ -122,7 +122,7 @@ export class Replica implements NetworkInput {
       send: (message) => this.#outbox.send(message),
       hasHalted: () => this.#halted,
       written: () => {
-        // The leader waits for the acknowledgement, so send it before the next turn.
+        // The leader is waiting for this member to acknowledge the write, so flush now instead of in the next turn.
         seams.network.flush();
         this.#requestTurnIfDue();
       },
@@ -241,7 +241,7 @@ export class Replica implements NetworkInput {
   frame(from: MemberId, _channel: Channel, frame: Uint8Array): void {
     if (this.#halted || isStranger(from, this.#options.memberId, this.#state)) return;
     this.#peers.heardFrom(from);
-    // Throws a WireError for a malformed frame: the network closes its connection.
+    // A malformed frame throws a WireError here. The network layer then closes the connection to the sender.
     const message = decodePeerMessage(this.#seams.platform, frame, { from, to: this.#options.memberId });
     this.#receive(from, message);
     this.#requestTurnIfDue();
@@ -251,8 +251,8 @@ export class Replica implements NetworkInput {
     if (this.#halted) return;
     this.#peers.lost(peer);
     this.#raft.reportUnreachable(peer);
-    // A peer does not answer a removed member's queries about lost replies. So if this member was removed, fail the requests that it
-    // forwarded to this peer.
+    // Normally this member later asks the peer what became of its forwarded commands. A removed member would get no answer, so it fails
+    // those commands now.
     if (this.#state.directory.isRemoved(this.#options.memberId)) this.#requests.giveUp(peer);
     else this.#requests.disconnected(peer);
   }
@@ -275,7 +275,7 @@ export class Replica implements NetworkInput {
     return this.#peers.reachedAt(this.#options.peerAddress);
   }
 
-  /** True if no leader has been heard from for an election timeout. The peers' addresses may have changed. */
+  /** True if no leader has been heard from for an election timeout. One possible cause is that the peers' addresses have changed. */
   get isLost(): boolean {
     return this.#peers.isLost(this.#raft.leader, this.#options.electionTicks);
   }
@@ -334,7 +334,7 @@ export class Replica implements NetworkInput {
     return pending > 0 || this.#work.isSweeping || this.#snapshots.isBusy || this.#departure.isAwaited;
   }
 
-  /** Number of ticks that the caller may postpone and run in one batch. The caller must run overdue ticks before calling frame(). */
+  /** Number of ticks that the caller may postpone and then run together. Any postponed ticks must run before the next call to frame(). */
   get ticksTogether(): number {
     return this.#halted ? 0 : this.#rest.ticksTogether(this.#raft.idleTicks);
   }
@@ -361,8 +361,8 @@ export class Replica implements NetworkInput {
   // ---- the turn --------------------------------------------------------------------------------------------------
 
   /**
-   * Requests a turn only if there is work to do. A tick, a heartbeat or a completed write often leaves none. Some work is not checked
-   * here, such as a received snapshot: the code that creates such work requests a turn itself.
+   * Requests a turn if there is work to do. Often there is no work after a tick, a heartbeat or a completed write. This method does not
+   * see all work: for example, the code that receives a snapshot requests a turn itself.
    */
   #requestTurnIfDue(): void {
     const isDue = this.#raft.hasReady() || this.#reads.hasWaiting || this.#snapshots.hasSlice || this.watches.hasWork;
@@ -524,7 +524,7 @@ export class Replica implements NetworkInput {
 
   // ---- stopping --------------------------------------------------------------------------------------------------
 
-  /** Hands leadership over and calls `drained` when no request is in progress. Requests are still served until then. */
+  /** Hands over leadership, and runs the callback when no request is in progress. Until then, the member keeps serving requests. */
   drain(drained: () => void): void {
     if (this.#halted) {
       drained();

@@ -25,7 +25,7 @@ export class RangeWalk {
   readonly operation: RangeOperation;
   /** The key of the result that step() has found. */
   key: Key = '';
-  /** The remaining fields of the current result. Valid until the next read from the store. */
+  /** The current result's fields other than the key. The next read from the store overwrites them. */
   readonly record: RecordReader;
   /** Same as RangeResponse.more. Valid once `isDone` is true. */
   more = false;
@@ -64,7 +64,10 @@ export class RangeWalk {
   #returned = 0;
   #release: (() => void) | undefined;
 
-  /** The caller has validated the revision. `freeze` keeps the view valid beyond this event loop turn and returns a release function. */
+  /**
+   * The caller must have validated the operation's revision. The `freeze` callback keeps the view valid after this event loop turn, and
+   * returns a function that releases the view.
+   */
   constructor(view: ReadView, operation: RangeOperation, freeze: () => () => void) {
     const { countOnly, limit, revision, sortOrder, sortTarget } = operation;
     this.operation = operation;
@@ -90,9 +93,10 @@ export class RangeWalk {
   }
 
   /**
-   * Keeps the walk valid across event loop turns. Call this in the turn that created the walk, and call release() when done. Set
-   * `willRewind` if the reader will call rewind() for a second pass. The walk then holds on to its frozen view instead of reading ahead,
-   * so the reader must not block during the first pass.
+   * Keeps the walk valid across event loop turns. Call this in the turn that created the walk, and call release() when done.
+   *
+   * Pass true if the reader will call rewind() for a second pass. This disables read-ahead, so the walk pins the store's history for the
+   * whole first pass. The reader must therefore not block during that pass.
    */
   keep(willRewind: boolean = false): void {
     this.#release ??= this.#freeze();
@@ -107,7 +111,7 @@ export class RangeWalk {
     this.#releaseView();
   }
 
-  /** Aborts a walk whose slow reader pins too much memory. The reader detects the abort through `isGivenUp`. */
+  /** Aborts the walk because its reader is slow and keeps too much memory in use. Sets `isGivenUp`, which the reader checks. */
   giveUp(): void {
     if (!this.#mayReadAhead) return;
     this.isGivenUp = true;
@@ -119,7 +123,10 @@ export class RangeWalk {
     this.#release = undefined;
   }
 
-  /** Buffers results for the reader and releases the view after the last result. Returns false if read-ahead is currently not allowed. */
+  /**
+   * Buffers upcoming results for the reader. When all results are buffered, the store's view is released. Returns false if read-ahead is
+   * currently disabled.
+   */
   readAhead(stepsMax: number): boolean {
     if (!this.#mayReadAhead) return false;
     this.#ahead ??= new ResultsAhead(this.#view.aheadMemory ?? { bytes: 0 });
@@ -130,7 +137,7 @@ export class RangeWalk {
     return true;
   }
 
-  /** Restarts the walk from its first result, reusing the key count and any sorted results. Call this only once `isDone` is true. */
+  /** Restarts the walk from its first result, reusing the key count and any sorted results. The walk must be done (`isDone`). */
   rewind(): void {
     this.#isOver = false;
     this.#mayReadAhead = true;

@@ -9,7 +9,7 @@ import { makeFolder } from '../../src/adapters/make-folder.js';
 import { open, restore } from '../../src/index.js';
 
 const procSkip = existsSync('/proc/self') ? false : 'there is no /proc';
-/** Command prefix that allows mounting without root, on systems that permit it. */
+/** Command prefix that lets a user other than root mount a file system. Not all systems permit this. */
 const UNSHARE = ['unshare', '-rm', 'sh', '-c'] as const;
 const mountSkip =
   spawnSync(UNSHARE[0], [...UNSHARE.slice(1), `mount -t tmpfs -o ro none ${tmpdir()}`]).status === 0

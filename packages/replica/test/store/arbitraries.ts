@@ -95,7 +95,7 @@ const anyPlainPut: fc.Arbitrary<PutOperation> = record({
 }).map((fields) => ({
   kind: 'put',
   ...fields,
-  // A put with both a lease and ignoreLease is refused. Make that rare, so that the flag's normal effect is tested too.
+  // The store refuses a put that sets both `lease` and `ignoreLease`. Keep that case rare, so that valid uses of the flag are tested too.
   lease: fields.ignoreLease && fields.lease !== 77n ? 0n : fields.lease,
   value: bytes(fields.ignoreValue && fields.value.length < 5 ? '' : fields.value),
 }));

@@ -181,8 +181,8 @@ export class ServicesByCaller {
   }
 
   /**
-   * Ties the services to the caller's current password, so that a password change revokes access. Streams need this because their token is
-   * verified only on opening. Does not apply to callers authenticated by certificate.
+   * Ties the services to the caller's current password, so that changing the password revokes access. Streams need this because their
+   * token is verified only when they open. Callers who authenticate with a certificate are not affected.
    */
   #boundToPassword(services: Services, call: CallContext): Services {
     const { caller, door } = services;

@@ -13,7 +13,7 @@ export class OwnHosts {
   readonly #listed: ReadonlySet<string> | undefined;
   readonly #advertised: () => readonly string[];
 
-  /** `listed` contains extra allowed host names, or `*` to allow any. `advertised` returns the addresses and URLs of all members. */
+  /** Takes a list of extra host names to allow (`*` allows any), and a function that returns the addresses and URLs of all members. */
   constructor(listed: readonly string[] | undefined, advertised: () => readonly string[]) {
     this.#listed = listed && new Set(listed);
     this.#advertised = advertised;
@@ -40,8 +40,8 @@ export function hostOf(authority: string): string {
 }
 
 /**
- * Detects browsers by headers that a page cannot remove, and by their fixed `Accept-Encoding`. Node.js's fetch() sends similar headers. It
- * does not count as a browser, because it sends `Sec-Fetch-Mode` without `Sec-Fetch-Site`.
+ * Whether the request comes from a browser. The test uses headers that a web page cannot remove, including the fixed `Accept-Encoding` of
+ * browsers. Node.js's fetch() sends similar headers, but is told apart because it sends `Sec-Fetch-Mode` without `Sec-Fetch-Site`.
  */
 export function isBrowser(headers: IncomingHttpHeaders): boolean {
   if (headers['sec-fetch-site'] !== undefined) return true;

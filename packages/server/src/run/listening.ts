@@ -5,7 +5,10 @@ import type { HttpServer } from '../listen/server.js';
 import type { EtcdOptions } from './etcd-options.js';
 import { isForOperators, type PortSecurity } from './open-tls.js';
 
-/** Resolves with the bound address of SERVER_ADDRESS. After an error, close the server: some listeners may already be open. */
+/**
+ * Resolves with the address that the main listener is bound to. If this fails, the caller must close the server, because some listeners
+ * may already be open.
+ */
 export async function listenForClients(
   http: HttpServer,
   tls: PortSecurity,

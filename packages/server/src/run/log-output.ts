@@ -36,7 +36,7 @@ export class LineOutput {
   #linesLost = 0;
   #linesReported = 0;
 
-  /** Calls `onLost` with the number of lines lost since the last call, when lines can be written again. */
+  /** When writing works again, `onLost` is called with the number of lines lost since its last call. */
   constructor(target: LineTarget, onLost: (lines: number) => void) {
     this.#target = target;
     this.#onLost = onLost;
@@ -140,7 +140,7 @@ export class LineOutput {
     return true;
   }
 
-  /** Reports lost lines only once the buffer is empty, because more may be lost while the reader is slow. */
+  /** Reports lost lines if the buffer is empty. Until it is empty, more lines may be lost. */
   #reportLost(): void {
     const lines = this.#linesLost - this.#linesReported;
     if (lines === 0 || this.#waiting.length > 0) return;

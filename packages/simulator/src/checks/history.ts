@@ -17,8 +17,8 @@ export interface Operation {
   endedMs: number;
   outcome: OperationOutcome | 'pending';
   /**
-   * The value that a get returned, or the previous value for a put, delete or swap. Undefined if the response omits the value, as is
-   * allowed for a put, a delete or a successful swap.
+   * The key's value before the operation, as reported in the response. Undefined if the response omits it. A put, a delete or a successful
+   * swap may omit the value.
    */
   found: string | null | undefined;
   /** Whether the key existed. Present only if the response to a put or delete request omits the previous value. */

@@ -53,7 +53,7 @@ export function* recover(seams: RecoverySeams, options: WalOptions): Generator<v
     compacted: recent.before,
     entries,
   };
-  // Delete older snapshots only once the newest snapshot's directory entry is known to be durable.
+  // Before deleting older snapshots, wait until the directory entry of the newest one is durable.
   recovered.wal.whenStarted((error) => {
     if (error === undefined) removeSnapshots(seams.disk, snapshot);
   });

@@ -74,7 +74,7 @@ export class ClusterVersion {
     return outgrown(this.#owner.store().clusterVersion, this.#versions);
   }
 
-  /** Proposes the next version if all members support it. Call only on the leader of `term`, after applying an entry of that term. */
+  /** Proposes the next version if all members support it. Only the leader may call this, after it has applied an entry of its own term. */
   raise(term: number): boolean {
     const { raft, trace } = this.#owner;
     const from = this.#owner.store().clusterVersion;

@@ -17,7 +17,7 @@ export async function isToolThere(name: string): Promise<boolean> {
   return false;
 }
 
-/** Whether the program is installed. A missing program skips the test, or fails it in CI. */
+/** Whether the program is installed. If it is missing, the test is skipped locally and fails in CI. */
 export async function optionalTool(t: TestContext, name: string): Promise<boolean> {
   if (await isToolThere(name)) return true;
   const message = `${name} is not installed: run tools/install-test-tools.sh`;
@@ -27,8 +27,8 @@ export async function optionalTool(t: TestContext, name: string): Promise<boolea
 }
 
 /**
- * Finds etcd or etcdctl 3.7 at the path in the variable `ETCD` or `ETCDCTL`, or else where CI builds it. If the program is missing, skips
- * the test, even in CI.
+ * Returns the path of etcd or etcdctl 3.7. Uses the environment variable `ETCD` or `ETCDCTL` if set, and otherwise looks in the folder
+ * where CI builds them. A missing program skips the test, even in CI.
  */
 export function newEtcdTool(t: TestContext, name: 'etcd' | 'etcdctl'): string | undefined {
   const variable = name.toUpperCase();
