@@ -35,7 +35,7 @@ export function parseDataDriven(text: string): DataDrivenCase[] {
     const fence = lines.indexOf(FENCE, place);
     if (fence < 0) throw new Error(`line ${line}: no ${FENCE} after the command`);
     const inputLines = lines.slice(place + 1, fence);
-    // A blank line ends a test case. If the next `----` comes after a blank line, it belongs to a later case, and this case has none.
+    // A blank line ends a test case. So if a blank line comes before the next `----`, this case is missing its own `----` line.
     if (inputLines.includes('')) throw new Error(`line ${line}: no ${FENCE} before a blank line`);
     const input = inputLines.join('\n');
     const output = readOutput(lines, fence + 1);

@@ -47,7 +47,7 @@ export interface TxnResult {
   readonly succeeded: boolean;
   /** Results of the operations that ran, in order. */
   readonly results: readonly OperationResult[];
-  /** True if a transaction with the same `once` had already run, and absent otherwise. Nothing ran this time, so `results` is empty. */
+  /** Set to true if a transaction with the same `once` id had already run. In that case no operation runs, and `results` is empty. */
   readonly repeated?: boolean;
 }
 
@@ -74,7 +74,7 @@ export interface WatchEvent {
 export interface WatchBatch {
   /** Revision up to which every event has been reported. */
   readonly revision: number;
-  /** Empty in the first batch, which means that the watch has begun. */
+  /** The first batch has no events. It only signals that the watch has begun. */
   readonly events: readonly WatchEvent[];
 }
 
@@ -110,7 +110,7 @@ export interface TimeToLive {
 export interface GrantedLease {
   readonly id: bigint;
   readonly ttlSeconds: number;
-  /** Aborted when the lease is lost. On expiry, this happens before the store deletes the lease. */
+  /** Aborted when the lease is lost. If the lease expires, the signal is aborted before the store deletes the lease. */
   readonly signal: AbortSignal;
   stopKeepAlive(): void;
 }

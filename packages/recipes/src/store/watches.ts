@@ -7,7 +7,7 @@ import type { Clock } from '../common/clock.js';
 import { leaving } from '../common/generators.js';
 import type { Backend, Watch, WatchBatch, WatchEvent } from './backend.js';
 
-/** Without `key`, `prefix`, `from` and `to`, the watch reports every key. */
+/** If no key, prefix or range is given, the watch reports every key. */
 export interface WatchOptions extends SelectionOptions {
   /** First revision to report. By default, only changes made after the watch is established are reported. */
   readonly startRevision?: number;
@@ -17,7 +17,7 @@ export interface WatchOptions extends SelectionOptions {
   readonly noPut?: boolean;
   /** Whether to leave out deletes. Default: false. */
   readonly noDelete?: boolean;
-  /** Ends the watch when aborted. */
+  /** Abort this signal to end the watch. */
   readonly signal?: AbortSignal;
 }
 
@@ -40,7 +40,10 @@ const STORE_WATCH: Table<StoreWatchOptions> = { ...WATCH, ...CALL };
 
 type Batches = AsyncGenerator<WatchBatch, void, undefined>;
 
-/** The events of `store.watch()`, to be iterated once. To end the watch, leave the loop, call close(), or declare it with `await using`. */
+/**
+ * The events of `store.watch()`. They can be iterated only once. The watch ends when you leave the loop or call close(). It also supports
+ * `await using`.
+ */
 export class StoreWatch implements Watch, AsyncDisposable {
   readonly #watch: Watch;
   readonly #clock: Clock;
@@ -101,7 +104,8 @@ export class StoreWatch implements Watch, AsyncDisposable {
       }
     } finally {
       const closed = this.close();
-      // Await the close only if the watch was established. A backend that is still connecting would delay the timeout error.
+      // Wait for close() only if the watch was established. Otherwise the backend may still be connecting, and waiting would delay the
+      // timeout error.
       if (next !== undefined) await closed;
     }
   }

@@ -49,17 +49,17 @@ export class FormerHolders implements ForeignClaims {
   }
 
   /**
-   * Replaces the newest log files with copies, so that late writes by the folder's former owners go to the unlinked originals. The files
-   * are also replaced if an earlier takeover revoked the owners' lock files but crashed before making the copies.
+   * Replaces the newest log files with copies, so that any late write by a former owner of the folder goes to an unlinked original. Also
+   * completes an earlier takeover that crashed after revoking the lock files.
    *
-   * `confirm` is called before each replacement, and must reject if this process no longer owns the folder. Otherwise a stale copy could
-   * overwrite the next owner's log.
+   * Calls `confirm()` before each replacement. That callback must reject if this process no longer owns the folder, because a stale copy
+   * could overwrite the next owner's log.
    */
   async shutOut(confirm: () => Promise<void>): Promise<void> {
     const taken = takenIn(this.#folder);
     if (taken.length === 0) return;
-    // Delete the revoked lock files now. Revoking only renamed them, so an NFS client with a cached file handle could still renew them.
-    // Leave a marker file instead, to record that the log files have yet to be replaced.
+    // Delete the revoked lock files now. So far they were only renamed, and an NFS client with a cached file handle could still renew its
+    // lock. In their place, leave a marker file that says that the log files still have to be replaced.
     const mark = `${this.#ownClaim}${TAKEN_SUFFIX}`;
     writeFileSync(join(this.#folder, mark), '');
     for (const name of taken) removeClaim(this.#folder, name);

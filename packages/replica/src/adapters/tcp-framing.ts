@@ -1,9 +1,9 @@
 /**
- * Frames on a connection: length of the payload (u32), CRC-32 of the payload (u32), payload. Integers are little-endian, and an empty frame is
- * a keepalive.
+ * Defines the frame format on a connection: the payload's length (u32), the payload's CRC-32 (u32), and the payload. Integers are
+ * little-endian. An empty frame is a keepalive.
  *
- * TCP's checksum misses about one damaged segment in 65,000, and all damage within a host. After a frame with a wrong checksum the connection
- * is closed, because the rest of the stream cannot be trusted.
+ * The CRC is needed because TCP's own checksum misses about one damaged segment in 65,000. TCP also cannot detect damage that happens
+ * inside a host. A wrong CRC closes the connection, because the rest of the stream cannot be trusted.
  */
 import { readU32, writeU32 } from '../codec/integers.js';
 import type { Platform } from '../seams/platform.js';
@@ -32,7 +32,7 @@ export class FrameError extends Error {
 /** A keepalive is an empty frame. Its header is all zeros, because the CRC-32 of an empty payload is 0. */
 export const KEEPALIVE_FRAME: Uint8Array = new Uint8Array(FRAME_HEADER_BYTES);
 
-/** Encodes frames into few buffers: small chunks are copied together, large ones are not copied. */
+/** Encodes frames for the socket. Small chunks are copied into one shared buffer, and large chunks are passed on without copying. */
 export function frameBatch(platform: Platform, frames: readonly QueuedFrame[]): readonly Uint8Array[] {
   let copiedBytes = 0;
   for (const { chunks } of frames) {

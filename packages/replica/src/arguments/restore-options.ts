@@ -24,7 +24,7 @@ import { folder, segmentBytes as segmentSize } from './options.js';
 export type SavedState = AsyncIterable<Uint8Array> | Iterable<Uint8Array> | Uint8Array;
 
 export interface RestoredMember {
-  /** Id of the member. Default: random, which works only for a cluster of one. */
+  /** Id of the member. Default: a random id, which works only for a single-member cluster. */
   readonly id?: number;
   readonly name: string;
   /** host:port for other members; '' for a cluster of one that opens no port. */
@@ -42,14 +42,16 @@ export interface RestoreOptions {
   readonly name?: string;
   /**
    * All members of the new cluster. Every member must be restored from the same snapshot, with the same member list and ids. Default: a
-   * single member called `name`.
+   * single member, named by the `name` option.
    */
   readonly members?: readonly RestoredMember[];
   /** Id of the new cluster. Must be the same on all members and differ from the old id. Default: random (single-member clusters only). */
   readonly clusterId?: number;
   /**
-   * Amount to add to the snapshot's revision. Must be the same on all members. A bump marks all earlier revisions as compacted, so a
-   * client that resumes from one of the old cluster's revisions gets an error instead of wrong data. Default 0.
+   * Amount to add to the snapshot's revision. Must be the same on all members. Default 0.
+   *
+   * A nonzero amount also marks all earlier revisions as compacted. A client that resumes from a revision of the old cluster then gets an
+   * error instead of wrong data.
    */
   readonly bumpRevision?: number;
   readonly segmentBytes?: number;

@@ -9,7 +9,7 @@ import type { Tenure } from '../replica/tenure/tenure.js';
 export class OpenFolder {
   readonly disk: FileDisk;
   readonly #lock: FolderLock;
-  /** Receives errors thrown by disk callbacks, and a DiskError when another process has taken the folder. */
+  /** Handles errors thrown by disk callbacks. Also called with a DiskError if another process takes over the folder. */
   escaped: (error: unknown) => void = () => {};
 
   private constructor(lock: FolderLock, disk: FileDisk) {
@@ -24,7 +24,7 @@ export class OpenFolder {
     return this.#lock;
   }
 
-  /** Locks the folder, and makes it if it does not exist. Rejects with a QuorateError if it cannot be used, or is in use. */
+  /** Creates the folder if necessary, and locks it. Rejects with a QuorateError if the folder is unusable or already in use. */
   static async claim(dir: string): Promise<OpenFolder> {
     try {
       const root = absolute(dir);
@@ -50,8 +50,8 @@ export class OpenFolder {
 }
 
 /**
- * Makes the path absolute, in case the working directory changes later. Keeps `..`, because normalising it after a symbolic link would
- * yield a different folder.
+ * Makes the path absolute, in case the working directory changes later. Does not resolve `..`, because `link/..` and `.` can be different
+ * folders if `link` is a symbolic link.
  */
 function absolute(dir: string): string {
   if (isAbsolute(dir)) return dir;

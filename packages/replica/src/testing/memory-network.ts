@@ -18,7 +18,7 @@ import { commonVersion, FIRST_VERSION, nextOffer, VERSIONS, type Versions } from
 import { isJoined, join } from './chunks.js';
 
 export interface MemoryNetworkOptions {
-  /** Calls `run` once after `delayMs` of simulated time, never synchronously. */
+  /** Schedules a single call of the callback after the given simulated delay. Never calls it synchronously. */
   readonly schedule: (delayMs: number, run: () => void) => void;
   readonly random: RandomStream;
   /** Limits on the frames in flight, per receiver and channel. */
@@ -53,7 +53,7 @@ const NO_FAULTS: ChannelFaults = { drop: 0, duplicate: 0 };
 const DEFAULT_QUEUE: QueueLimits = { bytes: 64 * 1024 * 1024, frames: 65_536 };
 /** Resolution of random latencies and probabilities. */
 const PARTS = 1_000_000;
-/** Byte that overwrites delivered frames. */
+/** Each frame is overwritten with this byte after delivery. */
 const POISON = 0xa5;
 
 export class MemoryNetwork {
@@ -74,8 +74,8 @@ export class MemoryNetwork {
   }
 
   /**
-   * Creates a member's endpoint, which the caller must start. Closes the previous endpoint with the same id, as a restart would, unless
-   * `isBesideFormer` is set.
+   * Creates a member's endpoint, which the caller must start. By default this acts like a restart and closes the member's previous
+   * endpoint. Set `isBesideFormer` to keep that endpoint open.
    */
   endpoint(id: number, options: MemoryEndpointOptions = {}): MemoryEndpoint {
     if (options.isBesideFormer !== true) this.#endpoints.get(id)?.close();
@@ -144,12 +144,12 @@ export class MemoryNetwork {
     }
   }
 
-  /** Connects without sending a frame, so that `to` learns the address of `from`. */
+  /** Connects without sending a frame, so that the receiver learns the sender's address. */
   #dial(from: MemoryEndpoint, to: number): void {
     this.#options.schedule(this.#latencyMs(), () => this.#connect(from, to));
   }
 
-  /** Connects member `from` to member `to`, and returns the receiver's input handler. On failure, notifies the sender instead. */
+  /** Connects a sender to a receiver, and returns the receiver's input handler. On failure, notifies the sender instead. */
   #connect(from: MemoryEndpoint, to: number): NetworkInput | undefined {
     if (!from.started) return undefined;
     const target = this.#endpoints.get(to);
@@ -348,9 +348,7 @@ export class MemoryEndpoint implements Network {
   }
 }
 
-/**
- * Whether a member that supports the versions `own` accepts a handshake with the versions `offer`. Release 0.1.0 requires an exact match.
- */
+/** Whether a member accepts a handshake, given its own versions and the offered versions. Release 0.1.0 requires an exact match. */
 function reads(own: Versions, offer: Versions): boolean {
   const isFirst = own.highest === FIRST_VERSION.highest;
   return isFirst ? offer.highest === FIRST_VERSION.highest : commonVersion(own, offer) !== undefined;

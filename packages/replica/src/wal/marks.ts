@@ -3,17 +3,17 @@
 export const MARK_SPACING_BYTES: number = 64 * 1024;
 
 interface Mark {
-  /** The log's last index at the moment when `bytes` bytes had been written in total. */
+  /** The log's last index when this sample was taken. The `bytes` field is the total written up to that moment. */
   readonly index: number;
   readonly bytes: number;
 }
 
 export class LogMarks {
-  /** Sorted by both `index` and `bytes`. */
+  /** Samples in ascending order of both log index and byte count. */
   #marks: Mark[] = [];
   #bytes = 0;
 
-  /** Accounts for a write of `bytes` bytes, after which the log's last index is `index`. */
+  /** Records a write to the log. Takes the log's new last index and the size of the write. */
   add(index: number, bytes: number): void {
     // Drop the samples after `index`, because those entries have been overwritten.
     while (this.#marks.length > 0 && (this.#marks.at(-1) as Mark).index > index) this.#marks.pop();
@@ -28,7 +28,7 @@ export class LogMarks {
     return this.#bytes - (this.#marks[this.#lastAt(index)]?.bytes ?? 0);
   }
 
-  /** Drops the samples that are needed only for lookups below `index`. */
+  /** Drops old samples. Lookups at or above the given index still work afterwards. */
   release(index: number): void {
     const keep = this.#lastAt(index);
     if (keep > 0) this.#marks = this.#marks.slice(keep);

@@ -50,7 +50,7 @@ for (const [name, transportOf] of [
   ['TCP', () => Promise.resolve(plainTransport)],
   ['TLS', tlsTransport],
 ] as const) {
-  // A limit of 1 byte is below the socket's high-water mark, so the link cannot rely on a `drain` event.
+  // A limit of 1 byte is below the socket's high-water mark. If the link stopped writing at that limit, no `drain` event would follow.
   for (const handoverBytes of [1, TCP_LIMITS.handoverBytes]) {
     test(`[N1] a backlog arrives whole over ${name} with handoverBytes ${handoverBytes}`, async (t) => {
       const transport = await transportOf(t);

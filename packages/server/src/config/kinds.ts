@@ -43,7 +43,7 @@ export function duration(minMs: number, maxMs: number): Kind<number> {
   };
 }
 
-/** A listen address. Port 0, allowed if `portMin` is 0, lets the operating system pick a free port. */
+/** A listen address. Port 0 lets the operating system pick a free port, and is allowed only if `portMin` is 0. */
 export function address(portMin: 0 | 1): Kind<string> {
   return {
     allowed: `host:port with a port from ${portMin} to 65535, such as localhost:8888, 10.0.0.1:8888 or [::1]:8888`,

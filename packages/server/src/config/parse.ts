@@ -42,7 +42,7 @@ export interface ConfigEntry {
   readonly name: string;
   /** The value as text, or undefined if it is not set. */
   readonly value: string | undefined;
-  /** `flag --x`, `environment`, the path of the env file, `default`, or the setting that the value is derived from. */
+  /** Where the value came from: `flag --x`, `environment`, `default`, or the env file's path. A derived value names its source setting. */
   readonly origin: string;
   readonly secret: boolean;
 }
@@ -171,8 +171,8 @@ function find(
 }
 
 /**
- * The text of a data folder or member name setting may have several interpretations (readings.ts). Picks the one that matches the data on
- * disk, because a wrong guess would start a new, empty member.
+ * Chooses among several interpretations of a setting's text (see readings.ts). Applies only to the data folder and the member name. Picks
+ * the interpretation that matches the data on disk, because a wrong guess would start a new, empty member.
  */
 function usedReading(
   key: SettingKey,

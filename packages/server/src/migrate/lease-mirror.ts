@@ -1,9 +1,8 @@
 /**
  * Mirrors the source's leases to the target, preserving their ids.
  *
- * A mirrored lease starts with a full TTL and is renewed as needed, so it never expires before the original. It may expire up to one
- * polling interval later than the original. If the original is never renewed, the delay instead equals the part of the TTL that had
- * already elapsed when the lease was copied.
+ * A mirrored lease starts with a full TTL and is renewed as needed, so it never expires before the original. It may expire later. If the
+ * original has been renewed, the delay is at most one polling interval. Otherwise the delay is the original's age when it was copied.
  *
  * When a lease expires in the source, the migration replays the deletion of its keys. The target's lease is left to expire.
  */
@@ -46,15 +45,17 @@ export class LeaseMirror {
     return hasLost;
   }
 
-  /** Returns the lease to attach to a copied key: `id`, or 0 if the lease has expired and the source is about to delete the key. */
+  /**
+   * Returns the lease id to use for a copied key. Returns 0 if the lease has expired, in which case the source is about to delete the key.
+   */
   async leaseFor(id: bigint): Promise<bigint> {
     if (id === 0n || this.#leases.has(id)) return id;
     return (await this.#copy(id)) ? id : 0n;
   }
 
   /**
-   * Maps each leased key of the source (in latin1) to its lease. Queries every lease, because etcd 3.7 and later omits leases from
-   * keys-only ranges.
+   * Returns the lease of each leased key in the source. The map's keys are latin1 strings. This takes one query per lease, because a
+   * keys-only range does not report leases in etcd 3.7 and later.
    */
   async attachments(): Promise<ReadonlyMap<string, bigint>> {
     const ids = await persistently(() => this.#source.leases.list());

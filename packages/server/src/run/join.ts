@@ -46,12 +46,12 @@ const BACK_OFF_MAX_MS = 2000;
 const BACK_OFF_FACTOR = 1.5;
 /** Fraction of each delay that is randomized, so that members do not retry in lockstep. */
 const JITTER = 0.5;
-/** Time limit of one request, so that a silent address leaves time for the others. */
+/** Timeout for one request, so that an unresponsive address does not use up the time needed to try the other addresses. */
 const ATTEMPT_TIMEOUT_MS = 5000;
 /** Minimum request timeout, even past the deadline. Otherwise the last attempt would time out and hide the real error. */
 const ATTEMPT_TIMEOUT_MIN_MS = 500;
 
-/** Time to wait for other members to start before creating a cluster, because they may hold the data of an existing cluster. */
+/** How long to wait for other members to start before creating a cluster. Those members may hold the data of an existing cluster. */
 const WAIT_FOR_OTHERS_MS = 5000;
 
 const WAITING_FOR_OTHERS =
@@ -164,8 +164,8 @@ async function ask(address: string, request: JoinRequest, options: JoinOptions, 
 }
 
 /**
- * Errors that are not worth retrying. `member-exists` is not listed because it can be temporary: after a member loses its folder, the
- * error lasts until the old instance has been silent for an election timeout.
+ * Errors that are not worth retrying. `member-exists` is not listed, because it can be temporary. A member that has lost its folder gets
+ * this error until its old instance has been silent for an election timeout.
  */
 const FINAL_CODES: ReadonlySet<string> = new Set(['invalid-argument', 'join-refused']);
 

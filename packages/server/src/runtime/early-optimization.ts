@@ -12,7 +12,7 @@ import { isFlagGiven } from './v8-flags.js';
 const BY_BYTES: readonly string[] = [
   // Optimization threshold, in bytes of bytecode executed per function. V8's default is 67,584.
   '--interrupt-budget=8192',
-  // Reduce compile time by disabling loop peeling and inlining less. By default, V8 inlines up to 460 bytes per callee and 920 in total.
+  // To reduce compile time, disable loop peeling and lower the inlining limits. V8's defaults are 460 bytes per callee and 920 in total.
   '--no-turbo-loop-peeling',
   '--max-inlined-bytecode-size=200',
   '--max-inlined-bytecode-size-cumulative=500',
@@ -21,7 +21,7 @@ const BY_BYTES: readonly string[] = [
 const BY_CALLS: readonly string[] = ['--invocation-count-for-turbofan=1000'];
 const V8_THAT_COUNTS_CALLS = 12;
 
-/** Returns the flags to set for this V8 version. Omits flags that the user has already set in `given`. */
+/** Returns the flags to set for this V8 version. Omits flags that the user has already given. */
 export function earlyOptimization(v8Version: string, given: readonly string[]): readonly string[] {
   const flags = Number.parseInt(v8Version, 10) < V8_THAT_COUNTS_CALLS ? BY_BYTES : BY_CALLS;
   return flags.filter((flag) => !isFlagGiven(flag, given));

@@ -9,7 +9,7 @@ export interface CallSecurity {
   connect(host: string, port: number): Socket;
 }
 
-/** `options` is called for each connection, since the certificates may have changed. */
+/** Calls `options()` again for each connection, because the certificates may have changed. */
 export function secureCalls(options: () => ConnectionOptions, isPlainAllowed = false): CallSecurity {
   return {
     isPlainAllowed,

@@ -128,8 +128,8 @@ export class Host {
   // ---- inputs ----------------------------------------------------------------------------------------------------
 
   /**
-   * Runs a callback in the member's process. If the process is paused, the callback waits until it resumes. `life` identifies the process
-   * that the callback was meant for: if that process has crashed, the callback is dropped.
+   * Runs a callback in the member's process. If the process is paused, the callback is delayed until the process resumes. The `life`
+   * argument says which process the callback is for. If that process has crashed, the callback is dropped.
    */
   enter(run: () => void, life: number = this.#life): void {
     if (life !== this.#life || !this.isRunning) return;
@@ -151,8 +151,8 @@ export class Host {
         done({ kind: 'refused', leader: this.member.raft.leader });
         return;
       }
-      // An earlier proposal may still be pending at this index, so refuse it. It has not been committed so far, because a leader's log
-      // contains every committed entry, and this index was free.
+      // Refuse any earlier proposal that is still pending at this index. That proposal has not been committed so far: otherwise it would
+      // be in the leader's log, and the index would not have been free.
       this.#refuse(result.index);
       this.#pending.set(result.index, { term: result.term, done });
     });
@@ -234,7 +234,7 @@ export class Host {
     this.#compactIfDue();
   }
 
-  /** Takes a snapshot once `snapshotEntries` new entries have been applied and no write is in progress. */
+  /** Takes a snapshot if enough new entries have been applied (`snapshotEntries`) and no write is in progress. */
   #compactIfDue(): void {
     const { member } = this;
     const { log, scenario } = this.#owner;

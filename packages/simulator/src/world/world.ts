@@ -86,9 +86,8 @@ export class World implements Surroundings {
   #makeFounding(): Founding {
     const { founding, members } = this.scenario;
     if (founding === 'listed') return new ListedFounding(this, this.members[0] as Member);
-    // A one-member cluster always uses LoneFounding. CommonFounding relies on peers to tell a member that lost its disk that the cluster
-    // already exists, and here there are no peers (docs/decisions/0010). The plan `forgetful-founder` tests a sole founder that loses its
-    // disk.
+    // A one-member cluster always uses LoneFounding. CommonFounding needs peers: after a member loses its disk, only its peers know that
+    // the cluster already exists (docs/decisions/0010). The `forgetful-founder` plan tests a sole founder that loses its disk.
     return founding === 'alone' || founding === 'restored' || members === 1
       ? new LoneFounding(this)
       : new CommonFounding(this, this.members);

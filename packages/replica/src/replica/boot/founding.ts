@@ -25,8 +25,8 @@ export interface FoundingPlan {
 }
 
 /**
- * Decides whether this member may bootstrap. At first, all members must have answered. Once the wait for them has timed out
- * (`isLastCall`), a majority is enough.
+ * Decides whether this member may bootstrap. This normally needs an answer from every member. After a timeout, the caller sets
+ * `isLastCall`, and a majority is enough.
  */
 export function judgeFounding(plan: FoundingPlan, views: readonly PeerView[], isLastCall: boolean): Verdict<undefined> {
   const { clusterId, memberId, size } = plan;
