@@ -54,7 +54,7 @@ export function appendConfigChange(core: Core, change: ConfigChange): Entry {
   return entry;
 }
 
-/** Ends a joint configuration as soon as it is committed, unless its change was `joint-explicit` (Raft thesis 4.3). */
+/** Leaves a joint configuration as soon as it is committed (Raft thesis 4.3). Does nothing after a `joint-explicit` change. */
 export function leaveJointIfDue(core: Core): void {
   if (core.role !== 'leader' || !core.config.autoLeave || core.isRetiring || core.transferee !== NO_MEMBER) return;
   if (configChangeRefusal(core, LEAVE_JOINT) === undefined) appendConfigChange(core, LEAVE_JOINT);
@@ -105,7 +105,7 @@ function reconfigureLeader(core: Core): void {
       known.learner = isLearner(config, id);
       continue;
     }
-    // Start by probing a new member at the leader's last index. If the member rejects the probe, the leader learns where its log ends.
+    // Probe a new member at the leader's last index first. A rejection tells the leader where the member's log ends.
     progress.set(
       id,
       new Progress({

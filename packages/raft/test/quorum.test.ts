@@ -10,7 +10,10 @@ const ID_MAX = 9;
 const ids = (max: number): fc.Arbitrary<number[]> =>
   fc.uniqueArray(fc.integer({ min: 1, max: ID_MAX }), { maxLength: max });
 const config: fc.Arbitrary<QuorumConfig> = fc.record({ voters: ids(ID_MAX), votersOutgoing: ids(5) });
-/** Generates match indexes. A small set of values makes ties common, and different digit counts catch code that sorts numbers as text. */
+/**
+ * Generates match indexes. Many come from a small set, so that ties are common. The set includes 9 and 10, to catch code that sorts
+ * numbers as text.
+ */
 const match = fc.oneof(fc.constantFrom(0, 1, 2, 9, 10, 11, 99, 100), fc.maxSafeNat());
 const perMember = <Value>(value: fc.Arbitrary<Value>): fc.Arbitrary<Value[]> =>
   fc.array(value, { minLength: ID_MAX + 1, maxLength: ID_MAX + 1 });

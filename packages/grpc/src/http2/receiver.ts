@@ -1,8 +1,7 @@
 /**
  * Handles each frame from the client (RFC 9113 6), and controls the flow of incoming data.
  *
- * An error of the whole connection is thrown as a ConnectionError, and the connection sends GOAWAY. An error of one stream resets that
- * stream.
+ * A connection-level error is thrown as a ConnectionError, and the connection sends GOAWAY. A stream-level error resets only that stream.
  */
 import type { Limits } from '../common/options.js';
 import { ConnectionError, ErrorCode, Flag, FrameType, readU31 } from '../common/protocol.js';

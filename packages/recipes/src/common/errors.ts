@@ -1,14 +1,16 @@
 /** The error class shared by embedded and remote stores. */
 
 /**
- * Whether a failed request was applied. `rejected`: it was not. `unknown`: it may have been, or may still be. `invalid`: it was not,
- * because the request is wrong.
+ * Whether a failed request was applied.
+ * - `rejected`: not applied.
+ * - `unknown`: may have been applied, or may be applied later.
+ * - `invalid`: not applied, because the request is wrong.
  */
 export type Outcome = 'rejected' | 'unknown' | 'invalid';
 
 /**
  * The kinds of errors, for a `switch`:
- * - `invalid`: an argument is wrong. The message names it, and what is allowed.
+ * - `invalid`: an argument is wrong. The message names the argument and says what is allowed.
  * - `conflict`: another client wrote first or holds the lock. Read again, or wait.
  * - `lock-lost`: the lock of a fenced write has ended. Nothing was written.
  * - `unavailable`: no member could carry out the request. Nothing was written: try again.

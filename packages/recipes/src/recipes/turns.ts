@@ -1,9 +1,10 @@
 /**
  * The wait queue underlying locks, semaphores and elections.
  *
- * Each participant writes a key `<name>/<lease ID in hex>`, attached to that lease. The participants with the lowest create revisions are
- * the holders. The others wait for an earlier key to be deleted, which also happens when its process dies. The layout matches etcd's
- * `concurrency` package, so Go programs and `etcdctl lock` share the same queue.
+ * Each participant writes a key `<name>/<lease ID in hex>`, attached to that lease. The participants with the oldest keys are the holders.
+ * The others wait for an older key to be deleted. If a process dies, its key is deleted when the lease expires.
+ *
+ * The layout matches etcd's `concurrency` package, so Go programs and `etcdctl lock` share the same queue.
  */
 import { CALL } from '../arguments/call-options.js';
 import { milliseconds, storedTime, type Table, textOf } from '../arguments/kinds.js';
@@ -24,8 +25,8 @@ export interface TurnOptions {
   /** Maximum milliseconds to wait for other processes before rejecting with `conflict`. Default: no limit. */
   readonly waitMs?: number;
   /**
-   * Timeout in milliseconds for acquiring the lock; it does not limit how long the lock is held. The call rejects with `conflict` if it
-   * was waiting for other processes, and with `timeout` if the store did not answer. Default: no limit.
+   * Timeout in milliseconds for acquiring the lock, not for holding it. Default: no limit.
+   * The error is `conflict` if the time ran out while waiting for other processes, or `timeout` if the store did not answer.
    */
   readonly deadlineMs?: number;
   /** Ends the wait when aborted. */
@@ -43,11 +44,11 @@ export interface Turn extends AsyncDisposable {
   /** Revision at which the key was created. Increases with each new holder, so it can serve as a fencing token. */
   readonly revision: number;
   /**
-   * Aborted when this process releases the lock or its lease expires. On expiry, this happens before another process can take over, unless
-   * this process is paused (see lock.ts). If someone else deletes the key, the signal is aborted shortly afterwards.
+   * This signal fires when the lock is released or its lease expires. On expiry, it fires before another process can take over, unless
+   * this process is paused (see lock.ts). If someone else deletes the key, the signal fires shortly afterwards.
    */
   readonly signal: AbortSignal;
-  /** Hands over to the next waiter. If the store is unreachable, the handover happens after `ttlMs`. Idempotent; never rejects. */
+  /** Lets the next waiter take over. If the store is unreachable, the handover happens after `ttlMs`. Idempotent; never rejects. */
   release(): Promise<void>;
 }
 
@@ -136,8 +137,8 @@ export async function takeTurn(
 }
 
 /**
- * Runs `work` until it finishes, the caller aborts, or `waitMs` or `deadlineMs` elapses. `work` can call `waits` with a description of
- * what it is waiting for. If the time runs out, the error includes that description.
+ * Runs `work` until it finishes, the caller aborts, or the time runs out (`waitMs` or `deadlineMs`).
+ * The work can report what it is waiting for through a callback. A timeout error then includes that description.
  */
 export async function patiently<Result>(
   store: BasicStore,
@@ -199,10 +200,7 @@ async function enter(
   }
 }
 
-/**
- * Ignores a `lease-not-found` error and rethrows all others. A participant whose lease was revoked then rejoins the queue instead of
- * failing.
- */
+/** Ignores a `lease-not-found` error, so that a participant with a revoked lease rejoins the queue. Rethrows all other errors. */
 function withoutLease(error: unknown): undefined {
   if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;
 }

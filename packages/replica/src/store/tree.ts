@@ -18,8 +18,8 @@ import type { Key } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
 /**
- * Maximum number of keys in a leaf or children of an inner node. Larger nodes would slow the first write after a freeze, which copies one
- * node per level.
+ * Maximum number of items (keys or children) in a node. The first write after a freeze copies one node per level, so larger nodes would
+ * slow that write.
  */
 export const NODE_ITEMS_MAX = 64;
 export const NODE_ITEMS_MIN = 16;
@@ -31,7 +31,7 @@ export interface Mark {
   /** Expands the deletion by one level: writes tombstones in a leaf, or marks the children of an inner node. */
   open(node: Node): void;
   /**
-   * The node as it was before this mark was added. It may carry the mark of an earlier deletion. Only scattered deletions set this field.
+   * The node as it was before this mark was added, including any mark from an earlier deletion. Only scattered deletions set this field.
    */
   readonly source?: Node;
 }
@@ -45,7 +45,7 @@ export class Node {
   children: Node[] | undefined;
   /** Empty in an inner node. */
   versions: Version[];
-  /** A pending lazy deletion in this subtree. If set, call opened() before reading the node. */
+  /** A deletion that has not been applied to this subtree yet. A marked node must go through opened() before it is read. */
   mark: Mark | undefined;
 
   constructor(
@@ -285,7 +285,7 @@ export class Tree {
   }
 
   /**
-   * Copies the nodes on the saved path that predate the last freeze, so that they can be modified. If a node needs no copy, neither do its
+   * Makes the saved path writable by copying each node that is older than the last freeze. If a node is already writable, so are its
    * ancestors.
    */
   #own(): void {

@@ -34,7 +34,7 @@ export interface MemoryDiskOptions {
   readonly random: RandomStream;
   /** Duration of an operation; default 0. */
   readonly latencyMs?: ((operation: DiskOperation, path: string, bytes: number) => number) | undefined;
-  /** Memory for files and results of reads (see Arena); default: the heap. */
+  /** Allocates memory for file contents and read results (see Arena). Default: the heap. */
   readonly allocate?: Allocate;
 }
 
@@ -74,7 +74,10 @@ export class MemoryDisk implements Disk {
     this.#shown = { files: new Map(), folders: new Set(['']) };
   }
 
-  /** Simulates a power loss: stops this disk and returns a new disk with the surviving data. For `isTorn`, see MemoryFile.tear(). */
+  /**
+   * Simulates a power loss: stops this disk and returns a new disk with the surviving data. In a torn crash, each file keeps a random
+   * prefix of its unsynced bytes (MemoryFile.tear()).
+   */
   crash(isTorn: boolean = false): MemoryDisk {
     const { random } = this.#options;
     for (const change of this.#changes) if (random.integer(2) === 0) change.apply(this.#durable);
@@ -292,7 +295,10 @@ export class MemoryDisk implements Disk {
     });
   }
 
-  /** Runs `act` after one delay and `done` after a second delay, so that a crash can happen before, between or after the two. */
+  /**
+   * Delays both an operation's effect and its completion callback. A crash can therefore come before the effect, between the effect and
+   * the callback, or after the callback.
+   */
   #run(
     operation: DiskOperation,
     paths: readonly string[],
@@ -360,7 +366,7 @@ export class MemoryDisk implements Disk {
     return room < sizeBytes ? this.#error('full', operation, path) : undefined;
   }
 
-  /** Bytes that can be written: the disk's free space plus `beforeBytes`, which the file already occupies. */
+  /** Returns the maximum size that a file can have: its current size plus the disk's free space. */
   #room(beforeBytes: number): number {
     if (this.#capacityBytes === Number.POSITIVE_INFINITY) return this.#capacityBytes;
     return Math.max(0, beforeBytes + this.#capacityBytes - this.usedBytes);

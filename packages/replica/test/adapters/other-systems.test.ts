@@ -18,7 +18,7 @@ type Call = (...parameters: unknown[]) => unknown;
 /** The node:fs functions that take a callback as their last argument. */
 const CALLS = ['close', 'fdatasync', 'fstat', 'fsync', 'ftruncate', 'open', 'rename', 'unlink', 'write', 'writev'];
 
-/** Replaces functions of node:fs, also where they have been imported. Returns a function that restores them. */
+/** Replaces functions of node:fs, even in modules that have already imported them. Returns a function that restores the originals. */
 function replace(names: readonly string[], replacement: (original: Call, name: string) => Call): () => void {
   const functions = fs as unknown as Record<string, Call>;
   const originals = names.map((name) => [name, functions[name] as Call] as const);
@@ -213,7 +213,8 @@ describe('a disk on other systems', () => {
       assert.equal(await finish((done) => disk.create('log', sizeBytes, done)), undefined);
       fs.linkSync(path.join(folder, 'log'), path.join(folder, 'backup'));
       assert.equal(await finish((done) => disk.remove('log', done)), undefined);
-      // The disk truncates removed files in order. So once a second removed file shrinks, the disk has finished with the first file.
+      // The disk truncates removed files in order. So remove another file and wait for it to shrink: by then, the disk has finished with
+      // the first file.
       assert.equal(await finish((done) => disk.create('next', sizeBytes, done)), undefined);
       const witness = fs.openSync(path.join(folder, 'next'), 'r');
       assert.equal(await finish((done) => disk.remove('next', done)), undefined);

@@ -1,4 +1,4 @@
-/** Members of different releases: the version that they use, and the errors if they have none in common. */
+/** Tests how members of different releases agree on a protocol version, and which errors they report if they cannot agree. */
 import assert from 'node:assert/strict';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { afterEach, describe, test } from 'node:test';

@@ -8,7 +8,7 @@
 const QUOTED = /^(["'`])((?:(?!\1)[^])*)\1\s*(?:#.*)?$/;
 const COMMENT = /(?:^|\s)#.*$/;
 
-/** Strips quotes, a trailing comment, spaces and a carriage return, which `docker run --env-file` and Kubernetes leave in the value. */
+/** Strips quotes, a trailing comment, spaces and a carriage return. `docker run --env-file` and Kubernetes leave these in the value. */
 export function meaningOf(text: string): string {
   const trimmed = text.trim();
   return QUOTED.exec(trimmed)?.[2] ?? trimmed.replace(COMMENT, '').trim();

@@ -29,7 +29,7 @@ export class HttpCall implements CallContext {
   #isHalfClosed = false;
   #isOver = false;
 
-  /** When `Grpc-Timeout` elapses, calls `expired` to send the failure, then cancels the call. */
+  /** If the request's `Grpc-Timeout` elapses, the `expired` callback must send the error response. The call is then cancelled. */
   constructor(incoming: IncomingMessage, outgoing: ServerResponse, expired: (failure: RpcFailure) => void) {
     this.#incoming = incoming;
     this.#outgoing = outgoing;
@@ -82,8 +82,8 @@ export class HttpCall implements CallContext {
   }
 
   /**
-   * Called when the client closes its sending side of the connection. The client may or may not still be waiting for the response. So the
-   * call is cancelled only if its handler registered onCancel(), as all handlers that can block indefinitely do.
+   * Called when the client closes its sending side of the connection. The client may still be waiting for the response, so most calls
+   * continue. A call is cancelled only if its handler has registered onCancel(). Every handler that can block indefinitely registers it.
    */
   #halfClosed(socket: Socket): void {
     this.#isHalfClosed = true;
@@ -108,7 +108,7 @@ export class HttpCall implements CallContext {
   }
 }
 
-/** After the response is sent, discards the rest of the request for up to LINGER_MS and closes the connection. */
+/** Closes the connection after the response is sent. First discards the rest of the request, but waits no longer than LINGER_MS. */
 function hangUp(incoming: IncomingMessage, outgoing: ServerResponse): void {
   const { socket } = incoming;
   const close = (): void => {

@@ -35,7 +35,7 @@ export interface GatewayOptions {
   readonly requestBytesMax: number;
   /** Maximum number of unary calls at the same time. */
   readonly callsMax: number;
-  /** See UnreadLimits. Default: 256 MiB and 60 s. */
+  /** Limits on responses that clients have not read yet (see UnreadLimits). Default: 256 MiB and 60 s. */
   readonly waitingBytesMax?: number | undefined;
   readonly unreadMs?: number | undefined;
   /** Time limit for the body of a unary call, in milliseconds. */

@@ -1,6 +1,7 @@
 /**
- * Implements Election.Observe, which streams the election's current leader, each value that the leader proclaims, and each later leader.
- * If a client reads so slowly that its send buffer fills up, it misses any leader that is elected and replaced during that time.
+ * Implements Election.Observe, which streams the current leader of an election. A new leader or a newly proclaimed value is sent as an
+ * update.
+ * While a slow client's send buffer is full, the client can miss short-lived leaders.
  */
 import type { LeaderRequest, LeaderResponse } from '@quorate/proto';
 import type { WatchEvent, Watcher, WatchOptions } from '@quorate/replica';
@@ -18,8 +19,9 @@ export class Observation {
   #endStop: () => void = () => {};
   #name = '';
   #watcher: Watcher | undefined;
-  /** `#isFull`: the stream's send buffer is full. `#looksLater`: a leader lookup is deferred until the buffer drains. */
+  /** True while the stream's send buffer is full. */
   #isFull = false;
+  /** True if a leader lookup is deferred until the send buffer drains. */
   #looksLater = false;
   #isOver = false;
 

@@ -10,14 +10,14 @@
 import type { Peer } from './peer.js';
 import type { HttpRequest } from './types.js';
 
-/** Maximum size of request line and headers on the fast path. node:http has its own limit. */
+/** Maximum combined size of the request line and the headers on the fast path. node:http has its own limit. */
 const HEAD_BYTES_MAX = 4096;
 
 const HEAD_END = Buffer.from('\r\n\r\n', 'latin1');
 const REQUEST_LINE = /^(GET|POST|PUT|DELETE) (\/key[!-~]*) HTTP\/1\.1\r\n/;
 /**
- * Matches a header that the fast parser accepts. The pattern skips at most one space before the value, because skipping any number of
- * spaces would make it backtrack in quadratic time on a long run of them.
+ * Matches a header that the fast parser accepts. The pattern skips at most one space before the value. Skipping more could cause quadratic
+ * backtracking.
  */
 const FIELD =
   /(?:(host)|(content-length)|(connection)|content-type|user-agent|accept(?:-encoding|-language)?|cache-control|pragma|referer|sec-fetch-(?:mode|site|dest)): ?([ -~]*)(?:\r\n|$)/iy;
@@ -35,7 +35,7 @@ export interface PlainRequest extends HttpRequest {
 
 const NO_HEADERS = {};
 
-/** Returns undefined if the request needs node:http. `former`: the headers of the previous request on this connection. */
+/** Returns undefined if the request needs node:http. Pass the headers of the connection's previous request, so that they can be reused. */
 export function parsePlainRequest(
   bytes: Buffer,
   former: PlainFields | undefined,

@@ -115,7 +115,7 @@ export function methodNotAllowed(allow: string): HttpResponse {
   return textError(405, 'method not allowed', { allow });
 }
 
-/** `satisfies` makes the compiler refuse an error code without a status. */
+/** The `satisfies` clause causes a compile error if an error code is missing from this table. */
 const STATUS_BY_CODE = {
   'no-leader': 503,
   'outcome-unknown': 504,
@@ -152,7 +152,7 @@ const STATUS_BY_CODE = {
   removed: 503,
 } as const satisfies Record<ErrorCode, number>;
 
-/** Key API responses that replace the default message for these error codes. */
+/** For these error codes, the key API sends a fixed response instead of the error's own message. */
 const TEXT_BY_CODE: Partial<Record<ErrorCode, HttpResponse>> = {
   'no-leader': NO_LEADER,
   'outcome-unknown': OUTCOME_UNKNOWN,

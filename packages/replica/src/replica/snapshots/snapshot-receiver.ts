@@ -1,9 +1,10 @@
 /**
- * Receives a snapshot from the leader: writes it to a file and loads it into a new state machine at the same time.
+ * Receives a snapshot from the leader. The data is written to a file and loaded into a new state machine at the same time.
  *
- * The snapshot is valid only when all of it has arrived, its checksums match, and the file is durable under its final name. Then it
- * is offered to Raft, and replaces the state if Raft accepts it [B36] [B53] [B66]. Dropping a transfer removes its temporary
- * file; after a crash the next start removes it.
+ * The snapshot is valid only when all data has arrived, the checksums match, and the file is durable under its final name. If Raft then
+ * accepts the snapshot, the new state replaces the old one [B36] [B53] [B66].
+ *
+ * The temporary file is removed when a transfer is dropped, or at the next start after a crash.
  */
 import type { MemberId, Raft, SnapshotMetadata } from '@quorate/raft';
 import type { Clock, Disk, DiskError, Platform, Tracer } from '../../seams/index.js';
@@ -89,8 +90,8 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Drops a transfer that can no longer succeed, for example because the sender died; otherwise the transfer would block local snapshots.
-   * Keeps a fully received snapshot, because Raft is about to accept or reject it.
+   * Drops a transfer that can no longer succeed, for example because the sender died. Such a transfer would block local snapshots. A fully
+   * received snapshot is kept, because Raft is about to accept or reject it.
    */
   tick({ term, commit, leader }: Pick<Raft, 'term' | 'commit' | 'leader'>): void {
     const transfer = this.#transfer;
@@ -99,7 +100,7 @@ export class SnapshotReceiver {
     transfer.leaderlessTicks = leader === from ? 0 : transfer.leaderlessTicks + 1;
     // Raft would reject the snapshot if its index is already committed here or its term is stale.
     const isRefused = commit >= begin.metadata.index || term > begin.term;
-    // Keep any other transfer while its sender is the leader. Long gaps between chunks are normal, because the sender is rate-limited.
+    // Otherwise keep the transfer while its sender is the leader. Long gaps between chunks are normal, because the sender is rate-limited.
     if (!isRefused && transfer.leaderlessTicks < this.#options.giveUpTicks) return;
     this.#options.trace.event('snapshot-dropped', { from, index: begin.metadata.index, term: begin.term });
     // Any further chunks of the aborted transfer will be rejected.

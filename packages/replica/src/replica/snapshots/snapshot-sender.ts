@@ -18,9 +18,9 @@ export interface SnapshotSenderOptions {
   readonly chunkBytes: number;
   /** The first transfer id. Randomised at startup, so that receivers cannot confuse new transfers with those from before a restart. */
   readonly firstTransferId: number;
-  /** Ticks without an acknowledgement after which unacknowledged chunks are sent again. */
+  /** If no acknowledgement arrives for this many ticks, the outstanding chunks are sent again. */
   readonly resendTicks: number;
-  /** Ticks without an acknowledgement after which a transfer fails. */
+  /** If no acknowledgement arrives for this many ticks, the transfer fails. */
   readonly giveUpTicks: number;
   readonly trace: Tracer;
   send(to: MemberId, message: PeerMessage): void;
@@ -44,7 +44,7 @@ interface Transfer {
   produced: number;
   /** Chunks that were sent and not acknowledged, in order. */
   unacknowledged: Chunk[];
-  /** Number of unacknowledged chunks sent since the transfer began or last resumed. */
+  /** Position in `unacknowledged` of the next chunk to send. Resetting it to 0 resends those chunks. */
   sent: number;
   /** True if a chunk has been sent since the follower's last acknowledgement. */
   isAsked: boolean;
@@ -133,7 +133,7 @@ export class SnapshotSender {
     this.pump();
   }
 
-  /** Cancels transfers to removed members, which would waste the shared bandwidth budget. */
+  /** Cancels transfers to removed members, so that no bandwidth is wasted on them. */
   dropAllBut(members: ReadonlySet<MemberId>): void {
     for (const to of this.#transfers.keys()) if (!members.has(to)) this.#drop(to);
   }

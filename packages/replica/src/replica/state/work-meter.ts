@@ -12,17 +12,17 @@ export type CommandKind = Command['operation']['kind'] | 'no-command';
 export type Work =
   /** Time to apply all entries of one turn. */
   | 'batch-applied'
-  /** Time to deliver one turn's events to watchers: in total, and on average per event. */
+  /** Time spent delivering events to watchers during one turn. Reported as a total and as an average per event. */
   | 'events-published'
   | 'event-published'
   /** Time spent freeing compacted versions: per slice, and for the whole sweep. */
   | 'slice-swept'
   | 'swept'
-  /** Taking a local snapshot: time to serialise, time to sync the file, and total time. */
+  /** Time spent on a local snapshot: for serialising it, for syncing the file, and in total. */
   | 'snapshot-encoded'
   | 'snapshot-synced'
   | 'snapshot-taken'
-  /** Receiving a snapshot: time to sync the file, and total time. */
+  /** Time spent syncing the file of a received snapshot, and total time spent receiving the snapshot. */
   | 'received-synced'
   | 'snapshot-received';
 
@@ -96,7 +96,7 @@ export class WorkMeter {
     this.#sweptSinceMs = undefined;
   }
 
-  /** Call it after the last command of a turn. */
+  /** Call this after applying the last command of a turn. */
   endCommands(): void {
     const count = this.#plainPuts;
     const milliseconds = this.#passed();

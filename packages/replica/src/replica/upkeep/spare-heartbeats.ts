@@ -1,5 +1,5 @@
 /**
- * Saves messages by confirming linearizable reads with only the fastest members that form a quorum.
+ * Reduces the number of messages for linearizable reads: the leader confirms a read with only the fastest members that form a quorum.
  *
  * Raft sends each round of heartbeats to all members, but needs answers only from a quorum. If the last round reached a quorum without
  * some member's answer, the next heartbeat to that member is called a spare. The leader delays a spare briefly, and drops it if the other
@@ -35,7 +35,7 @@ export class SpareHeartbeats {
   readonly #followers = new Map<MemberId, Follower>();
   readonly #rounds: Rounds;
   readonly #send: (message: HeartbeatMessage) => void;
-  /** Members whose answers confirmed the round `#confirmed`. */
+  /** The members whose answers formed the quorum for the last confirmed round. */
   readonly #quorum: MemberId[] = [];
   #confirmed = 0;
 
@@ -55,10 +55,7 @@ export class SpareHeartbeats {
     });
   }
 
-  /**
-   * Returns true if the heartbeat was postponed until sendOld(), or false if the caller must send it now. `isQuiet` is true under light
-   * load.
-   */
+  /** Tries to postpone a heartbeat. Returns false if the caller must send it now. Nothing is postponed under light load (`isQuiet`). */
   postpone(message: HeartbeatMessage, tick: number, isQuiet: boolean): boolean {
     const { to, commit, readContext } = message;
     const follower = this.#followers.get(to);
@@ -76,7 +73,10 @@ export class SpareHeartbeats {
     return isSpare;
   }
 
-  /** Sends heartbeats postponed before the previous call, unless their round is now confirmed. Returns true if another call is needed. */
+  /**
+   * Sends each heartbeat that has been waiting since the previous call, unless its round has been confirmed in the meantime. Returns true
+   * if any heartbeat is still waiting.
+   */
   sendOld(): boolean {
     const { confirmed } = this.#rounds;
     let isWaiting = false;
@@ -92,7 +92,7 @@ export class SpareHeartbeats {
     return isWaiting;
   }
 
-  /** Forgets the members when leadership or the configuration changes. */
+  /** Sends all postponed heartbeats and resets the per-member state. Call when leadership or the configuration changes. */
   reset(): void {
     for (const { spare } of this.#followers.values()) if (spare !== undefined) this.#send(spare);
     this.#followers.clear();
