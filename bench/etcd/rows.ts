@@ -27,9 +27,9 @@ const FIXED_KEY = utf8('a-fixed-key');
 export interface Effort {
   /** Approximate duration of a measurement, in seconds. */
   readonly seconds: number;
-  /** Rate from the previous run of this benchmark on the same cluster. When set, the warm-up is skipped. */
+  /** Calls per second in the previous run of this benchmark on the same cluster. If this is set, the benchmark skips its warm-up. */
   readonly lastPerSecond?: number | undefined;
-  /** The benchmark runs its load through this function after the warm-up, so that the caller can measure CPU time or take a profile. */
+  /** Wraps the part of the benchmark that follows the warm-up. The caller uses this hook to measure CPU time or to take a profile. */
   readonly measured: (load: () => Promise<LoadResult>) => Promise<LoadResult>;
 }
 
@@ -70,7 +70,10 @@ const MANY: Shape = { connections: 16, streams: 63 };
 /** Duration of each benchmark's warm-up, as a fraction of its measured time. */
 const WARM_UP = 0.5;
 
-/** Measures for about `seconds`. h2load needs a call count, so two short trial runs estimate the count first. */
+/**
+ * Runs a measurement of roughly the requested duration. h2load takes a call count instead of a time, so two short trials estimate that
+ * count.
+ */
 async function timed(
   origin: string,
   { rpc, message }: Kind,
@@ -91,7 +94,7 @@ interface Kind {
   readonly name: string;
   readonly rpc: string;
   readonly message: Uint8Array;
-  /** Target throughput ratios on a fresh store, with 1, 64 and 1,008 calls in flight. */
+  /** Goals for Quorate's throughput divided by etcd's, on a fresh store. There is one goal each for 1, 64 and 1,008 calls in flight. */
   readonly goals: readonly number[];
 }
 
@@ -125,7 +128,7 @@ function h2loadGroup(kind: Kind, phase: Phase): Group {
   return { phase, rows, warmUp };
 }
 
-/** Approximate calls per second of both systems right after startup. It converts `--seconds` into the number of calls for FIRST_PUTS. */
+/** Approximate throughput of both systems right after startup. The benchmark below multiplies it by `--seconds` to get a call count. */
 const FIRST_CALLS_PER_SECOND = 1_000;
 
 /** Measures put requests right after startup, without any warm-up. */
@@ -155,7 +158,7 @@ function loneRow({ name, rpc, message }: Kind): Row {
 }
 
 const IDLE_SECONDS_MIN = 8;
-/** Time for both systems to finish their startup work. */
+/** How long the idle benchmark waits for a system to finish its startup work. */
 const SETTLE_MS = 15_000;
 const MEMBERS = 3;
 
@@ -194,7 +197,7 @@ const BESIDE_LISTS: Row = {
   },
 };
 
-/** Writes the key for the fresh-store read benchmarks. */
+/** Writes the one key that the read benchmarks request on a fresh store. */
 export async function putFixedKey(origin: string): Promise<void> {
   if ((await callOnce(origin, PUTS.rpc, PUTS.message)) === undefined) throw new Error('the first put was refused');
 }
@@ -273,7 +276,7 @@ function transactions(origin: string): () => Call {
   };
 }
 
-/** Warms up and measures a load that runs for a given number of seconds. */
+/** Runs a load twice: first as a warm-up, then for the measurement. Skips the warm-up if the benchmark has run before. */
 async function warmed(load: (seconds: number) => Promise<LoadResult>, effort: Effort): Promise<LoadResult> {
   if (effort.lastPerSecond === undefined) await load(effort.seconds * WARM_UP);
   return await effort.measured(() => load(effort.seconds));
@@ -320,7 +323,7 @@ function watchedRow(watchers: number): Row {
 const LEASES = 64;
 const LEASE_CONNECTIONS = 16;
 
-/** Renews LEASES leases, each on its own stream and one renewal at a time. */
+/** Renews many leases in parallel. Each lease has its own stream, with one renewal in flight. */
 async function keepAlive(origin: string, seconds: number): Promise<LoadResult> {
   const connections = await Promise.all(Array.from({ length: LEASE_CONNECTIONS }, () => LoadConnection.open(origin)));
   const begin = performance.now();
@@ -362,7 +365,10 @@ const KEEP_ALIVES: Row = {
   run: (origin, effort) => warmed((seconds) => keepAlive(origin, seconds), effort),
 };
 
-/** All benchmarks, in running order. On a fresh store the read benchmarks run first, because earlier writes would slow them down. */
+/**
+ * All benchmarks, in running order. On a fresh store, reading is measured before writing, because a burst of writes slows down later
+ * reads.
+ */
 export const GROUPS: readonly Group[] = [
   { phase: FIRST_PUTS.phase, rows: [FIRST_PUTS], warmUp: undefined },
   { phase: 'first minute', rows: [loneRow(PUTS), loneRow(LINEARIZABLE_READS), IDLE], warmUp: undefined },

@@ -24,21 +24,21 @@ function heardFrom(core: Core, progress: Progress): void {
 }
 
 function rejected(core: Core, progress: Progress, message: AppendResponseMessage): void {
-  // The follower has no term above hintTerm up to hintIndex, so the leader's entries with a higher term cannot match. Skip them. The
-  // follower computes its hint in the same way, so each round trip goes back by a whole term [B59].
+  // Use the follower's hint to skip entries that cannot match. For example, if the hint is term 3 at index 10, the follower has no entry
+  // from a later term up to that index. The follower skips entries in the same way, so each round trip goes back by a whole term [B59].
   const { hintIndex, hintTerm } = message;
   const hint = hintTerm > 0 ? core.log.lastPositionAtOrBelowTerm(hintIndex, hintTerm).index : hintIndex;
   // Ignore a stale rejection [B22].
   if (!progress.maybeDecrementTo(message.index, hint)) return;
   if (progress.state === 'replicate') progress.becomeProbe();
-  // The rejection moved `next` back, so there is at least one entry to resend.
+  // The rejection has lowered `progress.next`, so there is at least one entry to resend.
   core.appendsDue = true;
 }
 
 function accepted(core: Core, progress: Progress, message: AppendResponseMessage): void {
   const { from, index } = message;
-  // Ignore an acknowledgement past the end of the log [B21]. It means that the follower has committed entries that this leader lacks,
-  // which is possible only if a disk has lost them. The follower detects the loss and stops (follower.ts).
+  // Ignore an acknowledgement past the end of the log [B21]. Such a follower has committed entries that this leader lacks, so some disk
+  // must have lost data. The follower detects the loss and stops (follower.ts).
   if (index > core.log.lastIndex) return;
   const news = progress.maybeUpdate(index);
   if (!news && !(progress.match === index && progress.state === 'probe')) return;
@@ -129,8 +129,8 @@ export function tickLeader(core: Core): void {
 }
 
 /**
- * Check-quorum (Raft thesis 6.2): a leader that has had no answers from a quorum for an election timeout steps down, because it cannot
- * commit. One heartbeat interval is added, so that the last heartbeat can still be answered.
+ * Check-quorum (Raft thesis 6.2): a leader steps down if no quorum has answered it for an election timeout, because it cannot commit. The
+ * leader waits one extra heartbeat interval, so that followers can still answer its last heartbeat.
  */
 function quorumIsActive(core: Core): boolean {
   const { electionTicks, heartbeatTicks } = core.options;

@@ -43,7 +43,7 @@ test('a web page may write only if it came from this server by a name of its own
     [`localhost:${port}`, 'http://localhost:3000', 403],
     [`localhost:${port}`, 'https://evil.example', 403],
     [`localhost:${port}`, 'null', 403],
-    // DNS rebinding: the domain's owner points it at this machine.
+    // DNS rebinding: an attacker makes their own domain resolve to this machine.
     ['evil.example:8888', 'http://evil.example:8888', 403],
   ];
   for (const [host, origin, status] of rows)

@@ -8,7 +8,7 @@ async function setUp(t: TestContext, auth?: { user: string; password: string }) 
   const { address } = await runEtcd(t);
   const real = globalThis.fetch;
   const network = {
-    /** For each open watch request, a function that breaks it. */
+    /** One function per open watch request. Calling the function makes that request fail with a network error. */
     watches: new Set<() => void>(),
     intercept: (_url: string): Response | Promise<Response> | undefined => undefined,
   };

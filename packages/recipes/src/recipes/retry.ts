@@ -22,7 +22,7 @@ export function isPassing(error: unknown): boolean {
   return error instanceof StoreError && (error.kind === 'unavailable' || error.kind === 'outcome-unknown');
 }
 
-/** Like isPassing(), but also treats `no-space` as transient. Use it for background work that runs indefinitely. */
+/** Whether the error is transient or reports a full store (`no-space`). Use this for background work that can wait indefinitely. */
 export function isPassingSomeDay(error: unknown): boolean {
   return isPassing(error) || (error instanceof StoreError && error.kind === 'no-space');
 }

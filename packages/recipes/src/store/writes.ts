@@ -53,8 +53,9 @@ export interface Transaction {
   readonly success: readonly Operation[];
   readonly failure: readonly Operation[];
   /**
-   * A result to save in the marker key that deduplicates this write, so that a retry can return the same result. `text` is either the
-   * string to save, or an operation whose computed value is saved. If a `when` condition is given, the result is saved only if it holds.
+   * A result to save in this write's marker key, so that a retry can return the same result.
+   * - `text`: the string to save, or an operation that computes the value to save.
+   * - `when`: an optional condition. If the condition is false, no result is saved.
    */
   readonly note?: { readonly text: string | Operation; readonly when?: Condition };
 }
@@ -62,7 +63,7 @@ export interface Transaction {
 /** The saved result of the original write, returned when `once` detects a duplicate. */
 export interface FirstWrite {
   readonly revision: number;
-  /** The text saved from `Transaction.note`, or empty if the note's condition was false. */
+  /** The text that the original write saved (see `Transaction.note`). Empty if the condition for saving the text was false. */
   readonly note: string;
   /** The saved result as bytes, used for increment, append and merge. */
   readonly value: Buffer;
@@ -75,7 +76,7 @@ export interface GuardedResult extends TxnResult {
 const ONCE_PREFIX = 'quorate/once/';
 /** Minimum time in milliseconds for which the store remembers a `once` id. */
 const REMEMBERED_MS = 600_000;
-/** First character of a `once` marker's value: whether the transaction's conditions were true. */
+/** The value of a marker key starts with '1' if the transaction's conditions were true, and with '0' otherwise. */
 const [TRUE, FALSE] = ['1', '0'];
 
 export class Writes {
@@ -110,7 +111,8 @@ export class Writes {
       const put = (text: string): Operation => op.put(mark, text, { lease });
       const noted = put(`${TRUE}${typeof note?.text === 'string' ? note.text : ''}`);
       const kept = note?.when === undefined ? noted : op.txn([note.when], [noted], [put(TRUE)]);
-      // Write the deduplication marker in the `failure` branch only if that branch modifies keys. A read-only branch is safe to repeat.
+      // If the transaction's conditions fail, write the marker key only if the failure branch modifies keys. A branch that only reads is
+      // safe to repeat.
       const otherwise = failure.some(isWrite) ? [put(FALSE), ...failure] : failure;
       const guarded = this.#updates.txn(
         {
@@ -133,7 +135,8 @@ export class Writes {
         const isMarked = inner.succeeded || otherwise !== failure;
         return isMarked ? { ...inner, results: inner.results.slice(1) } : inner;
       }
-      // Check for a duplicate before reporting a lost lock: a retry may arrive after the lock was released.
+      // Either the write is a duplicate, or the lock is lost. Look for the marker key first, because the retry of a successful write may
+      // arrive after the lock was released.
       const [look] = results;
       const [seen] = look?.kind === 'range' ? look.keyValues : [];
       if (seen === undefined) return lockLost();

@@ -95,7 +95,10 @@ export async function stateOf(folder: string, name: string, own: Claim): Promise
   };
 }
 
-/** Decides whether a lock file's owner is dead or may be running elsewhere. Assumes that no local process holds the kernel lock. */
+/**
+ * Decides whether the owner of a lock file is dead or may be running elsewhere. The caller has already checked that no process on this
+ * machine holds the file's kernel lock.
+ */
 function stateByLock(claim: Claim, own: Claim): ClaimState {
   const isSameKernel = claim.boot === own.boot && (own.boot !== '' || claim.host === own.host);
   const isLocalToBoth = claim.isLocal === true && own.isLocal === true;
@@ -106,7 +109,8 @@ function stateByLock(claim: Claim, own: Claim): ClaimState {
 function stateByProcess(claim: Claim, own: Claim): ClaimState {
   if (claim.boot !== '' && claim.boot !== own.boot) return own.isLocal === true ? 'dead' : 'unknown';
   if (isRunning(claim)) return 'alive';
-  // The process was not found. It may be hidden in another container, except on systems without /proc, which have no containers.
+  // The process was not found, but it may run in another container. Declare it dead only on a system without /proc, which has no
+  // containers.
   return own.boot === '' ? 'dead' : 'unknown';
 }
 

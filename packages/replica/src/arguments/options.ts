@@ -59,27 +59,36 @@ export interface Tuning {
   /** Milliseconds after which a request without an answer fails. Default 20,000. */
   readonly requestTimeoutMs: number;
   /**
-   * `safe` (default) confirms each batch of reads with a quorum. `lease` relies on the leader's lease instead, which requires
-   * all members' clocks to run at nearly the same rate. Suspending a machine stops its clock, so with `lease`
-   * a leader may serve stale data after it resumes.
+   * How the leader confirms reads.
+   * - `safe` (default): it asks a quorum, once per batch of reads.
+   * - `lease`: it relies on its lease. All members' clocks must then run at nearly the same rate.
+   *
+   * In `lease` mode, a leader may serve stale data after its machine was suspended, because suspension stops the clock.
    */
   readonly reads: 'safe' | 'lease';
-  /** Election priority up to 255; with 0 the member never starts an election by itself. Default 100. */
+  /** Election priority, from 0 to 255. Default 100. A member with priority 0 never starts an election by itself. */
   readonly priority: number;
   /**
    * Memory quota in bytes for keys, values and history. Once it is exceeded, writes that add data fail with `no-space` until 10% of the
-   * quota is free. Deletes, compactions, lease renewals and lease revocations are always allowed. A negative value disables the quota.
-   * The default, also selected by 0, is half of the machine's or container's memory after reserving 256 MiB, up to 2 GiB. Unless the
-   * quota is disabled, keys and leases are also limited to about half of the JavaScript heap.
+   * quota is free. Deletes, compactions, lease renewals and lease revocations are always allowed. Keys and leases have a second limit:
+   * about half of the JavaScript heap.
+   *
+   * A negative value disables both limits. The value 0 selects the default: (memory of the machine or container - 256 MiB) / 2, but at
+   * most 2 GiB.
    */
   readonly quotaBytes: number;
   /**
-   * Automatic compaction mode: `periodic` (default) keeps `historyRetentionMs` of history, `revision` keeps the last
-   * `historyRetentionRevisions` revisions, and `off` keeps everything. In every mode, history is capped at `historyBytesMax`,
-   * or at four times `historyBytesMax` while a slow watch still needs it.
+   * Mode of automatic compaction.
+   * - `periodic` (default): keeps history for the time given in `historyRetentionMs`.
+   * - `revision`: keeps the number of revisions given in `historyRetentionRevisions`.
+   * - `off`: keeps everything.
+   *
+   * The memory limit `historyBytesMax` applies in every mode. The limit is quadrupled while a slow watch still needs the history.
    */
   readonly historyMode: 'periodic' | 'revision' | 'off';
-  /** How long `periodic` mode keeps history, in milliseconds. Default one hour. Kubernetes runs its own compaction every 5 minutes. */
+  /**
+   * How long history is kept in `periodic` mode, in milliseconds. Default one hour. For comparison, Kubernetes compacts every 5 minutes.
+   */
   readonly historyRetentionMs: number;
   /** Number of revisions to keep when `historyMode` is `revision`. Default 1,000. */
   readonly historyRetentionRevisions: number;
@@ -92,8 +101,11 @@ export interface Tuning {
   /** Size of each log segment file, in bytes. Default 64 MiB. */
   readonly segmentBytes: number;
   /**
-   * `brief` (default) does small log writes synchronously on the main thread while the disk is fast and at most one request is in flight.
-   * This saves a thread switch, but a hung disk then blocks the main thread. `never` does all writes on other threads.
+   * Whether the main thread may wait for the disk.
+   * - `brief` (default): it does small log writes itself, as long as the disk is fast and at most one request is in flight.
+   * - `never`: other threads do all writes.
+   *
+   * The default saves a thread switch, but lets a hung disk block the main thread.
    */
   readonly awaitDisk: 'brief' | 'never';
   /**
@@ -114,8 +126,8 @@ export interface OpenOptions extends Partial<Tuning> {
    */
   readonly tls?: TlsOptions;
   /**
-   * Users and roles that the cluster must have. open() waits for a quorum, creates missing users, roles and grants, updates changed
-   * passwords and enables authentication; it removes nothing.
+   * Users and roles that the cluster must have. Once there is a quorum, open() adds the missing users, roles and grants. It also updates
+   * changed passwords and enables authentication. It never removes anything.
    */
   readonly auth?: AuthOptions;
   /** host:port of the HTTP interface, published to other members. */
@@ -136,12 +148,13 @@ export interface OpenOptions extends Partial<Tuning> {
   /** Cancels open() while it is waiting for other members. */
   readonly signal?: AbortSignal;
   /**
-   * Callback that finds a cluster when the data folder is empty. It should call `cluster.join(request)` on an existing member and return
-   * the result, or return `{ found }` to create a cluster. Without this callback, a member with an empty folder creates a cluster.
+   * Callback that finds a cluster when the data folder is empty. Without the callback, the member creates a new cluster.
+   * The callback returns one of these values:
+   * - The result of calling `cluster.join(request)` on an existing member.
+   * - `{ found }`, to create a cluster. If the listed members cannot reach each other within ten seconds, the callback runs again.
+   * - undefined, to create a cluster after a short wait.
    *
-   * If the callback returns undefined, the member waits briefly and then creates a cluster. If an existing cluster connects during that
-   * wait, it has already added this member, so open() fails instead. The callback runs again if the members listed in `found` do not
-   * reach each other within ten seconds.
+   * If an existing cluster connects during the short wait, open() fails, because that cluster has already added this member.
    */
   readonly join?: (request: JoinRequest) => Promise<JoinResult | NewCluster | undefined>;
   /**
@@ -180,7 +193,10 @@ const DEFAULTS: Omit<Tuning, 'historyBytesMax'> = {
   clusterVersionMax: VERSIONS.highest,
 };
 
-/** Minimum number of ticks per heartbeat. Shorter ticks allow more distinct election timeouts, so fewer members time out together. */
+/**
+ * Minimum number of ticks per heartbeat. Election timeouts are whole numbers of ticks, so short ticks make it less likely that two
+ * members time out together.
+ */
 const TICKS_PER_HEARTBEAT_MIN = 5;
 
 /** Validated options with defaults filled in, plus the timeouts converted to Raft ticks. */

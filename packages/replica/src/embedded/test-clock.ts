@@ -8,7 +8,7 @@ interface Timer {
 
 /** If a timer's delay is at most this many milliseconds, the clock advances automatically to fire the timer. */
 const SHORT_MS = 100;
-/** Number of consecutive idle event loop iterations after which all pending work is assumed to be done. */
+/** The clock assumes that all pending work is done once the event loop has been idle for this many iterations in a row. */
 const QUIET_TURNS = 4;
 
 export class TestClock implements Clock {
@@ -21,8 +21,8 @@ export class TestClock implements Clock {
   #advancing: Promise<void>;
 
   /**
-   * The clock does not advance until `ready` resolves. The clock calls `expiry.nextMs()` to get the next lease deadline, and
-   * `expiry.expire()` to expire overdue leases.
+   * The clock stands still until the `ready` promise resolves. The `expiry` callbacks let the clock find the next lease deadline and end
+   * overdue leases.
    */
   constructor(
     startDateMs: number,
@@ -59,7 +59,7 @@ export class TestClock implements Clock {
   /** Advances the clock. Resolves after all timers and lease expiries due by then have run. */
   advance(byMs: number): Promise<void> {
     if (!(byMs >= 0)) throw new RangeError(`the clock moves by 0 ms or more, not by ${byMs}`);
-    // Serialise calls, even if the test does not await them.
+    // Run the calls of advance() one after another, even if the test does not await them.
     this.#advancing = this.#advancing.then(() => this.#advance(this.#nowMs + byMs));
     return this.#advancing;
   }

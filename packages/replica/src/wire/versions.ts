@@ -17,13 +17,13 @@ export interface Versions {
 /** Versions that this program supports. */
 export const VERSIONS: Versions = { lowest: 1, highest: 3 };
 
-/** The only version that release 0.1.0 supports. That release cannot parse newer hello messages and answers them with this version. */
+/** The only protocol version of release 0.1.0. That release cannot parse a newer hello message, and responds by offering version 1. */
 export const FIRST_VERSION: Versions = { lowest: 1, highest: 1 };
 
 /**
- * Returns the versions to offer in a second handshake, after a peer rejected `offer`. `theirs` is the range that the peer supports. A
- * retry helps only if the peer runs release 0.1.0, which cannot parse newer offers, and if `offer` includes that release's version. In all
- * other cases the result is undefined.
+ * Returns the versions to offer in a second handshake after a peer rejected the first offer, or undefined if a retry is pointless. A
+ * retry helps only with release 0.1.0, which cannot parse newer offers. The second offer is then version 1 alone, provided that the first
+ * offer included it.
  */
 export function nextOffer(offer: Versions, theirs: Versions): Versions | undefined {
   const isFirst = theirs.highest === FIRST_VERSION.highest && offer.highest > FIRST_VERSION.highest;

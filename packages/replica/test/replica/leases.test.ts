@@ -7,7 +7,7 @@ import { type LeaseId, putOf, renewalSlackMs } from '../../src/store/index.js';
 import { ELECTION_MS, VirtualCluster, type VirtualMember } from './virtual-cluster.js';
 
 const LEASE: LeaseId = 77n;
-/** Milliseconds by which a lease may outlive its deadline. Allows for the next tick, a round trip and a new leader's grace period. */
+/** A lease may outlive its deadline by PROMPT_MS, the time for a tick and a round trip. LATE_MS adds the grace period of a new leader. */
 const PROMPT_MS = 100;
 const LATE_MS = 2 * ELECTION_MS + PROMPT_MS;
 

@@ -33,7 +33,7 @@ export class CommandProcesses {
     this.#marker = marker;
   }
 
-  /** Sends SIGTERM, later SIGKILL, and resolves when no process is left. */
+  /** Sends SIGTERM to the processes, and SIGKILL to any that outlast the grace period. Resolves when no process is left. */
   async end(): Promise<void> {
     const found = this.#find();
     // Send SIGTERM only once. A process may react by starting cleanup commands, and a second SIGTERM would interrupt those.
@@ -53,8 +53,8 @@ export class CommandProcesses {
   }
 
   /**
-   * Returns the ids of the command and its descendants. The command is listed first, so that a script is killed before it can start its
-   * next step.
+   * Returns the process ids of the command and its descendants. The command comes first because it may be a script: if its child died
+   * first, the script could start its next step.
    */
   #find(): readonly number[] {
     const all = process.platform === 'linux' ? fromProc() : fromPs();
@@ -86,7 +86,7 @@ function send(pids: readonly number[], signal: NodeJS.Signals): void {
   }
 }
 
-/** Lists the processes on Linux, except zombies. Container images often have no `ps`. */
+/** Lists the processes on Linux, except zombies. Reads /proc, because container images often have no `ps`. */
 function fromProc(): readonly Entry[] {
   const names = attempt(() => readdirSync('/proc')) ?? [];
   return names.flatMap((name) => {

@@ -1,7 +1,6 @@
 /**
- * Sends JSON responses with backpressure. The queued parts of a response (JsonPart) point to large values in the store instead of copying
- * them. If the client stops reading, the response is dropped after a timeout. Otherwise it would keep those values in memory and go on
- * counting as a call in flight.
+ * Sends JSON responses with backpressure. A queued response refers to large values in the store instead of copying them (see JsonPart).
+ * An unread response would keep those values in memory and count as a call in flight, so it is dropped after a timeout.
  */
 import type { ServerResponse } from 'node:http';
 import type { JsonPart } from '@quorate/proto';
@@ -34,7 +33,7 @@ export class UnreadAnswers {
     this.limits = limits;
   }
 
-  /** Calls `then` once there is buffer space for another response. */
+  /** Runs the callback as soon as there is buffer space for another response. */
   whenRoom(then: () => void): void {
     if (this.#asking.length === 0 && this.#hasRoom) {
       then();

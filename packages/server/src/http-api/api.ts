@@ -1,6 +1,6 @@
 /**
  * Routes HTTP API requests to their handlers, without depending on sockets. Key requests are the hot path, so the router matches them
- * first. They need no URL object, no table lookup and only one await.
+ * first. Routing such a request takes a single await, and needs neither a URL object nor a table lookup.
  */
 
 import type { ServedDoor } from '@quorate/replica';
@@ -53,7 +53,7 @@ function pathOf(target: string): string {
   return mark === -1 ? target : target.slice(0, mark);
 }
 
-/** State of the server before its member is open. `no-cluster` means that the data folder does not belong to a cluster yet. */
+/** State of the server before it has opened its member. The state is 'no-cluster' if the data folder does not belong to a cluster yet. */
 export type Phase = 'starting' | 'no-cluster';
 
 /** The identity that a member reports to others before it belongs to a cluster. */
@@ -92,8 +92,8 @@ export class HttpApi implements RequestHandler {
   }
 
   /**
-   * Starts serving requests through the opened member. `founders` lists the members that created the cluster. The server publishes this
-   * list, so that a founder whose bootstrap was interrupted can fetch it and finish.
+   * Starts serving requests through the opened member. The server also publishes the list of founders, the members that created the
+   * cluster. A founder whose bootstrap was interrupted needs that list to finish.
    */
   attach(member: Member, founders?: readonly unknown[]): void {
     this.#member = member;
@@ -132,7 +132,10 @@ export class HttpApi implements RequestHandler {
     return audit === undefined ? this.#serve(request) : audited(audit, callers, request, this.#serve(request));
   }
 
-  /** Applies the rate limits. Health probes and other members are exempt, because they matter most under overload. */
+  /**
+   * Applies the rate limits. Health probes and requests from other members are exempt, because an overloaded server must still answer
+   * them.
+   */
   #limit(request: HttpRequest, limits: RequestLimits): HttpResponse | undefined {
     const { path, peer, headers } = request;
     const isLimited = path.startsWith(KEY_PATH) || path.startsWith('/cluster/');

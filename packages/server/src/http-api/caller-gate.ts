@@ -11,7 +11,7 @@ import type { Admission } from './admission.js';
 import { KeyCalls } from './key-calls.js';
 
 type Answer = Promise<HttpResponse> | HttpResponse;
-/** Access level of a route. `open` needs no login; `keys` depends on the caller's permissions for the key. */
+/** Access level of a route. An 'open' route needs no login. A 'keys' route requires permission for the requested key. */
 type Need = 'open' | 'keys' | 'user' | 'root';
 
 /** Maximum number of callers whose handlers are cached. */
@@ -46,7 +46,7 @@ export class CallerGate {
     return this.#options.callers.isNeeded;
   }
 
-  /** Authorizes the request and calls `serve` with the caller's key handlers, or returns an error response. */
+  /** Returns an error response if the request is not authorized. Otherwise runs the callback, passing it the caller's key API handlers. */
   admit(request: HttpRequest, path: string, serve: (keys: KeyCalls | undefined) => Answer): Answer {
     const need = needOf(request.method, path);
     // The join token or a member certificate grants access to the routes needed for joining.

@@ -38,7 +38,7 @@ export class KeyCalls {
   /** Called with unexpected errors (bugs). */
   readonly #onFault: (error: unknown) => void;
 
-  /** `kv` and `door` are two interfaces to the member. Both must act on behalf of the same caller. */
+  /** Takes two interfaces to the member: the high-level Kv and the low-level door. They must act on behalf of the same caller. */
   constructor(kv: Kv, door: ServedDoor, limits: Limits, onFault: (error: unknown) => void) {
     this.#kv = kv;
     this.#door = door;

@@ -32,7 +32,7 @@ export interface RunningEtcd {
   readonly client: Client;
   /** Errors that handlers have thrown. */
   readonly faults: unknown[];
-  /** Entries that the HTTP API has written to the audit log. Includes those of etcd's API if `isAudited` is set. */
+  /** Entries of the audit log. The HTTP API always writes to this log; the etcd API does so only if `isAudited` is set. */
   readonly entries: readonly AuditEntry[];
 }
 

@@ -24,7 +24,7 @@ export interface SnapshotTakerOptions {
   readonly took: WorkListener['took'];
   /** Bytes serialised per turn. */
   readonly sliceBytes: number;
-  /** The snapshot is durable. */
+  /** Called once the snapshot is durable. */
   taken(snapshot: SnapshotFile): void;
   failed(error: DiskError): void;
   requestTurn(): void;

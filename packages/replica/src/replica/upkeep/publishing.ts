@@ -49,8 +49,8 @@ export function publicationOf(publisher: Publisher, directory: Directory): Publi
 }
 
 /**
- * Returns an update that corrects the scheme (http or https) of this member's peer URL. This update is published on its own, after all
- * other fields are up to date. It may never take effect, because the directory ignores a peer URL that another member already has.
+ * Returns an update that corrects the scheme (http or https) of this member's peer URL. The directory ignores the update if another
+ * member already has the corrected URL. The update is therefore published separately, after all other fields are up to date.
  */
 function schemePublication(
   { memberId: id, peerAddress, isPeerSecure }: Publisher,

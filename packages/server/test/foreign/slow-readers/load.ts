@@ -18,7 +18,7 @@ const LONG = { timeoutMs: 600_000 };
 /** Sets a long election timeout, so that briefly pausing the leader does not cause an election. */
 export const FLAGS: Readonly<Record<string, string>> = { 'election-timeout': '10000' };
 
-/** A watch on its own stream that pauses for up to `busyMs` after each response. */
+/** A slow watcher with its own stream. After each response, it stops reading for up to `busyMs` milliseconds. */
 class SlowWatch {
   readonly revisions: number[] = [];
   isCreated = false;
