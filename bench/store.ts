@@ -103,7 +103,8 @@ row('put, existing keys', thousands(updates, putAll(store, 0, updates).ms), '>= 
 const gets = 1_000_000;
 const keys: string[] = [];
 for (let index = 0; index < gets; index++) {
-  // Build flat strings, like those that a member decodes from a socket. V8 would flatten a template string only on first use.
+  // Decode each key from bytes, as a member does, to get a flat string. With a template string, V8 would do the flattening later, during
+  // the timed lookup.
   const bytes = Buffer.from(keyOf((index * 7919) % keyCount), 'latin1');
   keys.push(platform.latin1(bytes, 0, bytes.length));
 }

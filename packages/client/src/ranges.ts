@@ -87,7 +87,7 @@ export async function* readPages(
   }
 }
 
-/** Estimates how many key-value pairs fit in `bytes`, from the average size of the pairs in `like`. */
+/** Estimates how many key-value pairs fit in the given number of bytes. The estimate uses the average size of the sample pairs. */
 function keysWithin(bytes: number, like: readonly KeyValue[]): number {
   const seen = like.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
   return Math.floor((bytes * like.length) / Math.max(1, seen));

@@ -1,4 +1,4 @@
-/** HPACK: the examples of RFC 7541 Appendix C, and properties. */
+/** Tests HPACK with the examples of RFC 7541 Appendix C and with property-based tests. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import * as fc from 'fast-check';

@@ -34,7 +34,7 @@ describe('room for answers', () => {
 
   const made = (): number => server.events.filter((event) => event === 'made').length;
   afterEach(async () => {
-    // Another client's call is answered at once, however much one client leaves unread.
+    // The server must answer a new client at once, no matter how much data other clients have left unread.
     const other = await connect();
     other.send(unaryCall(1, 'still here'));
     assert.equal(await other.outcome(1), '200 "still here" 0');
@@ -49,7 +49,7 @@ describe('room for answers', () => {
     const ids = Array.from({ length: 100 }, (_, index) => 2 * index + 1);
     client.send(...ids.map((id) => large(id, 60_000)));
     await until(() => server.grpc.stats().callsStarted === 100 && made() === 3);
-    // Three responses exist so far: one fits the connection's window and two fill the queue.
+    // The server has built only three responses. The first fits in the flow-control window, and the other two fill the send queue.
     client.send(unaryCall(1001, 'small'));
     await until(() => server.grpc.stats().callsStarted === 101);
     assert.equal(made(), 3);
@@ -115,7 +115,7 @@ describe('room for answers', () => {
     client.send(large(3, 200_000));
     const unread = '200 14 grpc: the client did not read the response';
     assert.equal(await client.outcome(3), unread);
-    // A server-streaming call whose message is left unread fails in the same way.
+    // The server also fails a server-streaming call if the client does not read its message.
     client.send(unaryCall(5, '', 'Follow'));
     await until(() => server.open.length === 2);
     server.open[1]?.send(Buffer.alloc(1000));

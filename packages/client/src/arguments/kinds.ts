@@ -24,7 +24,7 @@ export function asClient<Arguments extends readonly unknown[], Result>(
   };
 }
 
-/** Makes each function of an object throw ClientErrors, like asClient(). */
+/** Applies asClient() to each function of an object, so that the functions throw ClientErrors. */
 export function allAsClient<Functions extends object>(functions: Functions): Functions {
   const made = Object.entries(functions).map(([name, one]) => [name, asClient(one as checks.Check<unknown>)]);
   return Object.fromEntries(made) as Functions;
@@ -71,7 +71,7 @@ export function listOf<Element>(
 ): checks.Check<readonly Element[]> {
   return (name, value) => {
     if (!Array.isArray(value) || value.length < least) throw wrong(name, value, allowed);
-    // map() would skip the holes of a sparse list.
+    // Use Array.from(), because map() would leave the holes of a sparse array unchecked.
     return Array.from(value, (one, index) => element(`${name}[${index}]`, one));
   };
 }

@@ -42,7 +42,7 @@ export interface UnaryCall extends Call {
   replyPart(part: Uint8Array): void;
   readonly isFull: boolean;
   readonly bytesQueued: number;
-  /** Calls `fn` once, when the full send queue has drained or the call is cancelled. */
+  /** Registers a one-time callback, which runs when the send queue has drained or the call is cancelled. */
   onDrain(fn: () => void): void;
   end(code: GrpcStatus): void;
   /**
@@ -75,8 +75,8 @@ export interface StreamCall extends Call {
   /** Bytes that are queued on this call. */
   readonly bytesQueued: number;
   /**
-   * Calls `fn` when sending can resume after send() returned false or `isFull` was true. Incoming messages are not delivered while this
-   * call's send queue is backed up.
+   * Calls `fn` when backpressure ends, so that sending can resume. Use this after send() returns false or when `isFull` is true. Incoming
+   * messages are not delivered while this call's send queue is backed up.
    */
   onDrain(fn: () => void): void;
   /** Ends the call after the queued messages. */

@@ -1,7 +1,8 @@
 /**
  * Decodes header blocks (RFC 7541).
  *
- * Fields beyond `listBytesMax` are dropped, but still decoded, to keep the dynamic table in sync with the client's.
+ * If a block exceeds `listBytesMax`, the remaining fields are dropped. They are still decoded, so that the dynamic table stays in sync
+ * with the client's table.
  */
 import { ConnectionError, ErrorCode } from '../common/protocol.js';
 import { decodedBytesMax, decodeHuffman } from './huffman.js';
@@ -76,7 +77,7 @@ class DynamicTable {
 }
 
 export class HpackDecoder {
-  /** Incremented whenever the dynamic table changes. Within a generation, identical blocks decode to identical fields. */
+  /** Counts changes to the dynamic table. As long as this number stays the same, identical header blocks decode to identical fields. */
   generation = 0;
   /** Decoded size of the last header block in bytes, counted as in RFC 9113 6.5.2. */
   listBytes = 0;

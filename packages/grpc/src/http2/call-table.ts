@@ -45,7 +45,7 @@ export class CallTable {
     if (slots[gap] === undefined) return;
     this.#count -= 1;
     for (let slot = (gap + 1) & mask; slots[slot] !== undefined; slot = (slot + 1) & mask) {
-      // Move this call back into the gap, unless the search for its id starts after the gap and so would no longer find it.
+      // Move this call back into the gap. Skip the call if its home slot is after the gap, because a lookup would then miss it.
       const distance = (slot - this.#home((slots[slot] as ServerCall).id)) & mask;
       if (distance < ((slot - gap) & mask)) continue;
       slots[gap] = slots[slot];

@@ -1,4 +1,4 @@
-/** Quorums by definition: tries every subset of voters. Slow, simple, and independent of src/quorum.ts. */
+/** Computes quorums by brute force, trying every subset of voters. The code is slow, simple, and independent of src/quorum.ts. */
 import type { QuorumConfig, VoteResult } from '../../src/quorum.js';
 import type { MemberId } from '../../src/types.js';
 
@@ -22,7 +22,7 @@ export function isQuorum(config: QuorumConfig, members: ReadonlySet<MemberId>): 
   );
 }
 
-/** The highest index that all members of some quorum have. */
+/** Returns the highest index that a quorum has stored. */
 export function naiveCommittedIndex(config: QuorumConfig, matchOf: (id: MemberId) => number): number {
   const committed = [config.voters, config.votersOutgoing].map((half) =>
     Math.max(...majoritiesOf(half).map((majority) => Math.min(...majority.map(matchOf)))),

@@ -1,5 +1,6 @@
 /**
- * The handshake on a new connection: the dialling member sends a hello, the accepting member an answer. Both have the form
+ * The handshake on a new connection. The dialling member sends a hello, and the accepting member sends an answer. Both messages have this
+ * form:
  *
  * 4 bytes magic, u32 length, u32 CRC-32 of the body, body of at most HANDSHAKE_BYTES_MAX bytes
  *
@@ -144,7 +145,9 @@ function readVersions(reader: ByteReader): Versions {
   return { lowest, highest };
 }
 
-/** Rejects trailing bytes, unless the sender supports a protocol version above 1: later versions may add fields. */
+/**
+ * Rejects trailing bytes if the sender supports only protocol version 1. Newer senders may append fields that this member does not know.
+ */
 function endOf(reader: ByteReader, { highest }: Versions): void {
   if (highest <= FIRST_VERSION.highest) reader.end();
 }
@@ -174,7 +177,10 @@ export function encodeView(platform: Platform, json: Uint8Array): Uint8Array {
   return envelope(platform, VIEW_MAGIC, writer.take(), VIEW_BYTES_MAX);
 }
 
-/** Returns the JSON in a membership query response, or undefined if its version is unsupported. Throws a WireError if malformed. */
+/**
+ * Returns the JSON from the response to a membership query, or undefined if the response has an unsupported version. Throws a WireError if
+ * the response is malformed.
+ */
 export function decodeView(body: Uint8Array): Uint8Array | undefined {
   const reader = new ByteReader(body);
   return reader.varint() === QUERY_VERSION ? reader.rest() : undefined;

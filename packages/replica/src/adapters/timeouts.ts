@@ -4,7 +4,7 @@ import { forget, later } from './timers.js';
 /** Maximum delay of a Node.js timer. A timer with a longer delay fires after one millisecond. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
-/** Waits up to `timeoutMs` for `ended`. A timeout does not cancel the underlying work. */
+/** Waits for the promise, but no longer than `timeoutMs`. A timeout does not cancel the underlying work. */
 export async function within(timeoutMs: number, ended: Promise<void>): Promise<void> {
   if (timeoutMs > DELAY_MS_MAX) {
     await ended;

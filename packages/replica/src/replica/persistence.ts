@@ -37,7 +37,10 @@ export class Persistence {
     this.#owner = owner;
   }
 
-  /** Writes a Ready to the log. Calls `durable` once the write is on disk, before sending the messages that waited for it. */
+  /**
+   * Writes a Ready to the log. Once the write is on disk, runs the callback and then sends the messages that waited for the write. The
+   * callback does not run if the Ready needs no write.
+   */
   write(ready: Ready, durable: () => void): void {
     const { wal } = this.#owner;
     const unpersisted: Unpersisted = { id: ready.id, messages: ready.messagesAfterPersist, durable: true };

@@ -10,8 +10,8 @@
  *
  * The encoder rejects everything that the decoder would reject, so the log never contains an unreadable command.
  *
- * The encoder uses version 3 only if a command has an author or cannot be expressed in an earlier version, such as a put with a
- * PutUpdate. refusalOf() in replica/upkeep/cluster-version.ts rejects these commands until the cluster is at version 3.
+ * The encoder uses version 3 only for commands that need it, such as a command with an author or a put with a PutUpdate. Until the cluster
+ * is at version 3, these commands are rejected by refusalOf() in replica/upkeep/cluster-version.ts.
  *
  * Adding a new kind of command requires a new format version. A malformed entry of a known version produces the same error on every
  * member. An entry of an unknown version stops the member, because other members may be able to apply that entry.
@@ -39,9 +39,9 @@ import type { Command, RaiseRevisionOperation, WriteLimits } from './types.js';
 
 const KIND_RAISE_REVISION = 11;
 const KIND_AUTH = 12;
-/** Format version of `raise-revision`, which version 1 lacks. */
+/** The format version that added the `raise-revision` operation. */
 const SECOND_VERSION = 2;
-/** Format version of commands with an author, of the operations in THIRD_KINDS, and of puts with an update. */
+/** The format version that added authors, puts with an update, and the operations listed in THIRD_KINDS. */
 export const THIRD_VERSION = 3;
 /** Operation kinds that were introduced in format version 3. */
 const THIRD_KINDS: ReadonlySet<Command['operation']['kind']> = new Set(['auth']);
@@ -134,8 +134,8 @@ function bytesOfAuthor(platform: Platform, { user, revision }: NamedAuthor): Uin
 }
 
 /**
- * Copies an encoded command that has no author and appends `author`. The copy is a version 3 command. The conversion rewrites only the
- * two header bytes. The rest can stay in place, because an older command has the same layout as a version 3 command without TIMED.
+ * Returns a version 3 copy of an encoded command, with the author appended. The original must have no author. Only the two header bytes
+ * need rewriting, because earlier versions have the same layout as version 3 without the TIMED flag.
  */
 export function withAuthor(platform: Platform, command: Uint8Array, author: NamedAuthor): Uint8Array {
   const suffix = bytesOfAuthor(platform, author);
@@ -231,7 +231,7 @@ function readSecondVersion(reader: ByteReader): Command {
 }
 
 /**
- * Decodes a command, whose values are views into `bytes`. Throws a StoreCodecError unless the bytes are valid output of encodeCommand().
+ * Decodes a command. Its values share memory with the input. Throws a StoreCodecError unless the input is valid output of encodeCommand().
  */
 export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
   const reader = new ByteReader(platform, bytes, 0, bytes.length);

@@ -43,7 +43,7 @@ export interface AddMemberOptions {
 const STOP_TIMEOUT_MS = 10_000;
 const LOG_LINES_IN_ERRORS = 25;
 
-/** Default overrides for tests: an effectively unlimited map size, and plain-text logs. */
+/** Settings that the harness gives every member by default: an effectively unlimited map size, and plain-text logs. */
 const HARNESS_ENV: Readonly<Record<string, string>> = {
   SERVICE_MAX_MAP_SIZE: '10000000',
   QUORATE_LOG_FORMAT: 'text',
@@ -62,7 +62,7 @@ export class ProcessCluster {
     if (this.#isTemporary) keepTemporaryFolder(this.folder);
   }
 
-  /** Writes the env files of all members, and starts none. */
+  /** Writes the env files of all members without starting any member. */
   static async create(options: ProcessClusterOptions): Promise<ProcessCluster> {
     const cluster = new ProcessCluster(options);
     const { size, basePorts } = options;
@@ -189,7 +189,7 @@ export class ProcessCluster {
     return new Map(up.map((member, index) => [member, statuses[index]]));
   }
 
-  /** Like waitUntil(), but a timeout shows the status and last log lines of all members. */
+  /** Like waitUntil(), but the timeout error includes each member's status and last log lines. */
   waitFor<T>(
     condition: () => Promise<T | undefined | false> | T | undefined | false,
     what: string,

@@ -6,7 +6,7 @@ import { LogWindow } from '../../src/replica/upkeep/log-window.js';
 
 const NOBODY = Number.POSITIVE_INFINITY;
 
-/** Returns a window that holds `bytes` of log, in entries of LOG_MEMORY_STEP_BYTES each, numbered from 1. */
+/** Returns a window filled with the given number of bytes. The entries are numbered from 1, and each has LOG_MEMORY_STEP_BYTES bytes. */
 function filled(bytes: number): LogWindow {
   const window = new LogWindow();
   for (let index = 1; index <= bytes / LOG_MEMORY_STEP_BYTES; index++) window.appended(index, LOG_MEMORY_STEP_BYTES);

@@ -15,7 +15,7 @@ export function showEvent({ type, keyValue, previous }: StoreEvent): string {
     : `delete ${keyValue.key} @${keyValue.modRevision}${was}`;
 }
 
-/** A sink that accepts all calls, or a limited number. */
+/** A sink that records its calls. A test can limit how many calls the sink accepts. */
 export class Recorder {
   readonly lines: string[] = [];
   readonly arrays: (readonly WatchEvent[])[] = [];

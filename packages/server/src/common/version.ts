@@ -1,7 +1,9 @@
 /** Quorate's own version, and the etcd version that Quorate is compatible with. */
 import { existsSync, readFileSync } from 'node:fs';
 
-/** Reads the version from the nearest package.json above this file. The depth differs between bundled and unbundled builds. */
+/**
+ * Reads the version from the nearest package.json above this file. A fixed path would not fit both the bundled and the unbundled build.
+ */
 function packageVersion(): string {
   let folder = new URL('..', import.meta.url);
   while (!existsSync(new URL('package.json', folder))) {

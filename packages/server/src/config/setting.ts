@@ -9,8 +9,9 @@ export interface Setting<T> {
   /** The default value, if any. See also `required`. */
   readonly default: T | undefined;
   /**
-   * When the user must provide this setting. A `raft` setting is required unless SERVICE_DEBUG is set. A `founder` setting is required
-   * unless SERVICE_DEBUG or QUORATE_EXPECT is set.
+   * Says whether the user must provide this setting.
+   * - `raft`: required unless SERVICE_DEBUG is set.
+   * - `founder`: required unless SERVICE_DEBUG or QUORATE_EXPECT is set.
    */
   readonly required: 'always' | 'raft' | 'founder' | 'no';
   /** One line for help and the manual. */

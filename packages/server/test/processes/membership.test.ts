@@ -60,7 +60,7 @@ describe('a cluster of three', () => {
         assert.deepEqual(answer, { kind: 'answer', status: 200, body: 'registered' }, attempt);
       }
       assert.equal((await membersOf(await cluster.leader())).get(fourth.name)?.voter, false);
-      // The new learner has not started, but it does not count toward the quorum, so the cluster survives the loss of one voter.
+      // The cluster survives the loss of one voter even though the new learner is not running. Learners do not count toward the quorum.
       await follower.kill('SIGKILL');
       await writesGoOn(cluster, workload);
       follower.start();

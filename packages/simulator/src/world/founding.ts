@@ -60,9 +60,9 @@ const ANSWER_LOST_CHANCE = 0.1;
 /** Timeout of a status query, in milliseconds. */
 const ASK_TIMEOUT_MS = 50;
 /**
- * A founding member can get stuck during bootstrap if too many of the other founders have left the cluster. After this many milliseconds,
- * an operator adds it to the cluster as a new member. The operator does so only if the cluster has a leader, because otherwise the stuck
- * member may be needed for a quorum.
+ * Milliseconds after which an operator adds a stuck founder to the cluster as a new member. A founder can get stuck during bootstrap if
+ * too many other founders have left. The operator acts only if the cluster has a leader, because a leaderless cluster may need the stuck
+ * founder for a quorum.
  */
 const OPERATOR_MS = 2_000;
 /** Bootstrap delays, shorter than in production because simulated runs are short. */
@@ -151,9 +151,9 @@ export class CommonFounding implements Founding {
 }
 
 /**
- * Bootstrap strategy in which the first member creates the cluster alone, and derives the ids from its initial member list. If that member
- * restarted with an empty folder, it would create a second cluster with the same ids [M6]. A careful operator avoids this by adding the
- * member to the existing cluster.
+ * Bootstrap strategy in which the first member creates the cluster alone. The ids are derived from its initial member list. So if that
+ * member restarted with an empty folder, it would create a second cluster with the same ids [M6]. A careful operator adds the member to
+ * the existing cluster instead.
  */
 export class ListedFounding extends CommonFounding {
   readonly founder: Resident;
@@ -164,7 +164,7 @@ export class ListedFounding extends CommonFounding {
     this.founder = founder;
   }
 
-  /** Makes the founder bootstrap the cluster again after losing its disk. Returns false if its member id has changed in the meantime. */
+  /** Makes a founder that has lost its disk bootstrap the cluster again. Returns false if the founder's member id has changed. */
   forget(): boolean {
     this.#isForgotten = this.founder.memberId === this.list.members[0]?.id;
     return this.#isForgotten;

@@ -16,12 +16,12 @@ import type { Schedule } from './schedule.js';
 
 /** Another process may take over the folder if the owner has not renewed its lock for this many election timeouts. */
 const STILL_ELECTIONS = 3;
-/** A process that waits for the folder checks the owner's lock this many times per STILL_ELECTIONS election timeouts. */
+/** Number of times that a waiting process checks the owner's lock during the takeover timeout (STILL_ELECTIONS). */
 const LOOKS = 40;
 
 export interface FolderUser {
   readonly loop: EventLoop;
-  /** Runs a callback in the process. The callback is deferred while the process is paused, and dropped if it has ended. */
+  /** Runs a callback in the process. The callback is deferred while the process is paused, and dropped if the process has ended. */
   readonly enter: (run: () => void) => void;
   /** Called when another process has taken over the folder. */
   readonly lost: (error: DiskError) => void;

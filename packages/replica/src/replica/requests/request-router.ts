@@ -5,8 +5,10 @@
  * the forwarding member answers its client after applying that entry (forwards.ts). For any other request, the leader replies with the
  * result, which the forwarding member passes on once it has applied the corresponding entry.
  *
- * A request is retried only if it certainly had no effect. That is so if it was refused before being proposed, or if its entry was
- * overwritten. It is also so if the leader reports that the request has not arrived, because the leader then drops any late copy.
+ * A request is retried only if it certainly had no effect. There are three such cases:
+ * - The request was refused before being proposed.
+ * - The request's entry was overwritten.
+ * - The leader reports that the request has not arrived. The leader then drops any late copy.
  */
 import { type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
 import type { Platform } from '../../seams/index.js';
@@ -58,11 +60,14 @@ import { NEVER, PENDING, TakenRequests } from './taken-requests.js';
 
 const notLeader: Failure = failure(REPLY_REASONS.notLeader, 'rejected', 'this member is no longer the leader');
 const NO_BYTES = new Uint8Array(0);
-/** Number of election timeouts to wait for a forwarded command's reply before querying the leader, even on a healthy connection. */
+/**
+ * If a forwarded command gets no reply for this many election timeouts, the member asks the leader about it. The member asks even if the
+ * connection is healthy.
+ */
 const LOST_ELECTIONS = 4;
 /**
- * Sanity limit on how far an index that the leader reports may be ahead of the applied index. No in-memory log is this long, and the
- * NumberWindow of pending proposals needs a slot for every index in between.
+ * The leader may report an index at most this far ahead of the applied index. No in-memory log is this long, so a larger gap is invalid.
+ * The limit protects memory: the NumberWindow of pending proposals needs a slot for every index in the gap.
  */
 const ENTRIES_AHEAD_MAX: number = 2 ** 25;
 
@@ -85,7 +90,10 @@ export interface RequestRouterOwner {
   sendCommitNotice(to: MemberId): void;
   /** Leader only. Executes a membership request. */
   perform(request: AdminRequest): void;
-  /** Leader only. Returns the timestamp for a new command, or undefined until an entry of this term is applied (cluster-time.ts). */
+  /**
+   * Returns the timestamp for a new command. Called only on the leader. Returns undefined until the leader has applied an entry of its own
+   * term (see cluster-time.ts).
+   */
   stampMs(): number | undefined;
   /** Leader only. Returns an error response if the storage quota forbids the command. */
   checkQuota(data: Uint8Array): ErrorResponse | undefined;
@@ -279,7 +287,7 @@ export class RequestRouter {
     if (!isSensible) requests.end(request, outcomeUnknown);
   }
 
-  /** False if the answer is malformed. */
+  /** Handles the leader's reply to a forwarded admin request. Returns false if the reply is malformed. */
   #receiveAdminReply(request: AdminRequest, { body }: ForwardReply): boolean {
     const answer = decodeAnswer(body);
     if (answer === undefined) return false;
@@ -287,7 +295,7 @@ export class RequestRouter {
     return true;
   }
 
-  /** False if the answer is malformed. */
+  /** Handles the leader's reply to a forwarded command. Returns false if the reply is malformed. */
   #receiveCommandReply(request: CommandRequest, reply: ForwardReply): boolean {
     if (reply.reason === REPLY_REASONS.placed) {
       const position = sensible(() => readPosition(reply));
@@ -305,7 +313,7 @@ export class RequestRouter {
     return answer !== undefined;
   }
 
-  /** Answers once this member has applied the entry at `index`: the client's next read must not be older than the answer. */
+  /** Delays the answer until this member has applied the entry at `index`. Otherwise the client's next read could return older state. */
   #answerAfter(index: number, { deadlineTick }: Request, answer: () => void): void {
     if (index <= this.#owner.appliedIndex()) answer();
     else this.#owner.requests.delay(index, deadlineTick, answer);
@@ -371,7 +379,8 @@ export class RequestRouter {
         requests.wait(request);
         return;
       }
-      // The log takes ownership of these bytes. Only the leader timestamps commands, so other members' clocks are irrelevant.
+      // Write the timestamp in place, since the log takes ownership of these bytes.
+      // Only the leader timestamps commands, so other members' clocks are irrelevant.
       stampTime(request.data, timeMs);
     }
     const result = raft.propose(request.data);
@@ -386,8 +395,8 @@ export class RequestRouter {
   }
 
   readonly #commandOwner: CommandOwner = {
-    // Retries with a copy of the data. The next leader overwrites the command's timestamp in place, while the log or a frame may still
-    // refer to the original bytes.
+    // The retry uses a copy of the data, because the next leader overwrites the command's timestamp in place. The original bytes must not
+    // change, since the log or a frame may still refer to them.
     resubmit: (request) => {
       // Do not retry a forwarded request here. The forwarding member may retry it too, which would apply it twice.
       if (request.isForwarded) {
@@ -400,7 +409,7 @@ export class RequestRouter {
     faulted: (error) => this.#owner.faulted(error),
   };
 
-  /** Retries a request that is known not to have taken effect and no longer can. */
+  /** Retries a request. The caller must be sure that the earlier attempt had no effect and never will. */
   #resubmit(request: Request): void {
     if (request.deadlineTick <= this.#owner.nowTick()) this.#owner.requests.end(request, noLeader);
     else this.#owner.requests.wait(request);
@@ -432,7 +441,7 @@ function joined(platform: Platform, parts: readonly Uint8Array[]): Uint8Array {
   return whole;
 }
 
-/** Undefined if the bytes are malformed. */
+/** Runs a decoding function. Returns undefined if the bytes that it decodes are malformed. */
 function sensible<T>(read: () => T): T | undefined {
   try {
     return read();

@@ -1,7 +1,10 @@
 /** Counts what a replica has applied since its start, for metrics. */
 import type { AppliedCommand } from './state-machine.js';
 
-/** Number of lease TTL buckets, doubling from 1 s to 2^23 s (97 days) as in etcd's metric. An extra bucket counts longer leases. */
+/**
+ * Number of buckets for lease TTLs. As in etcd's metric, their bounds double from 1 s to 2^23 s (97 days). Longer leases go into an extra
+ * bucket.
+ */
 export const LEASE_DOUBLINGS = 24;
 
 export interface ReplicaCounters {
@@ -15,7 +18,7 @@ export interface ReplicaCounters {
   leasesGranted: number;
   /** Sum of the TTLs of all granted leases, in seconds. */
   leaseSeconds: number;
-  /** Number of leases by time to live: at most 1 s, 2 s, 4 s and so on. */
+  /** A histogram of lease TTLs. The buckets have upper bounds of 1 s, 2 s, 4 s and so on. */
   readonly leaseDoublings: number[];
   leasesRenewed: number;
   leasesRevoked: number;
