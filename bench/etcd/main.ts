@@ -7,9 +7,9 @@
  *
  * `--with tls` encrypts both ports of both systems, and `--with users` makes all calls as a user.
  *
- * In each round, every phase that measures a just-started system gets its own cluster with empty data folders. The remaining benchmarks
- * share one more cluster. They run first on its fresh store, and then on a store filled by a burst of writes. All load goes to the
- * leader.
+ * Some benchmarks measure a system that has just started. In every round, each of these gets its own cluster with empty data folders. The
+ * remaining benchmarks share one more cluster. They run first on its fresh store, and then on a store filled by a burst of writes. All
+ * load goes to the leader.
  *
  * Prints a table, and writes bench/results/etcd.json and etcd.svg. `--write` also inserts the table, the machine and the versions between
  * the two `measured` comments in a Markdown page.

@@ -20,7 +20,10 @@ interface Kept {
 
 type Stream = ClientStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
 
-/** A lease is renewed every TTL / RENEWALS_PER_TTL. The stream is replaced if a renewal goes unanswered for the same interval. */
+/**
+ * How often a lease is renewed per TTL. For example, a 9 s lease is renewed every 3 s, and the stream is replaced if a renewal goes
+ * unanswered for 3 s.
+ */
 const RENEWALS_PER_TTL = 3;
 /** Interval between renewal checks. Well below the minimum TTL of one second. */
 const TICK_MS = 100;
@@ -67,7 +70,7 @@ export class LeaseKeeper {
     while (this.#kept.size > 0 && !cancellation.isCanceled) {
       let isOpen = false;
       try {
-        // A member without a leader cannot renew leases, so ask the member to close the stream in that case.
+        // Ask the member to close the stream if it has no leader, because it cannot renew leases without one.
         const options = { metadata: { hasleader: 'true' } };
         this.#stream = await this.#calls.stream(SERVICES['etcdserverpb.Lease'].LeaseKeepAlive, options);
         isOpen = true;
@@ -86,8 +89,8 @@ export class LeaseKeeper {
       if (this.#kept.size > 0) await pause(backoff.nextMs(!isOpen), cancellation);
     }
     clearInterval(timer);
-    // There is no `await` between the loop's last check and this line, so keep() cannot have added a lease unnoticed. The next keep()
-    // restarts the loop.
+    // keep() cannot have added a lease since the loop ended, because there was no `await` in between. The next call to keep() restarts the
+    // loop.
     this.#isRunning = false;
   }
 

@@ -43,7 +43,8 @@ describe('connections', () => {
     const rejected: string[] = [];
     for (let round = 0; round < 60; round += 1) {
       const client = new Client({ endpoints: [link.endpoint] });
-      // Cover both write paths: a client that has a lease buffers its requests, and checks them once more before writing to the socket.
+      // Test clients with and without a lease. A client with a lease buffers its requests, and checks them again before writing to the
+      // socket.
       if (round % 4 > 0) await client.leases.grant(100, { keepAlive: false });
       await client.kv.get('a');
       const stop = new AbortController();
@@ -53,7 +54,7 @@ describe('connections', () => {
           if (error.outcome === 'rejected') rejected.push(end);
         });
       });
-      // Vary the moment of cancellation, from right after the calls to the first socket write.
+      // Vary when the calls are cancelled: immediately in the first round, and as late as the first socket write in later rounds.
       for (let turn = 0; turn < round; turn += 1) await Promise.resolve();
       if (round % 2 === 0) stop.abort();
       else void client.close();
@@ -115,7 +116,7 @@ describe('connections', () => {
 
   test('a connection that came after a goodbye is pinged, too', async () => {
     const sessions = new Set<Http2Session | undefined>();
-    // Answers nothing.
+    // This server never answers.
     const server = await fakeServer((stream) => sessions.add(stream.session));
     const link = await Link.to(server.endpoint);
     const client = new Client({ endpoints: [link.endpoint], keepAliveMs: 50, keepAliveTimeoutMs: 100 });

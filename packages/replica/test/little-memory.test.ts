@@ -10,7 +10,7 @@ import { promisify } from 'node:util';
 /** Limit of the JavaScript heap in MiB. */
 const HEAP_MIB = 40;
 const KEY_BYTES = 20_000;
-/** Number of keys, which is more than the heap has room for. */
+/** Number of keys to write. They do not all fit into the heap. */
 const KEYS = 2_500;
 
 /** A script that writes long keys until a write fails. It prints the key counts before and after, the error code and the alarm state. */

@@ -1,6 +1,8 @@
 /**
- * Runs new seeds for QUORATE_FRESH_SECONDS per test (default 5, or 2 with reduced test rounds); `make simulate` runs longer. The first
- * seed appears in the test name and can be set with QUORATE_FRESH_SEED. A failure prints the command that replays the run.
+ * Runs simulations with new seeds. QUORATE_FRESH_SECONDS sets the duration of each test: 5 by default, or 2 with reduced test rounds.
+ * `make simulate` uses a longer duration.
+ *
+ * The first seed appears in the test name and can be set with QUORATE_FRESH_SEED. A failure prints the command that replays the run.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

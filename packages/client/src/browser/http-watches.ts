@@ -139,8 +139,8 @@ export class HttpWatches {
             (error instanceof StoreError && ['compacted', 'timeout', 'busy'].includes(error.code)) ||
             (error instanceof ClientError && isPassing(error)),
         );
-    // Check the revision before the start revision first, which usually settles the question. The start revision may not exist yet, so
-    // reading it could fail, and browsers log every failed request to the console.
+    // Try `startRevision - 1` first, which usually settles the question. The start revision itself may not exist yet, and browsers would
+    // log the failed read to the console.
     return (await isGone(Math.max(1, oldest.startRevision - 1))) && (await isGone(oldest.startRevision));
   }
 
@@ -219,8 +219,8 @@ export class HttpWatches {
 
   #isTransient(subscriber: Subscriber, error: unknown): boolean {
     if (!(error instanceof StoreError)) return false;
-    // Retry after `busy` only if a server has accepted this watch before. The server may still be counting the watches of the old stream
-    // toward its watch limit.
+    // If this watch was accepted before, `busy` may be temporary: the server may still count the old stream's watches toward its limit.
+    // For a new watch, `busy` is final.
     if (error.code === 'busy') return this.#established.has(subscriber);
     return (
       error.code === 'timeout' || (error instanceof ClientError && isPassing(error)) || this.#calls.renewsToken(error)

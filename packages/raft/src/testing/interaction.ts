@@ -38,7 +38,7 @@ export class Interaction {
     return this.#cluster;
   }
 
-  /** Runs a command and returns lines that describe what happened, including a failed assertion. */
+  /** Runs a command and returns lines that describe what happened. A failed assertion is returned as a line instead of being thrown. */
   run(command: string): string[] {
     this.#output = [];
     const words = command.trim().split(/\s+/);
@@ -97,7 +97,9 @@ export class Interaction {
     this.cluster.deliver(envelope);
   }
 
-  /** Processes the Readys of the members in `ids`, or of all members, and delivers messages until nothing is left to do. */
+  /**
+   * Processes each member's pending Raft output and delivers messages until the cluster is idle. An empty `ids` list selects all members.
+   */
   settle(ids: readonly MemberId[]): void {
     const { cluster } = this;
     for (let round = 0; round < 200; round++) {

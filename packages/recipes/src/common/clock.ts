@@ -6,7 +6,10 @@ export interface Clock {
   nowMs(): number;
   /** Milliseconds since 1970. */
   dateMs(): number;
-  /** Calls `callback` after `delayMs`. Returns a function that cancels the timer. An `isIdle` timer does not keep the process alive. */
+  /**
+   * Calls `callback` after `delayMs`. Returns a function that cancels the timer. If `isIdle` is true, the timer does not keep the process
+   * alive.
+   */
   after(delayMs: number, callback: () => void, isIdle?: boolean): () => void;
 }
 

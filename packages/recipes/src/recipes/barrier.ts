@@ -2,7 +2,7 @@
  * Barriers: processes wait for each other.
  *
  * Each arriving process writes a key with a lease, and the barrier opens when `count` keys exist. Every process watches all changes in
- * order, so it sees that moment even if other processes have left since.
+ * order, so it sees the barrier open even if some processes leave right afterwards.
  *
  * The barrier stays open as long as `count` keys exist, so a restarted process can pass again. In a loop, use a new barrier name for each
  * iteration.
@@ -29,7 +29,7 @@ export async function barrier(store: BasicStore, name: string, options: BarrierO
     isPatient: turn.waitMs !== 0,
   };
   return await patiently(store, nameOf('name', name), turn, async (signal, waits) => {
-    // Report a `waitMs` timeout as `conflict`, even if the store has not responded yet.
+    // If `waitMs` runs out, fail with `conflict`, even if the store has not responded yet.
     if (turn.deadlineMs === undefined) waits(MISSING);
     for (;;) {
       const arrival = { ...turn, waitMs: Infinity, deadlineMs: Infinity, signal };

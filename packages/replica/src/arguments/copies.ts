@@ -1,6 +1,6 @@
 /**
- * Copies the store's responses before they reach the application. The originals point into the store's memory,
- * so modifying them would corrupt this member's state, and their bytes may be overwritten later.
+ * Copies the store's responses before they reach the application, because the originals point into the store's memory. Without a copy, the
+ * application could corrupt this member's state, and the store could overwrite bytes that the application still uses.
  */
 import type { KeyValue, Response, StoreEvent } from '../store/index.js';
 

@@ -50,7 +50,7 @@ export class RoundTrips {
     try {
       await askPeer(nodePlatform, address, 0, TIMEOUT_MS, this.#stop.signal, this.#transport);
     } catch {
-      // Skip the sample: unreachable members show up in other metrics.
+      // Record nothing for a failed probe. Other metrics already show unreachable members.
       return;
     }
     const roundTrips = this.#transport.connectRoundTrips + 1;

@@ -7,9 +7,9 @@
  * A lease's deadline is the cluster time of its last grant or renewal plus its TTL. The lease expires only when a `lease-expire` command
  * for it is applied after the deadline. A slow or deposed leader therefore cannot expire a lease that has since been renewed.
  *
- * A renewal extends the deadline by a little more than the TTL; the extra time is called slack. Until the slack has elapsed, the lease
- * still has a full TTL left, so the server answers further renewals without proposing a command. Clients that renew in quick succession
- * therefore do not fill the log.
+ * A renewal grants a little more than the TTL; the extra time is called slack. For example, a 10 s lease gets 11 s. During the first
+ * second it still has a full TTL left, so the server answers further renewals without proposing a command. Clients that renew in quick
+ * succession therefore do not fill the log.
  */
 import type { Authors } from './auth/authors.js';
 import type { Rights } from './auth/rights.js';
@@ -36,7 +36,7 @@ export const ALARMS_MAX = 1024;
 
 /** Maximum extra time, in milliseconds, that a renewal grants on top of the lease's TTL. */
 export const RENEWAL_SLACK_MS_MAX = 1_000;
-/** First cluster version in which renewals add slack to the deadline. */
+/** First cluster version in which a renewal grants extra time on top of the TTL. */
 const RENEWAL_SLACK_VERSION = 3;
 
 /** Extra milliseconds that a renewal grants on top of the TTL: 10% of the TTL, capped at RENEWAL_SLACK_MS_MAX. */
@@ -114,7 +114,10 @@ export class Control {
     return info !== undefined && info.deadlineMs <= this.timeMs;
   }
 
-  /** Raises or clears an alarm and returns it. Returns an empty list if there was nothing to clear or ALARMS_MAX is reached. */
+  /**
+   * Raises or clears an alarm, and returns a list with that alarm. The list is empty if there was nothing to clear, or if too many alarms
+   * are active to raise another.
+   */
   setAlarm({ action, alarm, member }: AlarmOperation): readonly Alarm[] {
     const others = this.alarms.filter((raised) => raised.alarm !== alarm || raised.member !== member);
     const wasRaised = others.length < this.alarms.length;

@@ -49,10 +49,13 @@ export class Leases {
   readonly #heap: Lease[] = [];
   #attachments = 0;
   /**
-   * Callback that detaches a key from its lease if the key was lazily deleted. Set while such deletions are pending (range-deletion.ts).
+   * Detaches a key from its lease if a lazy range deletion has deleted the key (range-deletion.ts). This callback is defined only while
+   * such deletions are pending.
    */
   expandAt: ((key: Key) => void) | undefined;
-  /** Per-key TTL leases that lost a key during the current command. See Keyspace.endLeft(). */
+  /**
+   * Leases that lost a key during the current command. Includes only the leases that were created for a key's TTL. See Keyspace.endLeft().
+   */
   readonly left: LeaseId[] = [];
 
   get size(): number {
@@ -82,7 +85,7 @@ export class Leases {
     return keys;
   }
 
-  /** Like keysOf(), but may include keys that a lazy range deletion has not detached yet. */
+  /** Like keysOf(), but the result may include deleted keys, because a range deletion detaches its keys lazily. */
   keysNow(lease: LeaseId): AttachedKeys {
     return this.#byId.get(lease)?.keys ?? NO_KEYS;
   }
@@ -107,8 +110,8 @@ export class Leases {
   }
 
   /**
-   * Returns leases that have expired by `timeMs`, sorted by deadline. The search stops once the number of leases found plus the number of
-   * their keys reaches `max`. A truncated result has at least one lease, but may omit the one that expired first.
+   * Returns leases that have expired by `timeMs`, sorted by deadline. `max` limits the search: each lease counts as 1, plus 1 for each of
+   * its keys. A truncated result has at least one lease, but may omit the one that expired first.
    */
   due(timeMs: number, max: number): LeaseId[] {
     const found: LeaseInfo[] = [];

@@ -8,11 +8,13 @@ import { KIND_PUT } from './operation-codec.js';
 import { NO_BYTES } from './record.js';
 import { type Key, NO_LEASE, type PutOperation } from './types.js';
 
-/** First bytes of a put without options: version, no limits, kind, no flags. Key and value follow. */
+/**
+ * The bytes that start every `put` command without options: format version, 0 (no limits), kind, 0 (no flags). The key and value follow.
+ */
 export const PLAIN_PUT_HEAD: readonly number[] = [COMMAND_FORMAT_VERSION, 0, KIND_PUT, 0];
 const HEAD_BYTES: number = PLAIN_PUT_HEAD.length;
 
-/** Parser for put commands that have no options. Each read() overwrites the parser's fields with the result. */
+/** Parses `put` commands that have no options. Each call to read() stores its result in the parser's fields. */
 export class PlainPutReader {
   readonly #platform: Platform;
   key: Key = '';

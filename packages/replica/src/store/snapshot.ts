@@ -37,7 +37,7 @@ export const SNAPSHOT_MAGIC: readonly number[] = [0x51, 0x53, 0x54, 0x52];
 export const FIRST_SNAPSHOT_FORMAT = 2;
 /** Format of cluster version 2. */
 export const SECOND_SNAPSHOT_FORMAT = 3;
-/** Format for cluster version 3 and later. It adds users, roles and leases with millisecond TTLs. */
+/** Format for cluster version 3 and later. It adds users, roles, and lease TTLs in milliseconds. */
 export const SNAPSHOT_FORMAT = 4;
 /** The initial cluster version. */
 export const FIRST_CLUSTER_VERSION = 1;
@@ -46,11 +46,14 @@ export const CRC_BYTES = 4;
 const HEADER_BYTES_MAX = SNAPSHOT_MAGIC.length + 1 + 5 * VARINT_BYTES_MAX;
 const LEASE_BYTES_MAX = INT64_BYTES + 1 + 2 * VARINT_BYTES_MAX;
 const TRAILER_BYTES_MAX = 1 + 2 * VARINT_BYTES_MAX;
-/** Encoded overhead per version in bytes: the revision, plus the flags and order if the version is a tombstone. */
+/**
+ * Maximum number of bytes that the encoding adds to a version. Every version gets a revision; a tombstone also gets its flags and its
+ * `order` field.
+ */
 const VERSION_BYTES_MAX = 1 + 2 * VARINT_BYTES_MAX;
 /** Bytes hashed per slice: about half a millisecond of work. */
 const HASH_SLICE_BYTES = 256 * 1024;
-/** Number of keys and versions that one slice visits: one to two milliseconds of work, whether they are visible or not. */
+/** Maximum number of keys and versions that one slice visits, including invisible ones. This is one to two milliseconds of work. */
 const SLICE_STEPS_MAX = 8192;
 
 /** The state that a frozen view or a hash reads. */
@@ -77,7 +80,7 @@ class EntryStream {
   #key: Key | undefined;
   /** The next version to write. NO_VERSION during a search and at the end of the stream. */
   #version: Version = NO_VERSION;
-  /** Where the search resumes in the current key's version chain. NO_VERSION means that it starts at the newest version. */
+  /** The next version of the current key that #search() will examine. NO_VERSION stands for the key's newest version. */
   #older: Version = NO_VERSION;
   isDone = false;
   entries = 0;
@@ -90,7 +93,7 @@ class EntryStream {
     this.#cursor = new Cursor(state.root, '');
   }
 
-  /** An upper bound on the length of the next item, or 0 if fill() has yet to find that item. */
+  /** Returns an upper bound on the next item's length. Returns 0 while fill() is still searching for the next item. */
   nextItemBytesMax(): number {
     if (this.#key !== undefined) return VARINT_BYTES_MAX + this.#key.length;
     const version = this.#version;
@@ -143,7 +146,7 @@ class EntryStream {
     return position;
   }
 
-  /** One step towards the next visible key: skips one key, or one version that is too new. */
+  /** Takes one step towards the next visible key, by skipping either a key or a version that is too new. */
   #search(): void {
     const { versions, revision, compactRevision } = this.#state;
     const key = this.#cursor.key;
@@ -233,7 +236,7 @@ export class SnapshotChunks {
   readonly #entries: EntryStream;
   /** Leases that are still to be written. */
   readonly #leases: Iterator<LeaseInfo, undefined>;
-  /** An encoded item that is too large for one chunk. #largeOffset counts the bytes of the item that were already returned. */
+  /** An encoded item that is too large for one chunk. The next field counts how many of its bytes have been returned. */
   #large: Uint8Array | undefined;
   #largeOffset = 0;
   #phase: 'header' | 'leases' | 'entries' | 'done' = 'header';
@@ -252,8 +255,8 @@ export class SnapshotChunks {
   }
 
   /**
-   * Returns the next chunk of at most `maxBytes`, or undefined at the end. The chunk is empty if this slice of work found nothing to write.
-   * If `into` (at least `maxBytes` long) is given, the chunk may be a view into that buffer.
+   * Returns the next chunk of at most `maxBytes`, or undefined at the end. Each call does limited work, so a chunk may be empty. The chunk
+   * may be a view into the optional `into` buffer, which must hold at least `maxBytes`.
    */
   next(maxBytes: number, into?: Uint8Array): Uint8Array | undefined {
     if (!(Number.isSafeInteger(maxBytes) && maxBytes > 0)) throw new Error(`a chunk of ${maxBytes} bytes`);
@@ -289,7 +292,7 @@ export class SnapshotChunks {
     return chunk;
   }
 
-  /** Returns the next chunk of encoded entries, or undefined if the caller must take the next bytes from #large. */
+  /** Returns the next chunk of encoded entries. Returns undefined if it has put the next bytes into the #large field instead. */
   #nextOfEntries(maxBytes: number, into: Uint8Array | undefined): Uint8Array | undefined {
     refuseReleased(this.#state);
     if (this.#entries.isDone) {
@@ -387,7 +390,7 @@ export class StateHasher {
     return this.#checksum;
   }
 
-  /** Hashes about HASH_SLICE_BYTES more, or a single larger item. Returns true if work remains. */
+  /** Hashes the next slice of data, which is about HASH_SLICE_BYTES long unless a single item is larger. Returns true if work remains. */
   step(): boolean {
     refuseReleased(this.#state);
     const entries = this.#entries;

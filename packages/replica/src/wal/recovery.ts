@@ -39,7 +39,7 @@ import { firstNonZero } from './zeros.js';
 /** Committed entries, contiguous across batches. An empty batch gives the caller a chance to do other work. */
 export type RecoveredBatch = EntryRun;
 
-/** The caller is done with all entries up to this index, so their memory can be reused. Undefined releases nothing. */
+/** The caller is done with all entries up to this index, so their memory can be reused. If undefined, no memory is released. */
 export type ReleasedIndex = number | undefined;
 
 const NO_ENTRIES = new EntryRun();
@@ -54,21 +54,21 @@ export interface TornTail {
 export interface RecoveredWal {
   /** The recovered hard state. Its commit index is at least the snapshot's index. */
   readonly hardState: HardState;
-  /** Entries after the recorded commit index, which may be uncommitted. */
+  /** Entries after the recorded commit index. These entries may be uncommitted. */
   readonly entries: readonly Entry[];
   /** Index and term of the last entry, or of the snapshot if no entry follows the snapshot. */
   readonly last: LogPosition;
   readonly lastIndex: number;
-  /** The started log. Send no message before Wal.whenStarted() has called back. */
+  /** The log, open for appends. The member must not send messages until Wal.whenStarted() has called back. */
   readonly wal: Wal;
   readonly tornTail: TornTail | undefined;
-  /** Whether there was no log. */
+  /** True if no log existed before this startup. */
   readonly fresh: boolean;
 }
 
 /**
- * Reads the log and starts it: see Wal.whenStarted(). Entries after the snapshot are yielded as soon as they are known to be committed, at
- * most about 1 MiB at a time. Throws a WalError, and changes nothing, if the log is damaged or incomplete.
+ * Reads the log and opens it for writing (see Wal.whenStarted()). Yields the entries after the snapshot as soon as they are known to be
+ * committed, in batches of up to about 1 MiB. If the log is damaged or incomplete, throws a WalError without changing anything.
  */
 export function* recoverWal(
   disk: Disk,
@@ -196,8 +196,10 @@ class Recovery {
   }
 
   /**
-   * Whether the file contains only zeros from `offset` on. Every complete frame ends with a nonzero byte, so a segment with only zeros
-   * after an incomplete header contains no frame. Its first write failed, and nothing in it was acknowledged.
+   * Whether the file contains only zeros from `offset` to its end.
+   *
+   * If only zeros follow an incomplete header, the segment has no complete frame, because every frame ends with a nonzero byte. So the
+   * segment's first write failed, and nothing in the segment was acknowledged.
    */
   #endsWithin(path: string, offset: number): boolean {
     const sizeBytes = this.#disk.size(path);
@@ -286,7 +288,7 @@ class Recovery {
     if (!isWhole) throw new WalError('corrupt', path, this.#offset, 'a frame that does not consist of whole records');
   }
 
-  /** Creates a single visitor for all records, because recovery may read millions of them. */
+  /** Creates one visitor that is reused for every record, because recovery may read millions of records. */
   #recordVisitor(): RecordVisitor {
     const replay = this.#replay;
     const taken = (refusal: ReplayRefusal | undefined): void => {
@@ -303,8 +305,8 @@ class Recovery {
   }
 
   /**
-   * Scans the last segment past the end of the log, and throws if a frame there proves that synced data was lost. Otherwise any leftover
-   * bytes come from a torn write and will be zeroed.
+   * Scans the last segment beyond the end of the log. Throws if it finds a frame that was written after the missing data had been synced.
+   * Any other leftover bytes come from a torn write and will be zeroed.
    */
   *#finishLast(reader: SegmentReader): Generator<RecoveredBatch, void, ReleasedIndex> {
     const { proof, dirtyEnd } = yield* this.#search(reader, this.#offset);
@@ -312,7 +314,8 @@ class Recovery {
     if (dirtyEnd > this.#offset) {
       this.#tornTail = { file: reader.path, offset: this.#offset, bytes: dirtyEnd - this.#offset };
     }
-    // Rewrite the tail, because the last write may not be durable: only a later frame could prove that it was synced.
+    // Rewrite the tail, because the last write may not be durable. Each frame records how much was synced before it, so nothing confirms
+    // the last frame.
     const bytes = new Uint8Array(dirtyEnd - this.#syncedBytes);
     bytes.set(reader.bytes(this.#syncedBytes, this.#offset - this.#syncedBytes));
     this.#rewrite = { offset: this.#syncedBytes, bytes };

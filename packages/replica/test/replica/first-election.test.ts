@@ -1,4 +1,4 @@
-/** Which member starts the first election of a cluster, and when. */
+/** Tests which member starts a cluster's first election, and when. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EMPTY_CONFIG, NO_MEMBER } from '@quorate/raft';

@@ -1,4 +1,4 @@
-/** The history records which user made each change. This survives a snapshot, and takes no space if there are no users. */
+/** Tests that the history records which user made each change. The records survive a snapshot, and take no space if there are no users. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Authors } from '../../src/store/auth/authors.js';
@@ -103,8 +103,8 @@ test('many changes of users are found again, the oldest are dropped, and blocks 
 
 test('the oldest entry left may be one without a user', () => {
   const authors = new Authors(platform);
-  // This user name is long enough to fill a block of the author history. So every block after the first holds two entries: one without a
-  // user, and then one with this user.
+  // This user name is long enough to fill a block of the author history, so each entry with this user ends a block. Every block after the
+  // first therefore holds an entry without a user, followed by an entry with this user.
   const anna = { user: 'a'.repeat(4096), revision: 1 };
   const last = 1200;
   for (let revision = 2; revision <= last; revision += 1) authors.note(revision, revision % 2 === 0 ? anna : SYSTEM);

@@ -76,7 +76,7 @@ export class Endpoints {
     this.#headers = authorization === undefined ? {} : { authorization };
   }
 
-  /** Resolves with the first final answer. Rejects with a CliFailure. */
+  /** Tries the endpoints in turn, and resolves with the first definitive response. Rejects with a CliFailure. */
   async call(call: Call): Promise<ClientResponse> {
     const { method, path, body, isRead = method === 'GET', judge = judgeStatus } = call;
     const reasons: string[] = [];

@@ -23,7 +23,7 @@ export const CALL_BOUNDS: Readonly<
 const EVERY_BOUND: readonly number[] = [...new Set(Object.values(CALL_BOUNDS).flat())].toSorted((a, b) => a - b);
 
 export class CallTimes {
-  /** Number of calls per bucket of EVERY_BOUND, not cumulative. The extra last bucket is +Inf. */
+  /** Number of calls in each bucket, not cumulative. There is one bucket for each bound in EVERY_BOUND, and a last one for +Inf. */
   readonly #counts = new Float64Array(EVERY_BOUND.length + 1);
   #sum = 0;
 

@@ -156,8 +156,8 @@ export class MaintenanceService {
   }
 
   /**
-   * Answers etcd's Downgrade call. Quorate has no older etcd storage format to switch to, so it validates a downgrade but never starts
-   * one.
+   * Answers etcd's Downgrade call. The request is validated but no downgrade ever starts, because Quorate has no older etcd storage format
+   * to switch to.
    */
   #downgrade(request: DowngradeRequest, reply: Reply<DowngradeResponse>): void {
     if (request.action === 'CANCEL') {

@@ -15,7 +15,7 @@ import { type HttpResponse, JSON_TYPE } from '../listen/types.js';
 /** A health check. Resolves with the failure reason, or with undefined if the check passes. */
 type Check = (member: Member) => Promise<string | undefined>;
 
-/** The key need not exist: the check succeeds if the read is answered. */
+/** The key that the health checks read. It need not exist, because any answer counts as success. */
 const PROBE_KEY = 'health';
 
 function readCheck(options: ReadOptions): Check {
@@ -85,8 +85,8 @@ export class Health {
   #successes = 0;
   #failures = 0;
   /**
-   * If set, the member reports itself as unhealthy with this reason, even though it works. For example, an older cluster may still list it
-   * as a member.
+   * If set, the member reports itself as unhealthy with this reason, even though it works. One such reason is split brain: the member runs
+   * alone while its former cluster still lists it.
    */
   misplaced: string | undefined;
 
@@ -102,8 +102,8 @@ export class Health {
   }
 
   /**
-   * Answers `/health`: the cluster's health as this member sees it, or the member's own with `?serializable=true`. `?exclude=NOSPACE`,
-   * which can be repeated, ignores an alarm.
+   * Answers `/health` with the cluster's health as this member sees it. With `?serializable=true`, reports only this member's health. Each
+   * `exclude` parameter names an alarm to ignore, as in `?exclude=NOSPACE`.
    */
   async health(life: Life, query: string): Promise<HttpResponse> {
     const parameters = new URLSearchParams(query);

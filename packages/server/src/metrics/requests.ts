@@ -60,7 +60,7 @@ export class RequestMetrics {
     this.#cells[routeIndex(path) * METHODS.length + methodIndex(method)]?.observe(status, seconds);
   }
 
-  /** Returns the cells that have recorded at least one request. */
+  /** Returns the counters of each route and method that has had at least one request. */
   used(): readonly Cell[] {
     return this.#cells.filter((cell) => cell.counts.size > 0);
   }

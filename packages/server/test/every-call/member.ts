@@ -35,7 +35,7 @@ export interface Report {
   readonly taken: number;
   readonly refused: number;
   readonly functions: readonly string[];
-  /** Faults that were found, one of each kind. */
+  /** The faults found. Only one example of each kind is kept. */
   readonly faults: readonly string[];
 }
 

@@ -21,7 +21,7 @@ import { judgeFounding, judgeJoining, type Verdict } from './founding.js';
 
 /** Durations in milliseconds. */
 export interface FoundingTimes {
-  /** How long to wait for all members to answer before a majority is enough. */
+  /** How long to wait for every member to answer. After that, answers from a majority are enough. */
   readonly lastCallMs: number;
   /** How long to keep retrying while the cluster reports that it has not added this member. */
   readonly joinLastCallMs: number;
@@ -51,8 +51,8 @@ interface ListedSeams {
 }
 
 /**
- * Creates or joins a cluster with the listed members. Throws a StartRefused if that is not allowed. Returns undefined if the list came
- * from `join` and is stale; the caller then requests a new list.
+ * Creates or joins a cluster with the listed members. Throws a StartRefused if that is not allowed. Returns undefined if the `join`
+ * callback supplied the list and the list has gone stale. The caller then requests a new list.
  */
 export function* meetListed(
   seams: ListedSeams,

@@ -66,7 +66,7 @@ export class StateMachine {
     this.#config = position.config;
   }
 
-  /** The last entry applied and the configuration after it. */
+  /** The index and term of the last applied entry, and the configuration at that point. */
   get position(): SnapshotMetadata {
     return { index: this.#index, term: this.#term, config: this.#config };
   }
@@ -83,11 +83,13 @@ export class StateMachine {
     return this.#config;
   }
 
-  /** Applies a normal entry. Returns undefined for a new leader's empty entry, a publication or a version upgrade. */
+  /**
+   * Applies a normal entry. Returns undefined for a new leader's empty entry, an update to a member's name or addresses, or a version
+   * upgrade.
+   */
   apply({ index, term, data }: Entry, work?: WorkMeter): AppliedCommand | undefined {
     this.#advance(index, term, this.#config);
-    // Fast path for plain put requests, the most common command. They are applied without decoding, and their duration is measured per
-    // batch.
+    // Fast path for the most common command, a `put` without options. Such commands are not decoded, and are timed per batch.
     if (this.store.applyPlainPut(data, 0, data.length)) {
       work?.plainPut();
       const response = { kind: 'put', revision: this.store.revision, previous: undefined } as const;
@@ -117,7 +119,7 @@ export class StateMachine {
     return { kind: command.operation.kind, response, events, isPartial };
   }
 
-  /** Applies a configuration entry; Raft has computed `config` from it. */
+  /** Applies a configuration entry. The `config` argument is the resulting configuration, as computed by Raft. */
   applyConfig(entry: Entry, config: ConfigState): void {
     this.#advance(entry.index, entry.term, config);
     this.directory.applyConfigChange(decodeConfigChange(entry.data), config);

@@ -3,15 +3,16 @@
  * votes and acknowledged entries [B35]. founding.ts makes the corresponding checks before a member bootstraps.
  *
  * A peer's report that this member was removed [M7] may be wrong: a peer started with `--force-new-cluster` considers all other members
- * removed, although they keep running. So this member stops at once only if it cannot form a quorum without the peers that report its
- * removal. Otherwise it stops after REMOVAL_PATIENCE_ELECTIONS election timeouts without a leader. This fallback is needed because a
- * member that was removed while offline may reach only one peer that knows of the removal.
+ * removed, although they keep running. So this member trusts such reports in only two cases. Either it cannot form a quorum without the
+ * reporting peers, or it has had no leader for a long time (REMOVAL_PATIENCE_ELECTIONS). The second case covers a member that was removed
+ * while offline, which may reach only one peer that knows of the removal.
  *
  * Unknown members [M6]: if the member that created a cluster loses its data folder, it can bootstrap the cluster again with the same ids
- * (decision 0010). The new log reuses the old log's indexes and terms for different entries, so the two logs must never mix. A sole
- * member therefore ignores messages from unknown members. It may briefly ignore a legitimate member this way, which is as harmless as a
- * lost message. Once it is leader and has applied an entry of its term, it knows every past and present member of its own cluster. An
- * unknown member must then belong to the old cluster, so this member stops if one connects.
+ * (decision 0010). The new log reuses the old log's indexes and terms for different entries, so the two logs must never mix. A cluster's
+ * only voter therefore ignores messages from unknown members. Briefly ignoring a legitimate member is as harmless as losing a message.
+ *
+ * After that voter has become leader and applied an entry of its term, it knows every past and present member of its cluster. If an
+ * unknown member then connects, it must belong to the old cluster, so the voter stops.
  */
 import { type ConfigState, configMembers, type MemberId, type Raft, voteResult } from '@quorate/raft';
 import { type Failure, failure } from '../common/failure.js';
@@ -21,7 +22,7 @@ import type { StateMachine } from '../state/state-machine.js';
 
 export const removed: Failure = failure('removed', 'rejected', 'this member was removed from the cluster');
 
-/** Number of election timeouts without a leader after which this member trusts peers' reports that it was removed. */
+/** If peers report that this member was removed, it believes them after this many election timeouts without a leader. */
 export const REMOVAL_PATIENCE_ELECTIONS = 60;
 
 type Self = Pick<ReplicaOptions, 'memberId' | 'folderOfGivenId'>;
@@ -83,8 +84,8 @@ export function isStranger(
 }
 
 /**
- * Returns a failure if this member is the only voter but an unknown member of the same cluster has connected. Skipped after
- * `--force-new-cluster`, because the original cluster may have added members since.
+ * Returns a failure if this member is the only voter but an unknown member of the same cluster has connected. This check is skipped after
+ * `--force-new-cluster`, because the original cluster may have added members in the meantime.
  */
 function strangerOf(self: MemberId, state: Applied, raft: Consensus, met: Iterable<MemberId>): Failure | undefined {
   const { appliedIndex, appliedTerm } = state;

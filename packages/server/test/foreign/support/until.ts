@@ -1,4 +1,4 @@
-/** Waits for a condition. The error names the condition if it does not come true. */
+/** Waits for a condition. On a timeout, throws an error that names the condition. */
 import { waitUntil } from '@quorate/replica/testing';
 
 export async function until(what: string, isTrue: () => boolean | Promise<boolean>): Promise<void> {
