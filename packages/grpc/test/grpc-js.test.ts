@@ -1,4 +1,4 @@
-/** The server as `@grpc/grpc-js` sees it. */
+/** Tests the server with the `@grpc/grpc-js` client. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { Client, compressionAlgorithms, credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js';

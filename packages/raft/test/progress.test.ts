@@ -13,7 +13,7 @@ interface Start {
   readonly bytesMax?: number;
 }
 
-/** A Progress in the given state. In `replicate`, one message is in flight if `next` is greater than match + 1. */
+/** Returns a Progress in the given state. In the `replicate` state, it has one message in flight if `next > match + 1`. */
 function progressAt(start: Start): Progress {
   const { state = 'probe', match = 0, next = match + 1, messagesMax = 8, bytesMax = 1_000 } = start;
   const progress = new Progress({

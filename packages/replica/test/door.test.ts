@@ -1,4 +1,4 @@
-/** The callback interface of a member, with a real disk and with a store in memory. */
+/** Tests a member's callback interface, both with a real disk and with an in-memory store. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

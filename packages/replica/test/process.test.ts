@@ -34,7 +34,7 @@ describe('a program with a member', () => {
     try {
       const member = await alone('relative');
       process.chdir(tmpdir());
-      // Write enough to make the member create a new log file after the directory change.
+      // Write enough to make the member create a new log file, now that the working directory has changed.
       const value = Buffer.alloc(1024 * 1024);
       for (let n = 0; n < 70; n += 1) await member.kv.put('key', value);
       await member.close();

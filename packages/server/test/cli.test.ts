@@ -198,7 +198,7 @@ test('help prints what --help does, for any command', async () => {
 test('simulate runs clusters from their seeds, and its exit code says whether all were right', async () => {
   const { code, out, err } = await quorate(['simulate', '--seed', '5', '--runs', '2']);
   assert.equal(code, 0);
-  // stderr may not be empty: on a slow machine the command also reports its progress.
+  // Do not require an empty stderr, because on a slow machine the command also reports its progress there.
   assert.doesNotMatch(err, /FAILED/);
   assert.match(out, /^2 runs, 0 failed; .* times real time\); \d+ operations, \d+ faults, \d+ crashes, \d+ events\n/);
   const json = await quorate(['simulate', '--json', '--seed', '11']);

@@ -10,7 +10,7 @@ import { StoreError } from '../common/errors.js';
 import { punctual } from '../common/signals.js';
 import type { GrantedLease } from './backend.js';
 
-/** A lease is renewed every TTL / RENEWALS_PER_TTL. A failed renewal is retried after TTL / REPEATS_PER_TTL. */
+/** A lease is renewed 3 times per TTL. A failed renewal is retried after 1/20 of the TTL. */
 const RENEWALS_PER_TTL = 3;
 const REPEATS_PER_TTL = 20;
 /** Fraction of the TTL for which a lease is trusted locally. The margin covers clock drift between this process and the leader. */

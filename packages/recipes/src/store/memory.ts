@@ -15,7 +15,7 @@ export class Memory {
   readonly #leastMs: number;
   #period: Period | undefined;
 
-  /** A key attached to a shared lease lives for at least `leastMs` and at most twice as long. */
+  /** `leastMs` is the minimum lifetime of a key on a shared lease. The key lives at most twice as long. */
   constructor(leases: Leases, clock: Clock, leastMs: number) {
     this.#leases = leases;
     this.#clock = clock;

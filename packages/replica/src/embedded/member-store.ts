@@ -28,7 +28,7 @@ export class MemberStore extends Store implements Member {
   readonly #member: Member;
   readonly #backend: MemberBackend;
 
-  /** Made by open(). */
+  /** Use open() to create a MemberStore. */
   constructor(member: Member, options: MemberBackendOptions) {
     const backend = new MemberBackend(member, options);
     super(backend, (calls: Backend, writes: Writes) => new MemberKv(member.kv, calls, writes));

@@ -15,7 +15,10 @@ export class FairShare {
   /** Resolves on the next iteration of the event loop. */
   #others: Promise<void> | undefined;
 
-  /** Await this before returning each result. Yields to the event loop if calls have blocked it for HELD_MS_MAX. */
+  /**
+   * Await this before returning each result. Yields to the event loop if back-to-back calls have blocked the loop for too long
+   * (HELD_MS_MAX).
+   */
   turn(): Promise<void> {
     const nowMs = systemClock.nowMs();
     if (this.#others === undefined) {

@@ -30,7 +30,7 @@ export class FrameWriter {
   #sequence = 0;
   #syncedBytes = 0;
   #chain = 0;
-  /** Offsets of the open frame and of its payload; -1 if none is open. */
+  /** Offsets of the current frame and of its payload; -1 if no frame is being written. */
   #frame = -1;
   #payload = -1;
   #payloadBytes = 0;
@@ -73,7 +73,7 @@ export class FrameWriter {
     this.#recordDone(bytes);
   }
 
-  /** Ends the write. `bytes` are valid until the next begin(), `end` is an offset in the segment. */
+  /** Ends the write. The returned bytes are valid until the next begin(). The `end` field is the segment offset at which they end. */
   finish(): { readonly bytes: Uint8Array; readonly end: number; readonly chain: number } {
     if (this.#frame >= 0) this.#close();
     const { bytes, base, position } = this.#sectors;

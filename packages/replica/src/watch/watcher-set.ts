@@ -6,8 +6,8 @@
  *       WatchGroup  a range of keys and its watchers
  *         HubWatcher
  *
- * A watcher's position is the greater of its own `next` and its set's position. `next` is ahead of the set if the watcher has a later
- * start revision, or if it has just received events that other watchers in the set are still waiting for.
+ * A watcher's position is `max(watcher.next, set.position)`. A watcher is ahead of its set if it has a later start revision. It is also
+ * ahead if it has just received events that the other watchers are still waiting for.
  */
 import { EVERY_KEY_FROM, type Key, type KeyRange } from '../store/index.js';
 import { assert } from './assert.js';
@@ -48,7 +48,7 @@ export class HubWatcher implements Watcher, KeyRange {
   readonly wantsPrevious: boolean;
   /** Lowest revision that the watcher may still receive. It never decreases. */
   next: number;
-  /** Undefined if the watcher is paused or closed, or is about to end because its next revision is compacted. */
+  /** The watcher's set. Undefined if the watcher is paused or closed, or is about to end because its next revision is compacted. */
   set: WatcherSet | undefined;
   isClosed = false;
   readonly #owner: WatcherOwner;
@@ -66,7 +66,8 @@ export class HubWatcher implements Watcher, KeyRange {
   }
 
   /**
-   * False until the store reaches the watcher's start revision, which prevents progress notifications before that revision [E19] [B80].
+   * False until the store reaches the watcher's start revision. The watcher therefore gets no progress notification before that revision
+   * [E19] [B80].
    */
   get isSynced(): boolean {
     return this.set?.isSynced === true && this.#owner.revision() >= this.#startRevision;
@@ -98,7 +99,7 @@ export class HubWatcher implements Watcher, KeyRange {
   }
 }
 
-/** The first key after a range, or EVERY_KEY_FROM. */
+/** Returns the first key after a range, or EVERY_KEY_FROM if the range has no upper bound. */
 function endOf({ key, rangeEnd }: KeyRange): Key {
   return rangeEnd ?? `${key}\0`;
 }
@@ -172,7 +173,7 @@ export class WatcherSet {
     this.#wantingPrevious += watcher.wantsPrevious ? 1 : 0;
   }
 
-  /** Removes a watcher, which keeps its position. */
+  /** Removes a watcher from the set. The watcher remembers its position. */
   remove(watcher: HubWatcher): void {
     const group = this.#groups.get(watcher);
     assert(watcher.set === this && group !== undefined, () => 'a watcher leaves a set that it is not in');

@@ -91,7 +91,7 @@ describe('a cluster whose members are upgraded one after the other', () => {
     cluster.until(() => message !== '');
     const remedy = 'start this member with a newer release';
     assert.equal(message, `the cluster is at version ${highest}, and this program knows 1 at most: ${remedy}`);
-    // Once its log shows that the version upgrade is committed, the outdated member refuses to start.
+    // The outdated member refuses to start once its log shows that the version upgrade is committed.
     restart(member, VERSIONS);
     cluster.until(() => member.replica !== undefined);
     for (const value of ['one', 'two']) member.put('key', value);

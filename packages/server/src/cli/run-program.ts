@@ -9,7 +9,7 @@ import type { ServeModules } from './serve.js';
 
 const STANDARD_STREAMS = [0, 1, 2] as const;
 
-/** Runs the command with this process's arguments, environment and output, and exits with the code that it resolves with. */
+/** Runs the command with this process's arguments, environment and output. The command's result becomes the exit code. */
 export async function runProgram(
   command: (argv: readonly string[], io: CliIo, loadServe: () => Promise<ServeModules>) => Promise<number>,
 ): Promise<void> {

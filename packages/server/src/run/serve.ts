@@ -46,13 +46,17 @@ export interface OpenMemberOptions
   extends Omit<OpenOptions, 'join' | GivenOption>,
     Required<Pick<OpenOptions, GivenOption>> {
   readonly peer: PeerOptions & { readonly advertise: string };
-  /** Whether a member with an empty data folder may create a cluster. Ignored if `join` is set, because the result of `join` decides. */
+  /**
+   * Whether a member with an empty data folder may create a cluster. Ignored if there is a join() callback, which then makes that
+   * decision.
+   */
   readonly found: boolean;
   /** Called to join a cluster if the data folder is empty. Undefined if no join addresses are configured. */
   readonly join: ((request: JoinRequest) => Promise<JoinResult | NewCluster>) | undefined;
   readonly log: Log;
   /**
-   * @deprecated Repeats the quota and the options that come from etcd's flags. Only for callers that merge these into their own options.
+   * @deprecated A duplicate of the quota and of the options from etcd's flags. It exists only for callers that merge this object into
+   * their own options.
    */
   readonly place?: Partial<OpenOptions>;
 }
@@ -96,7 +100,7 @@ interface Opened {
   member?: Member;
 }
 
-/** Resolves when the member is open. It may not be ready yet: see Member.ready(). */
+/** Resolves when the member is open. The member is not necessarily ready yet: see Member.ready(). */
 export async function startServer(
   config: Config,
   modules: ServerModules,

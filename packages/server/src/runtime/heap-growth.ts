@@ -11,7 +11,7 @@ import { memoryThere } from '@quorate/replica/internal';
 import { isFlagGiven } from './v8-flags.js';
 
 export const GROWTH_BYTES: number = 96 * 1024 * 1024;
-/** Caps GROWTH_BYTES at this fraction of the machine's or container's memory. */
+/** The allowed heap growth (GROWTH_BYTES) is limited to this fraction of the machine's or container's memory. */
 const GROWTH_SHARE = 0.1;
 const AS_V8_THINKS_FIT = 0;
 const FLAG = '--heap-growing-percent';

@@ -69,7 +69,7 @@ test('as JSON, clients that do not read delay nobody, and lose their answers in 
   const all = JSON.stringify({ key: base64('all/'), range_end: base64('all0') });
   const unread = [];
   for (let count = 0; count < 3; count += 1) unread.push(await askWithoutReading(server, '/v3/kv/range', all));
-  // The watch stays open, because it needs little memory.
+  // The server does not close this watch, because a watch needs little memory.
   const watch = await askWithoutReading(
     server,
     '/v3/watch',

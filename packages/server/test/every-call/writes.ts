@@ -141,8 +141,8 @@ function called(values: readonly unknown[]): Write | undefined {
 }
 
 /**
- * Maps each public function to a builder of the write that it should make. A builder returns undefined if the call should be skipped,
- * because its result cannot be compared with the model.
+ * For each public function, a builder that returns the expected write. A builder returns undefined to skip a call whose result cannot be
+ * compared with the model.
  */
 const WRITES: Readonly<Record<string, (call: Call) => Write | undefined>> = {
   'replica.Kv.put': ({ values: [key, value, options] }) => ({
@@ -251,7 +251,7 @@ export function writeOf(name: string, call: Call): Write | undefined {
   }
 }
 
-/** Whether a value has a TTL at any depth. A TTL would expire a key at a time that the model cannot predict. */
+/** Whether a value or any nested value has a TTL. A TTL would expire a key at a time that the model cannot predict. */
 function hasTimeToLive(value: unknown): boolean {
   if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return false;
   return ('ttlMs' in value && Number(value.ttlMs) > 0) || Object.values(value).some(hasTimeToLive);

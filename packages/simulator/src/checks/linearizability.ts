@@ -4,9 +4,9 @@
  *
  * The algorithm is Lowe's just-in-time variant (2017) of Wing and Gong (1993), with memoisation. It scans the history chronologically and
  * tracks all possible search states, called configurations. A configuration consists of the key's value and the pending operations that
- * have already taken effect. When an operation ends, it must have taken effect in every configuration. If a configuration lacks it,
- * the search applies further pending operations to reach it, or drops the configuration if that is impossible. If no configuration
- * remains, the history is not linearizable.
+ * have already taken effect. When an operation ends, it must have taken effect in every configuration. Where the operation has not taken
+ * effect yet, the search tries to apply it, possibly after other pending operations. A configuration in which that is impossible is
+ * dropped. If no configuration remains, the history is not linearizable.
  *
  * Three rules keep the number of configurations small, however many operations are pending:
  *
@@ -31,7 +31,7 @@ export type KeyVerdict =
 
 /** The search maps values to numbers. This number means that the key does not exist. */
 const ABSENT = 0;
-/** Sentinel for the `leaves` field of a Step, meaning that the operation does not change the key. */
+/** A special value for Step.leaves. It means that the operation does not change the key. */
 const KEEPS = -1;
 /** Sentinel that matches no value, so that a self-contradictory response fails the check. */
 const NOTHING = -2;
@@ -46,15 +46,14 @@ interface Step {
   /** The value after the operation. */
   readonly leaves: number;
   /**
-   * Steps of unknown outcome that are interchangeable get the same label, so that the search tries only one of them. The label is
-   * undefined for all other steps.
+   * A label shared by interchangeable steps of unknown outcome. The search tries only one step per label. All other steps have no label.
    */
   readonly alike: string | undefined;
 }
 
 /**
- * A search state: the key's value and the pending steps that have taken effect. Steps of known and unknown outcome are in separate sorted
- * lists.
+ * A search state: the key's value and the pending steps that have taken effect. One sorted list holds the steps whose outcome is known,
+ * and another holds the rest.
  */
 interface Configuration {
   readonly value: number;
@@ -71,8 +70,8 @@ export function checkKey(history: readonly Operation[]): KeyVerdict {
 interface Moment {
   readonly atMs: number;
   /**
-   * Breaks ties between events at the same time: 0 is the start of a step, 1 is its end, and 2 discards a step of unknown outcome. With
-   * this order, two operations count as concurrent if one starts exactly when the other ends, and no step is discarded too early.
+   * Breaks ties between simultaneous events. Steps start (0) before any step ends (1), so two operations that merely touch count as
+   * concurrent. Steps of unknown outcome are discarded last (2), so that none is discarded too early.
    */
   readonly order: 0 | 1 | 2;
   readonly position: number;
@@ -128,7 +127,7 @@ class Search {
     return this.#steps[position] as Step;
   }
 
-  /** Handles the completion of step `ending`. Returns the configurations that include the step, or undefined if the search is too large. */
+  /** Handles the end of a step. Returns the configurations in which the step has taken effect, or undefined if the search is too large. */
   #finish(ending: number): readonly Configuration[] | undefined {
     const seen = new Antichains();
     const survivors = new Antichains();
@@ -169,8 +168,8 @@ class Search {
   }
 
   /**
-   * Returns the configurations that result from applying one more pending operation whose outcome is known. If the current value does not
-   * explain that operation's response, writes of unknown outcome are applied first to produce a value that does.
+   * Returns the configurations that result from applying one more pending operation whose outcome is known. The operation's response may
+   * require a different value of the key. The search then first applies writes of unknown outcome to produce that value.
    */
   #continuations(current: Configuration): readonly Configuration[] {
     const next: Configuration[] = [];
@@ -186,7 +185,9 @@ class Search {
     return next;
   }
 
-  /** Returns the configurations that satisfy `wanted` and are reachable from `from` by applying steps of unknown outcome. */
+  /**
+   * Applies steps of unknown outcome to a configuration. Returns every resulting configuration whose value meets the `wanted` condition.
+   */
   #provided(from: Configuration, wanted: Pick<Step, 'finds' | 'findsNot'>): readonly Configuration[] {
     const found: Configuration[] = [];
     const tried = new Set<string>();
@@ -239,7 +240,10 @@ function hashOf({ value, known }: Configuration): number {
   return hash;
 }
 
-/** Whether `one` subsumes `other`: it has the same value and known steps, and a subset of the unknown steps. */
+/**
+ * Whether the first configuration subsumes the second. They must have the same value and the same known steps. The unknown steps of the
+ * first must be a subset of those of the second.
+ */
 function canDoAll(one: Configuration, other: Configuration): boolean {
   if (one.value !== other.value || one.known.length !== other.known.length) return false;
   if (one.known.some((position, place) => position !== other.known[place])) return false;
@@ -312,8 +316,8 @@ function knownStep(operation: Operation, numberOf: (value: string | null) => num
 }
 
 /**
- * Returns a function that gives the time when a step of unknown outcome can be discarded. That is when the last operation that may have
- * observed the step ends.
+ * Returns a function that computes when a step of unknown outcome can be discarded. The step is needed until the end of the last operation
+ * that may have observed it.
  */
 function neededUntil(steps: readonly Step[]): (step: Step) => number {
   let anyMs = Number.NEGATIVE_INFINITY;
@@ -324,8 +328,8 @@ function neededUntil(steps: readonly Step[]): (step: Step) => number {
     if (finds !== undefined) byValue.set(finds, Math.max(operation.endedMs, untilMs(finds)));
     else if (findsNot !== undefined) anyMs = Math.max(anyMs, operation.endedMs);
   }
-  // A swap of unknown outcome can take effect only after some write has stored the value that the swap expects. So that write must be kept
-  // for as long as an operation may still observe the swap's new value.
+  // Suppose a swap from A to B has an unknown outcome. The swap can take effect only after a write of A. So writes of A must be kept for
+  // as long as an operation may still observe B.
   const swaps = steps.filter(({ isKnown, finds }) => !isKnown && finds !== undefined);
   for (let isNew = true; isNew; ) {
     isNew = false;

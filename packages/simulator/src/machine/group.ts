@@ -29,9 +29,7 @@ export class Group implements HostOwner {
   /** True during the storm, the phase of a run in which faults are injected. */
   isStorm = true;
   crashes = 0;
-  /**
-   * The Raft test harness stores its own object for each snapshot. This maps that object to the serialized state of the user's machine.
-   */
+  /** Maps each snapshot object of the Raft test harness to the serialized state of the user's machine. */
   readonly #snapshots = new WeakMap<MachineState, Uint8Array>();
   /** The first response computed for each log index. All other members must compute the same response. */
   readonly #responses = new Map<number, Uint8Array>();

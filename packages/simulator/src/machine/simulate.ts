@@ -27,7 +27,7 @@ export interface Simulated {
 
 export interface FailedSimulation {
   readonly seed: number;
-  /** Scenario overrides that reproduce the failure when passed to simulate() with `seed` and `runs: 1`. */
+  /** Scenario overrides that reproduce the failure. Pass them to simulate(), together with this run's seed and `runs: 1`. */
   readonly change: Partial<MachineScenario>;
   readonly rule: string;
   readonly message: string;

@@ -17,15 +17,15 @@ import { TimeLimit } from './time-limit.js';
 const CALL_MS_MAX = 2;
 const SWITCH_CHANCE = 0.2;
 /**
- * Some put requests also read their key at a random revision. That revision is drawn from a range of this size, which ends 3 revisions
- * beyond the latest revision that the client has seen.
+ * Some puts also read their key at a random revision, chosen from this many revisions. For example, if the client has seen revision 100,
+ * it reads at one of the revisions 95 to 103.
  */
 const LOOK_BACK = 9;
 /** Probability that a client picks a member that considers itself the leader, even if it has been deposed. */
 const LEADER_CHANCE = 0.4;
 /**
- * Probability that a client only reads. The first client is never read-only. Read-only clients can catch an isolated leader that serves
- * stale reads, whereas other clients would get stuck there waiting for a write.
+ * Probability that a client is read-only. The first client is never read-only. Read-only clients can catch an isolated leader that serves
+ * stale reads. Other clients would miss this, because their next write to that leader would hang.
  */
 const READER_CHANCE = 0.4;
 
@@ -44,7 +44,7 @@ export class Client {
   readonly #limit: TimeLimit;
   /** Highest revision seen in a response. */
   #revision = 0;
-  /** The revision for the historical read that accompanies the current put, or 0 for a plain put. */
+  /** The revision at which the current put also reads its key, or 0 for a plain put. */
   #lookBack = 0;
   /** Last known value of each key. Swaps use it as their expected value, so that they often succeed. */
   readonly #known = new Map<string, string | null>();
@@ -207,8 +207,8 @@ export class Client {
   }
 
   /**
-   * Checks a transaction that writes a key and reads it at another revision. Returns false if it failed because that revision was
-   * unavailable.
+   * Checks a transaction that writes a key and reads it at another revision. Returns false if the transaction failed because that revision
+   * was unavailable.
    */
   #seesPast({ key, via }: Operation, at: number, response: Response): boolean {
     if (response.kind === 'error' && (response.code === 'compacted' || response.code === 'future-revision'))
@@ -220,8 +220,8 @@ export class Client {
         `a put that reads ${key} at ${at} was answered by ${response.kind}, ${inner?.kind}`,
       );
     }
-    // The response reports the revision after the transaction's write. The read was checked against the store before that write, which is
-    // one revision earlier.
+    // Subtract 1: the response has the revision after the transaction's write, but the read was checked against the store before that
+    // write.
     const store = { revision: response.revision - 1, compactRevision: 0 };
     this.#past.view(`${via}, within a put,`, key, at, store, inner);
     return true;

@@ -1,8 +1,8 @@
 /**
  * Fault plan in which a power loss tears a long log write. It needs five voters.
  *
- * Two voters, `away` and `victim`, are cut off. The leader demotes `away` and then a third voter. The victim reconnects and persists the
- * entries that it missed in one write, which spans several log frames and ends with the commit index. Power fails during this write. The
+ * The victim and a second voter are cut off. The leader demotes the second voter and then a third. The victim reconnects and persists the
+ * missed entries in one write. This write spans several log frames and ends with the commit index. Power fails during this write. The
  * victim restarts and campaigns, but can reach only the two demoted members. The rest of the cluster keeps running.
  */
 import { encodeCommand, nodePlatform, putOf } from '@quorate/replica/internal';
@@ -29,8 +29,8 @@ export function* tornWrite(stage: Stage): Plan {
   const { leader, others } = scene;
   const [victim, away, last, witness] = others as [Member, Member, Member, Member];
   stage.cut(linksBetween([victim, away], [leader, last, witness]));
-  // Add filler entries, so that the victim's first write after reconnecting contains no demotion entry. Otherwise that write would also
-  // persist a commit index that covers the demotions.
+  // Add filler entries to keep the demotions out of the victim's first write after it reconnects. Otherwise that write would also record
+  // the demotions as committed.
   fill(stage, leader, ENTRIES_BEFORE);
   yield* stage.sleep(stage.electionMs / 4);
   if (!(yield* demote(stage, leader, away))) return;

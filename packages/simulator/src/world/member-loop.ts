@@ -9,9 +9,11 @@ import type { Schedule } from './schedule.js';
 const TIMER_LATE_MS = 0.001;
 
 export interface LoopOwner {
-  /** Runs a callback in the member's process. The callback is deferred while the process is paused, and dropped if it has ended. */
+  /**
+   * Runs a callback in the member's process. The callback is deferred while the process is paused, and dropped if the process has ended.
+   */
   enter(run: () => void): void;
-  /** Like enter(), for a timer. */
+  /** Like enter(), but for a timer's callback. */
   wake(run: () => void): void;
   /** Returns a random delay in milliseconds for a callback scheduled with soon(). */
   drawTurnDelayMs(): number;

@@ -120,7 +120,7 @@ const PLANS_BY_CHANCE = PLAN_NAMES.filter(
   (name) =>
     !['forgotten-founder', 'forgetful-founder', 'torn-write', 'second-machine', ...OPERATORS_PLANS].includes(name),
 );
-/** Share of runs that follow a plan. */
+/** Share of runs that follow a fault plan (a scripted sequence of faults). */
 const PLAN_CHANCE = 0.5;
 
 export interface Scenario {
@@ -176,14 +176,14 @@ export interface Scenario {
   readonly puts: number;
   readonly deletes: number;
   readonly swaps: number;
-  /** Probability that a client reads a member's present and past state before an operation. */
+  /** Probability that, before an operation, a client reads a member's present and past state. */
   readonly looks: number;
-  /** Probability that a client requests a compaction at its last known revision before an operation. */
+  /** Probability that a client requests a compaction before an operation. The client compacts at the last revision that it has seen. */
   readonly compactions: number;
   /** Probability that a put also reads its key at an earlier revision, in the same transaction. */
   readonly lookBacks: number;
 
-  /** Number of clients that exercise the full store API, on separate keys. 0 also disables the settings below. */
+  /** Number of clients that exercise the full store API, on separate keys. If this is 0, the settings below have no effect. */
   readonly storeClients: number;
   readonly storeKeys: number;
   readonly storeThinkMs: number;
@@ -223,8 +223,8 @@ const SECOND_MS = 1_000;
 /** Share of runs that exercise the full store API. */
 const STORE_CHANCE = 0.35;
 /**
- * Minimum election timeout for runs with leases. A run's length is based on the election timeout, whereas leases last whole seconds. With
- * a shorter timeout, a run of the usual length would end before any lease expires.
+ * Minimum election timeout for runs with leases. A shorter timeout makes the run shorter too. Leases last whole seconds, so the run would
+ * end before any lease expires.
  */
 const LEASE_ELECTION_MS_MIN = 100;
 const NO_STORE_WORK = {
@@ -257,7 +257,10 @@ function drawOrdinaryScenario(random: Stream): Scenario {
   return random.chance(FORGETFUL_CHANCE) ? withLossOfFounder(random, whole, 'listed') : { ...whole, founding: 'alone' };
 }
 
-/** Adds an operator plan. These plans rely on members' addresses, names and disks, so faults that remove or wipe members are disabled. */
+/**
+ * Adds a fault plan that simulates operator actions. Faults that remove or wipe members are disabled, because the plan relies on the
+ * members' addresses, names and disks.
+ */
 function withOperators(random: Stream, scenario: Scenario): Scenario {
   const plan = random.pick(OPERATORS_PLANS);
   const { crash, partition, flap, transfer } = scenario.faults;

@@ -1,12 +1,12 @@
 /**
- * A member's boot sequence, written as a generator. It yields steps, and its owner performs the I/O for each.
+ * A member's boot sequence, written as a generator. It yields steps, and the caller performs the I/O for each step.
  *
  *   does the folder belong to a member? --(no)--> create a cluster, alone or with others, or join one
  *          |                                               |
  *          +--(yes)--------------------------> read snapshot and log -> the member may send messages
  *
- * The owner passes each step's result to next(). If a step fails, the owner aborts the boot, and the next boot resumes from whatever was
- * written to the folder (bootstrap.ts).
+ * The caller passes each step's result to next(). If a step fails, the caller aborts the boot. The next boot then resumes from whatever
+ * was written to the folder (bootstrap.ts).
  */
 import type { Clock, PeerAddress, Random } from '../../seams/index.js';
 import { type Identity, readIdentity, writeIdentity } from '../../wal/identity.js';
@@ -57,14 +57,14 @@ export interface Booted {
   readonly identity: Identity;
   /** Members to connect to until the log contains the configuration. */
   readonly peers: readonly PeerAddress[];
-  /** True if this start initialised the folder under a preassigned member id. */
+  /** True if the folder was initialised during this boot, with a preassigned member id. */
   readonly isListed: boolean;
   readonly recovered: RecoveredState;
 }
 
 /**
- * Milliseconds to wait for an incoming connection from a cluster that may have just added this member. That cluster's members retry their
- * connections within a second (tcp-limits.ts).
+ * A cluster may have just added this member, so the member waits this long for an incoming connection. The wait is long enough because
+ * peers retry their connections within a second (tcp-limits.ts).
  */
 const CALLER_MS = 1_500;
 /** Number of random hexadecimal groups in an instance id, which identifies a data folder. */
@@ -93,7 +93,7 @@ export function* boot(options: BootOptions, seams: BootSeams): Booting<Booted> {
   return { identity, peers, isListed, recovered };
 }
 
-/** Returns the folder's identity. For an empty folder, first writes one with the member's name and a new instance id. */
+/** Returns the folder's identity. If the folder is empty, creates an identity from the member's name and a new instance id. */
 function* claimFolder(name: string, { disk, platform, random }: BootSeams): Booting<Identity> {
   const present = readIdentity(disk, platform);
   if (present === undefined) {
@@ -128,7 +128,7 @@ function* findMembership(options: BootOptions, seams: BootSeams, identity: Ident
   }
 }
 
-/** Makes one attempt to join or create a cluster. Returns undefined if the member list from `join` was out of date. */
+/** Makes one attempt to join or create a cluster. Returns undefined if the join() callback supplied an outdated member list. */
 function* findOnce(options: BootOptions, seams: BootSeams, identity: Identity): Booting<Membership | undefined> {
   const { beginning, name, peerAddress, clientAddress, times } = options;
   if (beginning.kind === 'listed') return yield* meetListed(seams, identity, beginning.list(), times);
@@ -148,7 +148,10 @@ function* findOnce(options: BootOptions, seams: BootSeams, identity: Identity): 
   return found(options, seams, identity);
 }
 
-/** Refuses to start if an existing cluster has just added this member. Creating a second cluster would cause a split brain. */
+/**
+ * Throws StartRefused if an existing cluster has just added this member. The member would otherwise create a second cluster, which would
+ * cause a split brain.
+ */
 function* refuseIfKnown(): Booting<void> {
   const caller = (yield { kind: 'await-caller', forMs: CALLER_MS }) as Caller | undefined;
   if (caller === undefined) return;

@@ -1,16 +1,16 @@
 /**
- * Takes over a data folder whose owner may have died on another machine. Watches the owner's lock file (its claim), and revokes it if it
- * is not renewed in time.
+ * Takes over a data folder whose owner may have died on another machine. The owner must keep renewing its lock file, called a claim. This
+ * process revokes a claim that is not renewed in time.
  *
- * The owner may resume at any moment. So this process first revokes the claim atomically, which blocks further renewals, and then reads
- * the claim again. If the owner renewed it at the last moment, this process restores the claim.
+ * The owner may resume at any moment. So this process revokes the claim atomically, which blocks further renewals. It then checks for a
+ * last-moment renewal, and restores the claim if there was one.
  */
 
 /** The lock files (claims) that other processes have created in a data folder. */
 export interface ForeignClaims {
   /** Returns a value that changes whenever the lock file is renewed, or undefined if the file is gone. */
   signOf(claim: string): string | undefined;
-  /** Revokes a lock file, so that its owner can no longer renew it. Returns the file's final signOf() value. */
+  /** Revokes a lock file, so that its owner can no longer renew it. Returns the signOf() value that the file had when it was revoked. */
   take(claim: string): string | undefined;
   giveBack(claim: string): void;
 }
@@ -28,7 +28,8 @@ export class Vigil {
   }
 
   /**
-   * Polls the lock files. Returns `alive` if any was renewed, `over` once all are revoked, or undefined if the caller should poll again.
+   * Polls the lock files. Returns `{ alive }` with the name of a renewed file, or the string 'over' once all files are revoked. Returns
+   * undefined if the caller should poll again.
    */
   look(nowMs: number): { readonly alive: string } | 'over' | undefined {
     for (const [name, sign] of this.#signs) {

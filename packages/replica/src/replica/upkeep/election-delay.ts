@@ -10,7 +10,7 @@
 import type { ConfigState, MemberId } from '@quorate/raft';
 import type { RandomStream } from '../../seams/index.js';
 
-/** Fraction of the election timeout over which the voters' election start times are spread. */
+/** Voters start their campaigns at different times within a window. The window is this fraction of the election timeout. */
 const SPREAD = 1 / 3;
 
 /** Minimum number of distinct random delays. With fewer, split votes would keep recurring. */
