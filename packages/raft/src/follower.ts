@@ -34,20 +34,20 @@ export function handleAppend(core: Core, message: AppendMessage): void {
     () => `append after ${previousIndex} does not hold the entries up to ${lastNewIndex}`,
   );
   refuseOtherHistory(core, message);
-  // If the append starts below the commit index, just acknowledge the commit index. Every leader has the committed entries, so there is no
-  // need to compare them, and this member may already have compacted them [B20].
+  // If the append starts below the commit index, just acknowledge the commit index. Committed entries may have been compacted here.
+  // They need no comparison anyway, because every leader has them [B20].
   if (previousIndex < log.commit) {
     accept(core, from, log.commit);
     return;
   }
   if (log.tryAppend(previousIndex, previousTerm, entries)) {
-    // Commit only up to the last entry of this message: later ones may come from another leader [B43].
+    // Commit only up to the last entry of this message, because later local entries may come from another leader [B43].
     raiseCommit(core, Math.min(message.commit, lastNewIndex));
     accept(core, from, lastNewIndex);
     return;
   }
-  // Reject the append, with a hint at where the logs may match. The leader has no term above previousTerm up to previousIndex, so local
-  // entries with a higher term cannot match.
+  // Reject the append, and tell the leader where the logs may match. The hint skips local entries whose term is above `previousTerm`.
+  // They cannot match, because the leader's earlier entries never have a higher term.
   const hint = log.lastPositionAtOrBelowTerm(Math.min(previousIndex, log.lastIndex), previousTerm);
   core.sendAfterPersist({
     type: 'append-response',
@@ -62,10 +62,10 @@ export function handleAppend(core: Core, message: AppendMessage): void {
 }
 
 /**
- * Throws a LostEntriesError if the leader's log contradicts a committed entry of this member.
+ * Throws a LostEntriesError if the leader's log contradicts a committed entry of this member. Such a leader can be elected only with
+ * the vote of a member whose disk lost acknowledged entries.
  *
- * This can happen only if some member's disk lost acknowledged entries, and that member then helped to elect a leader without them. By the
- * log matching property, it is enough to compare the last committed index that the message covers.
+ * Only the last committed entry in the message's range is compared. The log matching property covers the earlier entries.
  */
 function refuseOtherHistory({ log }: Core, { previousIndex, previousTerm, entries }: AppendMessage): void {
   const index = Math.min(previousIndex + entries.length, log.commit);
@@ -85,11 +85,11 @@ export function handleHeartbeat(core: Core, message: HeartbeatMessage): void {
     readContext: message.readContext,
   } as const;
   const { hardStatePersisted, options } = core;
-  // If a configuration change was just committed, persist the commit index before responding. The change may remove the leader, which
-  // takes this response as proof that the follower will remember the removal after a crash (transfer.ts).
+  // If a configuration change was just committed, persist the commit index before responding. This matters if the change removes the
+  // leader. The leader takes the response as proof that this follower will remember the removal after a crash (transfer.ts).
   const confirmsConfig = core.configCommit > hardStatePersisted.commit;
-  // This response renews the leader's lease, which this member must honour even after a restart. A restarted member does so only if it
-  // finds a term on disk (see inLease). So if no term is stored yet, persist it before responding.
+  // If no term is stored yet, persist the term before responding. The response renews the leader's lease, and a restarted member
+  // honours that lease only if it finds a term on disk (see inLease).
   const isForgetful = options.reads === 'lease' && hardStatePersisted.term === 0;
   if (confirmsConfig || isForgetful) core.sendAfterPersist(response);
   else core.send(response);
@@ -104,8 +104,8 @@ export function handleInstallSnapshot(core: Core, message: InstallSnapshotMessag
 /** Returns true if the log and the configuration were replaced. */
 function restore(core: Core, snapshot: SnapshotMetadata): boolean {
   const { log } = core;
-  // Ignore a snapshot at or below the commit index, whatever its term. If its term differs from that of the committed entry, the snapshot
-  // comes from another cluster [B23].
+  // Ignore a snapshot at or below the commit index. Do so even if its term conflicts with the committed entry, because such a snapshot
+  // must come from another cluster [B23].
   if (snapshot.index <= log.commit) return false;
   if (log.matches(snapshot.index, snapshot.term)) {
     // The log already contains the snapshot's last entry, so keep the log and just commit up to that entry [B5] [B64].
@@ -118,7 +118,7 @@ function restore(core: Core, snapshot: SnapshotMetadata): boolean {
   // Configuration entries were discarded with the log, so adopt the snapshot's configuration [B24].
   core.config = snapshot.config;
   core.pendingConfigIndex = 0;
-  // Treat the snapshot's configuration as committed at the snapshot's index. Persisting the snapshot makes both durable.
+  // Treat the snapshot's configuration as committed at the snapshot's index. This fact becomes durable together with the snapshot.
   core.configCommit = snapshot.index;
   core.unreportedSnapshot = snapshot;
   return true;
@@ -136,7 +136,10 @@ export function handleResignation(core: Core): void {
   if (core.options.priority > 0) handleTimeoutNow(core);
 }
 
-/** Resumes a leader-requested campaign that had to wait for configuration entries to be applied. */
+/**
+ * Starts a campaign that the leader requested earlier. The campaign was deferred until all committed configuration entries were
+ * applied.
+ */
 export function resumeOrderedCampaign(core: Core): void {
   if (!core.campaignOrdered || core.role !== 'follower' || core.hasUnappliedConfig) return;
   core.campaignOrdered = false;

@@ -12,8 +12,9 @@
  *   confirm a newer read [B7].
  * - In a joint configuration, a read needs a majority of both the old and the new voters, just as a commit does [B14].
  *
- * A follower's read request proves that the follower had not voted in a later term, just as a heartbeat response would. If the leader
- * and that follower form a quorum, as in a cluster of three, the leader answers at once. The read takes one round trip instead of two.
+ * A read request from a follower counts as a heartbeat response, because it proves that the follower had not voted in a later term.
+ * If the leader and that follower are a quorum, as in a cluster of three, the leader answers at once.
+ * The read then takes one round trip instead of two.
  *
  * Lease reads (thesis 6.4.1) need no round of their own. After a message from the leader, a follower refuses to vote for electionTicks
  * ticks. So once a quorum has answered a round, the leader holds a lease for electionTicks, counted from when it *sent* the round.

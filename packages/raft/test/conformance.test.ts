@@ -77,7 +77,9 @@ function readQuorumCase({ args, command, input }: DataDrivenCase): QuorumCase {
   return { config, joint: args.has('cfgj'), said };
 }
 
-/** Draws a bar for each voter, with one x for every voter that has a lower index. A voter without an index gets a question mark. */
+/**
+ * Draws a bar chart of the voters' indexes. A bar's length is the number of voters with a lower index. A missing index is shown as `?`.
+ */
 function describeMatches(voters: readonly MemberId[], matches: ReadonlyMap<MemberId, number>): string {
   if (voters.length === 0) return '<empty majority quorum>';
   const width = voters.length;
@@ -104,7 +106,7 @@ function runCommitted(testCase: DataDrivenCase): string {
   assert.equal(committedIndex(swapped(config), matchOf), committed, 'the halves are alike');
   if (!joint) {
     assert.equal(committedIndex({ voters: config.voters, votersOutgoing: config.voters }, matchOf), committed);
-    // Voters below the commit index do not affect it, so lowering their index further must change nothing.
+    // A voter that is behind the commit index has no influence on the result, so moving that voter further back must change nothing.
     for (const voter of config.voters.filter((member) => matchOf(member) < committed)) {
       assert.equal(
         committedIndex(config, (member) => (member === voter ? 0 : matchOf(member))),

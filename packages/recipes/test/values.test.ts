@@ -1,4 +1,4 @@
-/** Typed values: initial values, update() with schemas, and values that JSON cannot hold. */
+/** Tests typed values, including initial values, update() with schemas, and values that JSON cannot represent. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Schema } from '@quorate/recipes';

@@ -1,4 +1,4 @@
-/** Values and keys of wrong types are refused before anything is written, and the member goes on. */
+/** Tests that a key or value of the wrong type is refused before anything is written, and that the member keeps running. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

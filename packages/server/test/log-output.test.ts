@@ -1,4 +1,7 @@
-/** If the log output is unread, full or closed, the program must keep running and report how many lines it dropped. */
+/**
+ * Tests a log output that nobody reads, that is full, or that is closed. The program must keep running and report how many lines it
+ * dropped.
+ */
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -49,8 +52,8 @@ function fits(descriptor: number, bytes: Buffer): boolean {
 }
 
 /**
- * Starts a process that writes `lines` log lines. It prints "goes on" once the count of dropped lines has reached `lostMin` and stopped
- * growing. The process also logs a line whenever it receives input.
+ * Starts a process that writes the given number of log lines, and one more line whenever it receives input. The process prints "goes
+ * on" when it has dropped enough lines (`lostMin`) and has stopped dropping more.
  */
 function logging(
   t: TestContext,
@@ -65,7 +68,7 @@ function logging(
     const log = createLog({ level: 'info', format: '${format}' });
     for (let n = 0; n < ${lines}; n += 1) log.info({ n, filler: 'x'.repeat(900) }, 'line');
     let lost = -1;
-    // Another thread writes to a file: the count is final when it stands still.
+    // Another thread writes the log file, so wait until the count of dropped lines stops changing.
     const timer = setInterval(() => {
       if (lost >= ${lostMin} && lost === logLinesLost()) {
         clearInterval(timer);

@@ -44,7 +44,7 @@ export interface CallOwner {
   readonly sender: CallSender;
   /** Adjusts the connection's buffered byte count by `bytes` (may be negative). Returns false instead of exceeding `heldBytesMax`. */
   reserve(bytes: number): boolean;
-  /** Replenishes the call's receive window by the bytes that its handler has consumed. */
+  /** Returns flow-control credit to the client for the bytes that the call's handler has consumed. */
   credit(call: ServerCall): void;
   handlerFailed(error: unknown): void;
 }
@@ -64,7 +64,10 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   private readonly owner: CallOwner;
 
   // Sending.
-  /** Bytes granted by WINDOW_UPDATE minus bytes sent. The stream's send window is the client's initial window plus this value. */
+  /**
+   * Total of the client's WINDOW_UPDATE increments, minus the bytes sent. Add the client's initial window to get the stream's send
+   * window.
+   */
   sendCredit = 0;
   hasSentHead = false;
   /** True once the final status is known. The status is sent after the queued messages. */
@@ -114,7 +117,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   private cancelHandler: ((reason: CancelReason) => void) | undefined = undefined;
   private messageHandler: ((message: Uint8Array) => void) | undefined = undefined;
   private halfCloseHandler: (() => void) | undefined = undefined;
-  /** Callback for when backpressure eases. A unary call clears the callback after it fires; a stream keeps it registered. */
+  /** Called when backpressure eases. A unary call uses this callback once; a stream keeps it registered. */
   private roomHandler: (() => void) | undefined = undefined;
 
   constructor(owner: CallOwner, id: number, head: RequestHead, nowMs: number) {
@@ -253,8 +256,8 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   }
 
   /**
-   * Whether the call is aborted if its client reads nothing for `unreadMs`. Bidirectional streams are exempt until their final status is
-   * known.
+   * True if the client must keep reading: the call is aborted after `unreadMs` without progress. This does not apply to a bidirectional
+   * stream until its final status is known.
    */
   get mustBeRead(): boolean {
     return this.isEnding || this.head.method?.kind !== 'stream';

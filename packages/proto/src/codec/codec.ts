@@ -20,8 +20,8 @@ export interface Codec<T> {
   /** Appends the message to a writer. On error, the writer is left unchanged. */
   encodeInto(writer: Writer, message: MessageInit<T>): void;
   /**
-   * Reads the one message in `bytes`. The message's byte fields are views into `bytes`: copy them before you reuse `bytes`. Throws
-   * ProtoError if the message is malformed.
+   * Decodes one message. Its byte fields are views into the input, so copy them before you reuse the input buffer. Throws ProtoError if
+   * the message is malformed.
    */
   decode(bytes: Uint8Array): T;
   /**

@@ -24,7 +24,7 @@ export interface Sort {
   readonly descending?: boolean;
 }
 
-/** Without `key`, `prefix`, `from` and `to`, a read returns every key. */
+/** A read returns every key unless you set `key`, `prefix`, `from` or `to`. */
 export interface RangeOptions extends GetOptions, SelectionOptions {
   /** Maximum number of keys in the result. Default: no limit. */
   readonly limit?: number;

@@ -53,7 +53,10 @@ export async function listenAtHost<AnyListener extends Listener>(
   }
 }
 
-/** Returns the address, with port 0 replaced by a free port. Peers must be given the port before this member starts listening. */
+/**
+ * Replaces port 0 in an address with a free port. This is done in advance because peers must be told the port before this member starts
+ * listening.
+ */
 export async function withPort(address: string): Promise<string> {
   const host = /^(.+):0$/.exec(address)?.[1];
   if (host === undefined) return address;

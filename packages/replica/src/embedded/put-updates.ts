@@ -16,7 +16,10 @@ export function randomLeaseId(): LeaseId {
   return (drawn >> 1n) | 1n;
 }
 
-/** Converts `change` and `ttlMs` to fields of a put operation. Returns undefined for a plain put or an unknown `change`. */
+/**
+ * Converts a request's `change` and `ttlMs` fields for use in a put operation. Returns undefined if the request uses neither field, or
+ * if the kind of change is unknown.
+ */
 export function updateOf(
   { change = 'SET', ttlMs = 0 }: MessageInit<PutRequest>,
   newLeaseId: () => LeaseId = randomLeaseId,

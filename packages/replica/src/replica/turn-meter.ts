@@ -1,8 +1,8 @@
 /**
  * Measures how long turns last, and reports what the long ones did.
  *
- * Clients and other members wait while a turn runs, so each part of a turn is bounded in count or in time. This meter shows
- * whether the bounds hold. Measuring a turn costs two readings of the clock and a few additions.
+ * Clients and other members wait while a turn runs, so each part of a turn has a limit on its work or its duration. This meter shows
+ * whether the limits hold. Measuring a turn costs two readings of the clock and a few additions.
  */
 import type { Clock, Tracer } from '../seams/index.js';
 
@@ -28,8 +28,8 @@ export class TurnMeter {
   watchEvents = 0;
   keysSwept = 0;
   /**
-   * Milliseconds spent waiting for the disk. The initial value is -0, which V8 stores as a double. With 0, V8 would store an integer and
-   * deoptimise when the first fractional value is added.
+   * Milliseconds spent waiting for the disk. Starts at -0 so that V8 stores a double from the beginning. A plain 0 is stored as an
+   * integer, and adding a fraction to it would deoptimise the code.
    */
   diskMs = -0;
   slowTotal = 0;

@@ -11,10 +11,10 @@ import { NO_VERSION, type Version } from './versions.js';
 
 /** Number of changes processed per slice: about a millisecond of work. */
 const SLICE_CHANGES = 8 * 1024;
-/** Work budget charged for creating or sorting one index chunk, measured in processed changes. */
+/** Creating or sorting one index chunk counts as much work as processing this many changes. */
 const CHUNK_WORK = 64;
 
-/** Collects the changes of CHUNK_CHANGES consecutive revisions. Changes arrive in key order. */
+/** Collects the changes of a fixed number (CHUNK_CHANGES) of consecutive revisions. Changes arrive in key order. */
 class RevisionSpan {
   readonly chunk: Chunk;
   changes = 0;
@@ -76,8 +76,8 @@ interface Change {
 }
 
 /**
- * Builds a Change, reading its `order` field now, during the scan in key order. Loaded records are laid out in key order, so reading them
- * later in revision order would cause CPU cache misses.
+ * Builds a Change. Its `order` field is read right away, while the record is in the CPU cache. Records are laid out by key, so reading
+ * them later by revision would cause cache misses.
  */
 function changeOf(key: Key, version: Version, record: RecordReader): Change {
   record.read(version);
@@ -122,7 +122,7 @@ export class RevisionIndexBuilder {
     return RevisionIndex.of(this.#ordered);
   }
 
-  /** Buckets the changes of the next batch of keys by revision. */
+  /** Takes the next batch of keys and groups their changes by revision. */
   #place(): void {
     const cursor = this.#cursor;
     const { versions, record } = this.#keyspace;

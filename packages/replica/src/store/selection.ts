@@ -1,7 +1,7 @@
 /**
- * Selects the first N results of a range request whose sort order is not ascending by key. The selected results form a heap with the worst
- * result at its root, and a better candidate replaces that root. Only these N results take memory. Each method call does little work: it
- * offers one candidate to the heap, or runs one step of the final sort.
+ * Selects the first N results of a range request with a custom sort order (anything but ascending keys). Only these N results take
+ * memory. They form a heap whose root is the worst result, and a better candidate replaces the root. Each method call does little work:
+ * it offers one candidate to the heap, or runs one step of the final sort.
  */
 import { compareBytes, unreachable } from './bytes.js';
 import type { ReadView } from './read-view.js';
@@ -10,9 +10,9 @@ import type { Key, RangeOperation } from './types.js';
 import type { Version } from './versions.js';
 
 const FIRST_SLOTS = 64;
-/** Length of the value prefix that is cached as a number. The prefix decides most comparisons. */
+/** This many leading bytes of each value are cached as a number. Most comparisons need only that number. */
 const PREFIX_BYTES = 6;
-/** Number of compared bytes that count as one step of work. */
+/** Comparing this many bytes counts as one step of work. */
 const COMPARED_BYTES_PER_STEP = 512;
 
 export class Selection {
@@ -31,7 +31,7 @@ export class Selection {
   #versions: Int32Array = new Int32Array(FIRST_SLOTS);
   #ranks: Float64Array = new Float64Array(FIRST_SLOTS);
   #places: Uint32Array = new Uint32Array(FIRST_SLOTS);
-  /** Slot numbers. The first `#heapSize` form the heap; the rest are already sorted. */
+  /** Slot numbers: first the heap (`#heapSize` slots), then the slots that are already sorted. */
   #heap: Uint32Array = new Uint32Array(FIRST_SLOTS);
   #heapSize = 0;
   /** Free slot that the next offer() will use. */
@@ -114,8 +114,8 @@ export class Selection {
   }
 
   /**
-   * Whether the result in `slot` sorts before the result in `other`. Ties are broken by key order. etcd keeps that order too, but only
-   * when it sorts at most 12 results.
+   * Whether the first result sorts before the second. Ties are broken by key order. etcd guarantees this tie-break only for up to 12
+   * results.
    */
   #isBefore(slot: number, other: number): boolean {
     let order = (this.#ranks[slot] as number) - (this.#ranks[other] as number);

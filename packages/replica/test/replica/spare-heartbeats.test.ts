@@ -24,7 +24,7 @@ function read(cluster: VirtualCluster, together = 2): number {
   return cluster.until(() => done === together);
 }
 
-/** Runs `reads` rounds of reads, and returns the number of frames that each follower received. */
+/** Runs the given number of read rounds. Returns how many frames each follower received. */
 function framesOf(t: TestContext, cluster: VirtualCluster, reads: number): number[] {
   const spies = cluster.followers.map(({ replica }) => t.mock.method(replica ?? assert.fail(), 'frame'));
   for (let left = reads; left > 0; left--) read(cluster);

@@ -8,7 +8,7 @@
  * A user is never locked out from all addresses, because an attacker could then lock out the administrator.
  */
 
-/** Failed logins allowed per user and address before backoff starts. */
+/** Backoff starts after this many failed logins by one user from one address. */
 const FREE = 5;
 const WAIT_MS_MIN = 1_000;
 const WAIT_MS_MAX = 5 * 60_000;

@@ -9,8 +9,8 @@
  * cancelled call normally deletes that key, which could take the lock away from another call of the same session. There are two cases.
  *
  * First, the original call may be cancelled after the retry has won, for example because its member was paused or had no leader. To
- * protect the retry, every call writes the key when it joins the queue. A cancelled call deletes the key only if no other call has written
- * it since.
+ * protect the retry, every call writes the key when it joins the queue. A cancelled call deletes the key only if that call was the last
+ * to write it.
  *
  * Second, the retry may be cancelled while the original call wins. To protect itself, the original call writes the key again before it
  * responds.
@@ -41,7 +41,7 @@ export interface CandidacyOptions {
   readonly lease: LeaseId;
   readonly value: Uint8Array;
   readonly call: CallContext;
-  /** Failure to send if the key is deleted while the call waits. */
+  /** The error that the client gets if the key is deleted during the wait. */
   readonly lost: RpcFailure;
 }
 
@@ -68,7 +68,7 @@ export class Candidacy {
     this.#done = done;
   }
 
-  /** Joins the queue. Calls `done` once, when the key reaches the front or the attempt fails. */
+  /** Joins the queue. Calls `done` when the key reaches the front or the attempt fails, and never calls it twice. */
   static begin(owner: EtcdOwner, options: CandidacyOptions, done: Done<Place>): void {
     const candidacy = new Candidacy(owner, options, done);
     candidacy.#candidates.session(options.lease, (session) => {
@@ -97,8 +97,8 @@ export class Candidacy {
     const place: Place = { key, lease, createRevision, revision, hasWaited: !isOldest };
     const { call, name } = this.#options;
     if (call.isCancelled) {
-      // The cancelled call deletes its key, with one exception. If the key already existed and is first in the queue, an earlier call of
-      // the same session has won with it, so the key must stay.
+      // A cancelled call normally deletes its key. But keep the key if it already existed and is first in the queue, because then an
+      // earlier call of the same session holds the lock.
       if (isNew || !isOldest) this.#giveUp(place, etcdFailure('RequestCanceled'));
       else this.#end(etcdFailure('RequestCanceled'));
       return;
@@ -128,7 +128,10 @@ export class Candidacy {
     });
   }
 
-  /** Rewrites the key, so that cancelling a later call of the same session will not delete it. */
+  /**
+   * Writes the key again. A cancelled call deletes the key only if it was the last writer, so this write protects the key from another
+   * call of the same session.
+   */
   #claim(place: Place): void {
     const { key, lease, createRevision } = place;
     const put = putOf(key, new Uint8Array(0), { lease, ignoreValue: true });

@@ -9,7 +9,7 @@ import { DEPLOY, toolFor } from './tools.js';
 /** Highest acceptable exposure score from systemd-analyze. Lower scores are safer. */
 const EXPOSURE_MAX = 2;
 
-/** Writes a copy of the unit that points to an existing executable. */
+/** Copies the systemd unit, and makes the copy point to an executable that exists. */
 function unitFile(t: TestContext): string {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-unit-'));
   t.after(() => rmSync(folder, { recursive: true, force: true }));

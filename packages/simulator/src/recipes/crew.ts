@@ -41,7 +41,7 @@ export interface Crew {
   judge?(state: StoreState): void;
 }
 
-/** Maximum relative clock drift at which a lock holder still notices in time that its lease has expired. */
+/** If clocks drift by at most this fraction, a lock holder notices the loss of its lease before anyone else can get the lock. */
 export const RIGHT_CLOCK = 0.004;
 /** Mean milliseconds between faults injected into client processes. */
 const FAULT_MS = 3_000;

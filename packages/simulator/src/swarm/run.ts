@@ -47,7 +47,7 @@ export interface RunResult {
 
 /** Time limit for recovery after faults stop, in election timeouts. */
 const RECOVERY_ELECTIONS = 200;
-/** The recovery time limit allows for this number of snapshot transfer attempts per member. */
+/** Number of snapshot transfers per member that must fit within the recovery time limit. */
 const SNAPSHOTS_EACH = 4;
 /** Number of operations that each member must serve after faults stop. */
 const SERVED_MIN = 4;
@@ -57,8 +57,8 @@ const EVENTS_MAX = 20_000_000;
 const GUESTS_LEAVE_MS = 600_000;
 
 /**
- * Keeps the most recent runs alive, so that V8 keeps their optimised code. V8 discards a function's optimised code once all closures of
- * that function have been collected. Without this list, it would recompile the same code after every full GC.
+ * References to the most recent runs. They stop V8 from recompiling the same code after every full GC, because V8 discards a function's
+ * optimised code when its last closure is collected.
  */
 const lastRuns: Run[] = [];
 const LAST_RUNS_MAX = 3;
@@ -72,8 +72,8 @@ export function run(options: RunOptions): RunResult {
 }
 
 /**
- * Like run(), but yields whenever guest programs (guests.ts) have promise callbacks to run. The run uses the scenario `drawn`, with the
- * overrides in `options.change`.
+ * Like run(), but yields whenever guest programs (guests.ts) have promise callbacks to run. The caller supplies the scenario, and
+ * `options.change` overrides parts of it.
  */
 export function runInSteps(
   options: RunOptions,
@@ -91,7 +91,10 @@ export function scenarioOf(seed: number): Scenario {
   return drawScenario(new SeededRandom(seed).stream('scenario'));
 }
 
-/** Returns the overrides in `change`, plus overrides that disable the faults named in `without`. The rest of the scenario is unchanged. */
+/**
+ * Returns the given scenario overrides (`change`), extended to disable the listed faults (`without`). Nothing else in the scenario
+ * changes.
+ */
 export function withoutFaults(seed: number, without: readonly string[], change: Partial<Scenario>): Partial<Scenario> {
   return withoutFaultsOf(scenarioOf(seed), without, change);
 }
@@ -261,11 +264,11 @@ class Run {
       (member, i) => new Client(world, 100 + i, this.#history, this.#past, { member, timeoutMs }),
     );
     for (const client of clients) client.start();
-    // Ignore removed members: a removal requested while faults were active may only complete now.
+    // Ignore removed members. A removal from the fault phase may still take effect during this check.
     const idle = (): readonly string[] =>
       members.filter((member, i) => !member.removed && (clients[i]?.served ?? 0) < SERVED_MIN).map(({ name }) => name);
     const served = (): boolean => {
-      // Detect restarts: a graceful stop that began while faults were active may only finish now.
+      // Detect restarts, because a graceful stop from the fault phase may still be in progress.
       for (const client of clients) client.look();
       return idle().length === 0;
     };
@@ -283,7 +286,7 @@ class Run {
     require(left === undefined, 'liveness', () => `${left} at the end`);
   }
 
-  /** Checks that leases expire on time despite leader changes, except for one lease that is kept alive. */
+  /** Checks that leases expire on time despite leader changes. One lease is kept alive and must not expire. */
   *#endLeases(): Steps {
     const finale = this.#work?.endLeases();
     if (finale === undefined) return;

@@ -27,8 +27,8 @@ export interface DirectoryMember {
   /** host:port of the HTTP interface; '' until the member has published it. */
   readonly clientAddress: string;
   /**
-   * Instance id of the data folder that uses this member id. Empty if the member was added on its behalf (for example by `member add`)
-   * and has not published an instance id.
+   * Instance id of the member's data folder. If the member was added with a command such as `member add`, this is empty until the
+   * member publishes the id.
    */
   readonly instance: string;
   readonly promoteWhenCaughtUp: boolean;
@@ -84,10 +84,7 @@ interface DirectoryRecord {
   readonly severed?: true;
 }
 
-/**
- * Marks a configuration change as made by `--force-new-cluster` (sole-member.ts). It is stored in the change's `context` field, which is
- * empty for an ordinary removal.
- */
+/** The `context` of a configuration change made by `--force-new-cluster` (sole-member.ts). An ordinary removal has an empty context. */
 export const SEVERED_CONTEXT: Uint8Array = encodeMembers([]);
 
 /** First byte of a log entry that contains a Publication. Store commands start with a version byte instead. */
@@ -136,7 +133,7 @@ export class Directory {
     return this.list().find((member) => member.peerAddress === address);
   }
 
-  /** Finds a member other than `except` with one of these URLs. */
+  /** Finds a member that has one of these peer URLs. `except` is the id of a member to skip. */
   byPeerUrls(urls: readonly string[], except: MemberId = 0): DirectoryMember | undefined {
     return this.list().find((member) => member.id !== except && member.peerUrls.some((url) => urls.includes(url)));
   }
@@ -145,12 +142,12 @@ export class Directory {
     return this.#removed.has(id);
   }
 
-  /** True after `--force-new-cluster` (sole-member.ts). The members that it removed may still be running with the same cluster id. */
+  /** True if `--force-new-cluster` was used (sole-member.ts). The removed members may still be running with the same cluster id. */
   get isSevered(): boolean {
     return this.#isSevered;
   }
 
-  /** Applies a configuration change that has just taken effect as `config`. */
+  /** Applies a configuration change that has just taken effect. `config` is the resulting configuration. */
   applyConfigChange(change: ConfigChange, config: ConfigState): void {
     this.#changed();
     const added = change.context.length === 0 ? undefined : decodeMembers(change.context);
@@ -179,7 +176,7 @@ export class Directory {
   applyPublication(publication: Publication): void {
     const member = this.#members.get(publication.id);
     if (member === undefined) return;
-    // Ignore the publication if this member id is already bound to a different data folder.
+    // Ignore the update if this member id is already bound to a different data folder.
     if (publication.instance !== undefined && member.instance !== '' && publication.instance !== member.instance)
       return;
     const { peerAddress, clientAddress, ...rest } = publication;
@@ -229,7 +226,7 @@ export class Directory {
   }
 }
 
-/** Returns undefined for a malformed member list, which all members then ignore. */
+/** Returns undefined if the member list is malformed. Every member ignores such a list. */
 function decodeMembers(bytes: Uint8Array): readonly DirectoryMember[] | undefined {
   const members = parsed(bytes);
   return areMembers(members) ? (members as readonly RecordedMember[]).map(complete) : undefined;

@@ -28,15 +28,15 @@
  * Clocks must run at the same rate, but need not agree: a clock that is slow by 0.1 % makes leases last 0.1 % longer. All of this holds
  * to the millisecond, the unit of stamps.
  *
- * Liveness: cluster time can fall behind real time in two ways. At a leader change, it loses the interval between the proposal of the
- * last stamped command and the moment the new leader applied that command. And while no member runs, cluster time stops; it later resumes
- * from the last stamp (see checkpoints in lessor.ts). Both can only make a lease last longer.
+ * Liveness: cluster time can fall behind real time in two ways. First, a new leader continues from the last stamp, which was already old
+ * when that leader applied it. Second, cluster time stops while no member runs, and later resumes from the last stamp (see checkpoints in
+ * lessor.ts). Either delay can only make a lease last longer.
  */
 import type { Clock } from '../../seams/index.js';
 
 export class ClusterTime {
   readonly #clock: Clock;
-  /** The cluster time when the local clock read #anchorMs. */
+  /** The cluster time at a reference moment. `#anchorMs` is the local time at the same moment. */
   #estimateMs: number;
   #anchorMs: number;
 
@@ -53,8 +53,8 @@ export class ClusterTime {
   }
 
   /**
-   * Call after applying any timestamped command, even if the state's time `stampedMs` did not change. `isOwn` is true if this member
-   * stamped the command as the leader of the current term.
+   * Call this after applying any timestamped command, even if the state's time did not change. `stampedMs` is the state's time. `isOwn`
+   * is true if this member stamped the command as the leader of the current term.
    */
   follow(stampedMs: number, isOwn: boolean): void {
     if (isOwn) return;
