@@ -106,8 +106,8 @@ class Run {
   }
 
   /**
-   * Ticks all members. In runs without lease reads, one member ticks slowly, so that as a leader it is late to notice that it was
-   * replaced. Runs with lease reads have no slow member, because leases need clocks that advance at the same rate.
+   * Ticks all members. In runs without lease reads, one member ticks slowly. If that member is the leader, it is slow to notice a new
+   * leader. Runs with lease reads have no slow member, because leases need clocks that advance at the same rate.
    */
   #ticks(): void {
     for (const member of this.cluster.up) {
@@ -116,7 +116,7 @@ class Run {
     }
   }
 
-  /** Delivers a random number of messages. The number grows with the messages in flight, which prevents a backlog. */
+  /** Delivers a random number of messages. To prevent a backlog, it delivers more when more are in flight. */
   #deliverSome(): void {
     const { network } = this.cluster;
     for (let n = this.#random.below(4 + Math.ceil(network.length / 2)); n >= 0; n--) this.#network();
@@ -210,7 +210,7 @@ class Run {
     this.#random.pick(down)?.start();
   }
 
-  /** Ends all faults. Then a leader must be elected, an entry must commit, and all members must have it. */
+  /** Ends all faults. Then checks that a leader is elected and commits an entry, and that the entry reaches all members. */
   finish(): void {
     const { cluster } = this;
     cluster.heal();

@@ -152,8 +152,8 @@ export class Reader {
   }
 
   /**
-   * Skips an unknown field. `known` lists the message's field numbers. A known field gets here only if it has the wrong wire type, so this
-   * method throws for it, as etcd does.
+   * Skips an unknown field. Throws if the field's number is in the `known` list, as etcd does. A known field gets here only if it has the
+   * wrong wire type.
    */
   skip(tag: number, known: readonly number[]): void {
     const number = tag >>> 3;

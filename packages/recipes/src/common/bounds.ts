@@ -21,8 +21,8 @@ export function budget(clock: Clock, { deadlineMs, signal }: Bounds): () => Boun
 }
 
 /**
- * Runs `work`, but rejects on timeout or abort. The work itself is not cancelled. `outcome` goes into the error and tells the caller
- * whether the request may have been applied.
+ * Runs the work, but rejects on timeout or abort. The work itself is not cancelled. The error carries the given outcome, which tells the
+ * caller whether the request may have been applied.
  */
 export async function bounded<Result>(
   clock: Clock,

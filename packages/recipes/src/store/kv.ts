@@ -70,7 +70,7 @@ export class Kv {
     return keyValues[0];
   }
 
-  /** Reads a range in one response. Without options: every key. */
+  /** Reads a range in one response. Reads every key if no range is given. */
   async range<Given extends Selecting<Given, RangeOptions>>(options?: Given): Promise<RangeResult> {
     const taken = optionsOf<RangeOptions>('range', options, RANGE);
     const { limit, keysOnly, countOnly, sort: order } = taken;
@@ -85,7 +85,7 @@ export class Kv {
     );
   }
 
-  /** Reads a range of any size in pages, all at one revision. Without options: every key. */
+  /** Reads a range of any size in pages, all at one revision. Reads every key if no range is given. */
   scan<Given extends Selecting<Given, ScanOptions>>(options?: Given): AsyncGenerator<KeyValue, void, undefined> {
     const taken = optionsOf<ScanOptions>('scan', options, SCAN);
     return this.#pages(rangeOf('scan', selectionOf(taken), 'every key'), taken);
@@ -165,7 +165,9 @@ export class Kv {
     return new Txn(this.#writes);
   }
 
-  /** Discards history before `revision`. Succeeds if the revision is already compacted, since the store also compacts automatically. */
+  /**
+   * Discards history before `revision`. An already compacted revision is not an error, because automatic compaction may have come first.
+   */
   async compact(revision: number, options?: CallOptions): Promise<void> {
     const before = count('revision', revision);
     try {
@@ -236,7 +238,7 @@ function readOf({ revision, consistency }: GetOptions): MessageInit<RangeRequest
   return { revision, serializable: consistency === 'serializable' };
 }
 
-/** Extracts the key selection fields, preserving the difference between an absent field and an undefined value. */
+/** Extracts the fields that select keys. An absent field stays absent, and a field set to undefined stays present. */
 function selectionOf(options: SelectionOptions): SelectionOptions {
   return Object.fromEntries(Object.entries(options).filter(([name]) => name in SELECTION)) as SelectionOptions;
 }

@@ -5,15 +5,15 @@
  * The channels `control` and `append` connect immediately and always reconnect. `snapshot` dials when there is something to send, and
  * disconnects when idle.
  *
- * Frames wait in a bounded queue and are written in batches, whenever the socket's buffer has room. Frames in the queue can still
- * be dropped, those in the socket cannot. When a dial fails, the waiting frames are dropped: Raft resends what matters, and a command must
- * not arrive minutes after its client gave up.
+ * Frames wait in a bounded queue and are written in batches, whenever the socket's buffer has room. A frame can be dropped only
+ * while it is in the queue. A failed dial drops all queued frames, because a command must not arrive minutes after its client gave up.
+ * Raft resends the messages that it still needs.
  *
  * A sender cannot tell that its peer is gone, because the kernel may keep accepting small writes for hours. So the receiver acknowledges
  * incoming data with one byte (a receipt), at most once every keepaliveMs. The sender checks its link at the same interval (a sweep). If
- * the link is idle, it sends a keepalive for the receiver to acknowledge. After several checks without an acknowledgement, it reconnects.
+ * the link is idle, the sender writes a keepalive to get a receipt. After several checks without a receipt, the sender reconnects.
  *
- * This timeout counts checks rather than milliseconds. A process that resumes after a pause can thus read the pending acknowledgements
+ * This timeout counts checks rather than milliseconds. A process that resumes after a pause can thus read the pending receipts
  * before it times out.
  */
 import type { Socket } from 'node:net';
@@ -132,7 +132,7 @@ export class TcpLink {
     socket.write(this.#options.hello(offer));
   }
 
-  /** Writes queued frames to the socket, until the socket's buffer has handoverBytes. The socket's `drain` event continues the work. */
+  /** Writes queued frames to the socket until its buffer reaches the `handoverBytes` limit. Writing resumes on the `drain` event. */
   flush(): void {
     const socket = this.#socket;
     if (this.#state !== 'open' || socket === undefined) return;
@@ -215,7 +215,8 @@ export class TcpLink {
   }
 
   /**
-   * Reconnects at once, offering only the protocol versions in `offer`. Later connections offer all versions, in case the peer upgrades.
+   * Reconnects at once, and offers only the given protocol versions. Later connections offer all versions again, because the peer may have
+   * been upgraded.
    */
   #dialAgain(socket: Socket, offer: Versions): void {
     this.#socket = undefined;

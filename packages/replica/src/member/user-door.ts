@@ -67,8 +67,8 @@ export class UserDoor implements ServedDoor {
   }
 
   /**
-   * Whether the caller logged in before the user's last password change. Administrative calls must check this separately. As in etcd,
-   * their regular permission check accepts tokens issued before the change.
+   * Whether the caller logged in before the user's last password change. Administrative calls need this extra check, because the regular
+   * permission check for those calls still accepts older tokens, as in etcd.
    */
   get #predatesPassword(): boolean {
     const caller = this.#caller;
@@ -137,9 +137,8 @@ export class UserDoor implements ServedDoor {
       put: (revision) => waiter.put(revision),
       done: (result) => {
         const isOld = result.ok && result.value.kind === 'error' && result.value.code === 'auth-old';
-        // The store rejects a command as `auth-old` if users or roles have changed since the auth revision that the command carries. The
-        // command was not applied, so a retry is safe. Do not retry for a caller with a JSON Web Token: its commands always carry the
-        // token's revision.
+        // The store answers `auth-old` if users or roles have changed since the command's auth revision. The command was not applied, so a
+        // retry is safe. With a JSON Web Token a retry would fail again, because the token fixes the auth revision.
         const mayRepeat = this.#caller?.revision === undefined && proposals < PROPOSALS_MAX;
         if (isOld && mayRepeat) this.#propose(command, waiter, proposals + 1);
         else waiter.done(result);

@@ -31,7 +31,7 @@ import {
   type TxnOperation,
 } from './types.js';
 
-/** Deepest nesting of transactions: deeper than any request that a client can send. */
+/** Maximum nesting depth of transactions. No request that a client can send is nested this deeply. */
 const TXN_DEPTH_MAX = 256;
 
 export const KIND_PUT = 1;
@@ -40,7 +40,7 @@ const KIND_RANGE = 3;
 const KIND_TXN = 4;
 const KIND_COMPACT = 5;
 
-// Flags of operations and compares. UPDATE shares a bit with RANGE_END, which puts do not use.
+// Flags of operations and compares. UPDATE and RANGE_END can share a bit, because a put has no range end.
 const RETURN_PREVIOUS = 1;
 const IGNORE_VALUE = 2;
 const IGNORE_LEASE = 4;
@@ -299,8 +299,8 @@ function withUpdate(reader: ByteReader, operation: PutOperation): PutOperation {
 }
 
 /**
- * Classifies an operation by the put requests in it: 'timed' if any has a TTL, otherwise 'updates' if any has a PutUpdate, otherwise
- * 'plain'.
+ * Classifies an operation by its put requests. The extent is 'timed' if a put request has a TTL. It is 'updates' if none has a TTL but one
+ * has a PutUpdate. In all other cases it is 'plain'.
  */
 export type Extent = 'plain' | 'updates' | 'timed';
 

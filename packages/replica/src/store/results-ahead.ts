@@ -1,7 +1,8 @@
 /**
- * Read-ahead buffer for range results. A result takes about 30 bytes, because it points to its record instead of copying it. This is safe
- * because slabs are never overwritten, and stay alive as long as a reader refers to them. A result can thus keep its record in memory, so
- * the record's size also counts towards the memory limit that all readers of a store share.
+ * Read-ahead buffer for range results. A result takes only about 30 bytes, because it points to its record instead of copying it. This is
+ * safe because the memory block (slab) that holds a record is never overwritten, and stays alive while a reader refers to it.
+ *
+ * All readers of a store share a memory limit. A result can keep its record in memory, so the record's size counts towards that limit.
  */
 import type { RecordReader } from './record.js';
 import type { Key } from './types.js';
@@ -65,7 +66,7 @@ export class ResultsAhead {
     this.#at = 0;
   }
 
-  /** Takes the next result: returns its key, and reads its record. */
+  /** Removes the next result from the buffer and returns its key. Points the given reader at the result's record. */
   take(record: RecordReader): Key {
     const { keys, slabs, offsets, revisions, bytes } = this.#chunks[0] as Chunk;
     const index = this.#at;

@@ -1,20 +1,20 @@
 /**
- * An ordered index of all changes since the last compaction. Watchers use it to catch up with a binary search instead of scanning every
- * key's versions.
+ * An ordered index of all changes since the last compaction. A lagging watcher finds its start revision here by binary search, instead of
+ * scanning every key's versions.
  *
  * Each entry has a key, a Version and a revision, stored in chunks of parallel arrays at 16 bytes per change. Entries are sorted by
  * (modRevision, order, key), which is the order in which commands make changes.
  *
  * Compaction removes the entries below its revision, so that they do not pin memory. If a key changed several times at exactly the
- * compacted revision, only the last change remains visible. The hidden changes stay in the index until the next compaction; filter them out
- * with isCurrentAt().
+ * compacted revision, only the last change remains visible. The hidden changes stay in the index until the next compaction; filter them
+ * out with isCurrentAt().
  *
- * A large range deletion is a single entry whose version field is the deletion's id, negated. Cursors look up the deleted keys in the
- * tree (range-deletion.ts). When a lease with many keys ends, the deletion of its keys is also a single entry (scattered-deletion.ts).
+ * A large range deletion is a single entry whose version field is the deletion's id, negated. Cursors look up the deleted keys in the tree
+ * (range-deletion.ts). When a lease with many keys ends, the deletion of its keys is also a single entry (scattered-deletion.ts).
  *
  * The sweep (compaction.ts) may free the versions of hidden changes, but never frees any other version in the index. An entry at the
- * compacted revision may therefore hold a dangling version handle: compare such a handle, but never dereference it. Comparing is safe
- * even if the handle has been reused, because the new version has a later revision than the entry.
+ * compacted revision may therefore hold a dangling version handle: compare such a handle, but never dereference it. Comparing is safe even
+ * if the handle has been reused, because the new version has a later revision than the entry.
  */
 
 import { EVERY_KEY_FROM } from './cursor.js';
@@ -24,7 +24,7 @@ import { NO_VERSION, type Version, type Versions } from './versions.js';
 
 export const CHUNK_CHANGES = 1024;
 const EVERY_KEY: KeyRange = { key: '', rangeEnd: EVERY_KEY_FROM };
-/** Bytes per change. The key is shared with the tree. */
+/** Bytes per change. This excludes the key's own bytes, which are shared with the tree. */
 export const CHANGE_BYTES = 16;
 
 const EMPTY_CHUNK: readonly undefined[] = Array.from({ length: CHUNK_CHANGES });
@@ -34,7 +34,7 @@ const DISTANCE_MAX = 2 ** 32 - 1;
 /** The deletion of a large range (range-deletion.ts), or of a large lease's keys. */
 export interface ManyChanges {
   readonly revision: number;
-  /** The deleted keys that are also in `within`, in order. */
+  /** Iterates in order over the deleted keys that lie in the given range. */
   walk(within: KeyRange): ChangesWalk;
 }
 
@@ -56,7 +56,9 @@ export class Chunk {
    * duplicated here because the sweep may have freed the version: see isCurrentAt().
    */
   readonly #ints: Int32Array;
-  /** Number of changes. It exceeds CHUNK_CHANGES only in an index built from a snapshot, which never splits a revision across chunks. */
+  /**
+   * Number of changes. A chunk built from a snapshot may exceed the CHUNK_CHANGES limit, so that a revision is not split across chunks.
+   */
   length = 0;
 
   constructor(firstRevision: number, changesMax: number = CHUNK_CHANGES) {
@@ -182,8 +184,8 @@ export class RevisionIndex {
   }
 
   /**
-   * Returns a cursor at the first change at or above `revision`, valid until trim(). `within` filters only the keys of large range
-   * deletions; all other changes are returned unfiltered.
+   * Returns a cursor at the first change at or above the given revision. The cursor is valid until the next trim(). The key range applies
+   * only to large range deletions; all other changes are returned unfiltered.
    */
   cursor(revision: number, within: KeyRange = EVERY_KEY): ChangeCursor {
     const { chunk, index } = this.#find(revision);
@@ -246,7 +248,7 @@ export class ChangeCursor {
     this.#walkOf = walkOf;
   }
 
-  /** Read `version` before `key`, because the `version` getter moves the cursor to the first key of a large range deletion. */
+  /** Callers must access the `version` getter first, because it moves the cursor to the first key of a large range deletion. */
   get key(): Key {
     return this.#walk === undefined ? (this.#chunks[this.#chunk]?.keys[this.#index] as Key) : this.#walk.key;
   }

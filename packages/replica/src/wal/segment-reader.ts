@@ -113,8 +113,8 @@ export class SegmentReader {
   }
 
   /**
-   * Whether part of the frame header lies in a sector that was not fully written. This is detectable: a fully written sector always has a
-   * nonzero byte somewhere after the header: either the sector marker or FRAME_END.
+   * Whether part of the frame header lies in a sector that was not fully written. A fully written sector always has a
+   * nonzero byte (the sector marker or FRAME_END) somewhere after the header, so the check looks for that byte.
    */
   #isHeaderUnwritten(position: number, payloadStart: number): boolean {
     const sectorEnd = Math.ceil(payloadStart / SECTOR_BYTES) * SECTOR_BYTES;

@@ -27,14 +27,16 @@ export interface Forward {
 }
 
 /**
- * The leader's reply to a forwarded command. `ok` means that the command was applied and `body` is the response. `refused` means that it
- * was not applied (see `reason`), and `unknown` that it may have been or may still be applied.
+ * The leader's reply to a forwarded command. The status is one of:
+ * - `ok`: the command was applied, and `body` holds the response.
+ * - `refused`: the command was not applied, and `reason` says why.
+ * - `unknown`: the command may have been applied, or may be applied later.
  */
 export interface ForwardReply {
   readonly kind: 'forward-reply';
   readonly requestId: number;
   readonly status: 'ok' | 'refused' | 'unknown';
-  /** A latin1 code of at most REASON_CHARS_MAX chars, or ''. */
+  /** An error code, or ''. The code is latin1 text, and its length is limited by REASON_CHARS_MAX. */
   readonly reason: string;
   readonly body: Uint8Array;
 }

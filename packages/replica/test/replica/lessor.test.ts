@@ -10,7 +10,7 @@ const ELECTION_MS = OPTIONS.electionTicks * OPTIONS.tickMs;
 
 const leasesDue = (): readonly LeaseId[] => [1n];
 
-/** A leader with one lease that has expired. Its proposals are never applied. */
+/** A leader with one expired lease. The leader's proposals are never applied. */
 class Leader {
   nowMs = 0;
   proposals = 0;

@@ -219,7 +219,8 @@ class Member {
   }
 
   #restart(kind: 'crash' | 'kill'): void {
-    // Bytes written without a sync survive the end of the process but not a power cut, even if a restart has read them.
+    // Unsynced bytes survive when the process is killed, but not when the power is cut. Reading them in a restart does not make them
+    // durable.
     if (kind === 'crash') this.#written = this.#durable;
     this.#world.disk = kind === 'crash' ? this.#world.disk.crash() : this.#world.disk.kill();
     this.#start(this.#recover());

@@ -11,7 +11,7 @@ const SEGMENT_BYTES = 4096;
 interface Written {
   readonly world: World;
   readonly entries: readonly Entry[];
-  /** Offset after each frame. The first number is the offset of the first frame. */
+  /** Frame boundaries: the offset where the first frame starts, followed by the offset where each frame ends. */
   readonly ends: readonly number[];
 }
 
@@ -84,8 +84,8 @@ describe('write-ahead log: damage', () => {
     const bytes = written.world.disk.read(FILE, 0, SEGMENT_BYTES);
     for (let length = 0; length < SEGMENT_BYTES; length += length < (written.ends.at(-1) as number) ? 1 : 61) {
       const recovered = attempt(altered(bytes, (copy) => copy.subarray(0, length)));
-      // An empty file counts as a fresh log, because a crash during its creation leaves the same result. A real member tells the two cases
-      // apart by its identity file, and sets `mustExist`.
+      // An empty file counts as a fresh log, because a crash while creating the log also leaves an empty file. A real member knows from
+      // its identity file whether it already had a log, and sets `mustExist` if so.
       if (length === 0) assert.equal(recovered?.fresh, true);
       else assert.equal(recovered, undefined, `cut at ${length}`);
     }
@@ -158,7 +158,7 @@ describe('write-ahead log: damage', () => {
   });
 });
 
-/** Returns the offset just past the last nonzero byte that precedes `cut`. */
+/** Returns the offset just past the last nonzero byte. Ignores the bytes at and after the cut. */
 function lastUsed(bytes: Uint8Array, cut: number): number {
   let last = cut;
   while (bytes[last - 1] === 0) last -= 1;

@@ -77,7 +77,7 @@ export class Pods {
     this.#scripts = ((manifests as readonly ConfigMap[]).find(({ kind }) => kind === 'ConfigMap') as ConfigMap).data;
   }
 
-  /** Starts the pods of a rendered chart. Variables in `instead` override or extend the chart's environment. */
+  /** Starts the pods of a rendered chart. The second argument overrides or adds environment variables. */
   static async start(file: string, instead: Env = {}): Promise<Pods> {
     const manifests = parseAllDocuments(readFileSync(file, 'utf8')).map((document) => document.toJS() as unknown);
     const pods = new Pods(await ProcessCluster.create({ size: 0, command: shortLivedCommand }), manifests, instead);
@@ -122,7 +122,8 @@ export class Pods {
   }
 
   /**
-   * Replaces one pod like `kubectl delete pod` and rolling updates: runs the hook, sends SIGTERM, and starts a new pod on the same volume.
+   * Replaces one pod, as `kubectl delete pod` or a rolling update would. Runs the preStop hook and sends SIGTERM. A new pod then starts on
+   * the same volume.
    */
   async restart(name: string): Promise<void> {
     const pod = this.#pod(name);

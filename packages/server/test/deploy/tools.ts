@@ -1,6 +1,6 @@
 /**
- * Finds the tools that check the files in deploy/. If a tool is missing, its test is skipped. In CI the test fails instead, provided that
- * the tool's installer is available.
+ * Finds the tools that check the files in deploy/. A test is skipped if its tool is missing. In CI, a missing tool fails the test if the
+ * tool's installer is available.
  */
 import { execFile } from 'node:child_process';
 import { accessSync, constants } from 'node:fs';
@@ -21,7 +21,7 @@ const FOLDERS: readonly string[] = [
   path.join(ROOT, 'node_modules', '.tools', 'python', 'bin'),
 ];
 
-/** Maps each tool to the program that tools/install-test-tools.sh installs it with in CI. */
+/** The installer of each tool. In CI, tools/install-test-tools.sh uses these programs to install the tools. */
 const INSTALLERS: Readonly<Record<string, string>> = {
   'docker-compose': 'micromamba',
   hadolint: 'python3',

@@ -77,7 +77,7 @@ function connectCall({ endpoint, certificate, password }: Login): string {
   return `connect ${endpoint} ${files} ${password === undefined ? '- -' : `worker ${password}`}`;
 }
 
-/** Runs the script with each login method, and checks both refusals. */
+/** Runs the script with each login method. Also checks the errors for a missing permission and for a wrong password. */
 async function speaks(client: ClientProgram, members: Guarded, refusals: Refusals): Promise<void> {
   for (const login of loginsOf(members)) {
     const connect = connectCall(login);
@@ -140,7 +140,10 @@ interface Case {
   readonly sharesTurns: boolean;
 }
 
-/** True unless CI or CLIENTS is set. Quick runs avoid installing and compiling the clients, which takes 90 seconds of CPU time. */
+/**
+ * A run is quick unless the environment variable CI or CLIENTS is set. A quick run does not install or compile the clients, which saves 90
+ * seconds of CPU time.
+ */
 const isQuick = ['CI', 'CLIENTS'].every((name) => (process.env[name] ?? '') === '');
 
 const CASES: readonly Case[] = [
@@ -158,7 +161,7 @@ const CASES: readonly Case[] = [
     language: JAVA,
     refusals: {
       missingRight: 'StatusRuntimeException: PERMISSION_DENIED: etcdserver: permission denied',
-      // Jetcd hides the server's text.
+      // Jetcd does not show the server's error message.
       wrongPassword: 'StatusRuntimeException: UNAUTHENTICATED',
     },
     sharesTurns: true,

@@ -4,9 +4,9 @@
  * To identify a put, delete, transaction or compaction in the log, this file stores a unique request number in the command's `keysMax`
  * limit. The number is so large that the limit never applies.
  *
- * Lease commands have no such field. Instead, a lease command in the log is matched to the oldest unmatched request of the same kind for
- * that lease, skipping refused requests. This works because one client sends all requests for a lease, one at a time, and abandons the
- * lease after an unknown outcome.
+ * Lease commands have no such field. They are matched by order instead: a command belongs to the oldest unmatched request with the same
+ * kind and lease id. Refused requests are skipped. The order is reliable because a single client sends all requests for a lease, one at a
+ * time. After an unknown outcome, that client abandons the lease.
  */
 import type { Command, LeaseId, WriteLimits } from '@quorate/replica/internal';
 import { Violation } from './violation.js';

@@ -67,10 +67,7 @@ const OPTIONS = {
 } as const satisfies ParseArgsConfig['options'];
 
 const MINUTE_MS = 60_000;
-/**
- * Minimum milliseconds between progress lines. Long runs print less often: they wait for the fraction PROGRESS_SHARE of the time elapsed
- * so far, if that is longer.
- */
+/** Minimum milliseconds between progress lines. In long runs, the interval grows to 1/30 of the elapsed time (PROGRESS_SHARE). */
 const PROGRESS_MS = 5_000;
 const PROGRESS_SHARE = 1 / 30;
 

@@ -4,7 +4,7 @@ import { assert } from './assert.js';
 const KiB = 1024;
 const MiB = 1024 * KiB;
 
-/** Largest encoded command. etcd's default request limit. */
+/** Maximum size of an encoded command. Matches etcd's default limit for requests. */
 export const COMMAND_BYTES_MAX: number = 1.5 * MiB;
 /**
  * Milliseconds between flushes of commit notices, which are empty appends that tell a follower the new commit index. The leader delays a
@@ -13,7 +13,7 @@ export const COMMAND_BYTES_MAX: number = 1.5 * MiB;
 export const COMMIT_NOTICE_PAUSE_MS = 1;
 /** Maximum number of requests waiting for a leader. The same limit applies separately to forwarded requests in flight. */
 export const WAITING_REQUESTS_MAX: number = 20_000;
-/** Replies to forwarded requests are split above this size, because the network drops oversized frames (tcp-limits.ts). */
+/** A reply to a forwarded request is split if it exceeds this size, because the network drops oversized frames (tcp-limits.ts). */
 export const FORWARD_PART_BYTES_MAX: number = 31 * MiB;
 /** Maximum size of a reply to a forwarded request. A larger reply would overflow the send queue. */
 export const FORWARD_ANSWER_BYTES_MAX: number = 56 * MiB;
@@ -72,7 +72,7 @@ export interface ReplicaLimits {
   readonly uncommittedBytesMax: number;
   /** Maximum bytes of committed entries to apply in one turn. */
   readonly committedBytesPerTurnMax: number;
-  /** Overrides LOG_MEMORY_STEP_BYTES. LOG_MEMORY_BYTES and LOG_MEMORY_BYTES_MAX scale in proportion. */
+  /** Overrides LOG_MEMORY_STEP_BYTES. The other limits on the in-memory log (LOG_MEMORY_BYTES, LOG_MEMORY_BYTES_MAX) scale with it. */
   readonly logMemoryStepBytes: number;
   /** Size of a chunk of a snapshot sent to a follower. */
   readonly snapshotChunkBytes: number;

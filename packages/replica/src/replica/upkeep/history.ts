@@ -4,8 +4,8 @@
  * In `periodic` mode, a superseded revision stays readable for the retention period, plus at most 10%. In `revision` mode, the configured
  * number of recent revisions is kept. In both modes, revisions are kept while a watch needs them to catch up.
  *
- * A memory budget also limits the history in every mode, even in `off`. Revisions that a watch needs are exempt until the history exceeds
- * WATCH_BUDGETS times the budget: a client that pauses for a moment must not lose its watch to a burst of writes.
+ * A memory budget also limits the history in every mode, even in `off`. To keep the revisions that a watch needs, the history may grow to
+ * four times the budget (WATCH_BUDGETS). Otherwise a burst of writes could cancel the watch of a client that pauses for a moment.
  *
  * To find the revision to compact at, the leader uses samples that record which revision was current at a given time or history size.
  * Every member takes samples, in case it becomes the leader.
@@ -38,7 +38,7 @@ export class HistoryKeeper {
   readonly #options: HistoryOptions;
   #times: TimeSample[] = [];
   #weights: WeightSample[] = [];
-  /** Smallest history size since the memory budget last forced a compaction; 0 while within the budget. */
+  /** The smallest size that the history has had since the last forced compaction. 0 while the history is within its memory budget. */
   #forcedAtBytes = 0;
 
   constructor(options: HistoryOptions) {
@@ -74,8 +74,8 @@ export class HistoryKeeper {
   }
 
   /**
-   * Lowers the target revision of a forced compaction, so that watches keep the revisions they need. Watches lose this protection once
-   * the history exceeds WATCH_BUDGETS times the memory budget.
+   * Lowers the target revision of a forced compaction, so that watches keep the revisions they need. Watches lose this protection once the
+   * history exceeds four times the memory budget (WATCH_BUDGETS).
    */
   #sparing(view: HistoryView, forced: number, needs: NeededRevisions): number | undefined {
     const { revision: needed = Number.POSITIVE_INFINITY, pausedRevision: paused = Number.POSITIVE_INFINITY } = needs;

@@ -1,6 +1,6 @@
 /**
- * Detects that a member is idle: it has seen only heartbeats for an election timeout. Ticks can then be batched, because waking the process
- * costs more than a tick does.
+ * Detects an idle member, which is one that has seen only heartbeats for an election timeout. An idle member runs its ticks in batches,
+ * because waking the process costs more than the tick itself.
  */
 export interface RestOptions {
   readonly electionTicks: number;
