@@ -9,7 +9,7 @@ export function read(file: string): string {
   return readFileSync(path.join(ROOT, file), 'utf8');
 }
 
-/** Paths of all files in a folder and its subfolders whose names end with `ending`, except built and installed ones. */
+/** Lists the files with the given suffix in a folder and its subfolders. Skips `dist` and `node_modules`. */
 export function filesOf(folder: string, ending: string): string[] {
   return readdirSync(path.join(ROOT, folder), { withFileTypes: true }).flatMap((entry) => {
     const at = `${folder}/${entry.name}`;

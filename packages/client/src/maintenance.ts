@@ -63,7 +63,7 @@ export class Maintenance {
     this.#calls = calls;
   }
 
-  /** Returns the status of the member at `options.endpoint`. Default: any member. */
+  /** Returns the status of one member. Any member may answer, unless `options.endpoint` names one. */
   async status(options?: CallOptions): Promise<Status> {
     const response = await this.#calls.call(METHODS.Status, {}, optionsOf('status', options, CALL));
     const { header, version, leader, raftTerm, raftIndex, raftAppliedIndex, isLearner, errors } = response;

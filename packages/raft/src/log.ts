@@ -48,15 +48,15 @@ export class RaftLog {
   commit: number;
   /** Highest applied index. */
   applied: number;
-  /** Highest index that a Ready has handed out for applying, either as a committed entry or as part of a snapshot. */
+  /** Highest index that Raft has asked its caller to apply, either as a committed entry or as part of a snapshot. */
   handedToApply: number;
-  /** Highest index that a Ready has handed out for writing to disk. */
+  /** Highest index that Raft has asked its caller to write to disk. */
   handedToWrite: number;
   /** Highest durable index. It may be below compactedIndex while the log record for an installed snapshot is still being written. */
   persistedIndex: number;
-  /** Entries in (compactedIndex, applied]. */
+  /** The entries that are applied but not compacted yet. */
   #packed: PackedEntries;
-  /** Entries in (applied, lastIndex], from `#head` on. */
+  /** The entries that are not applied yet. The first one is at array index `#head`. */
   #entries: Entry[];
   #head = 0;
 
@@ -179,8 +179,8 @@ export class RaftLog {
   }
 
   /**
-   * Finds the last entry at or before `index` whose term is at most `term`. If another log has `term` at `index`, the two logs cannot
-   * match after that entry (Raft paper 5.3).
+   * Finds the last position where this log could still match another log (Raft paper 5.3). The arguments describe an entry of the other
+   * log. The result is the last local entry that has neither a higher index nor a higher term.
    *
    * Leader and follower both call this method, so a mismatch costs one round trip per term instead of one per entry. If the position is
    * already compacted, the result has term 0. The logs agree at such a position, because compacted entries are committed.
@@ -190,7 +190,7 @@ export class RaftLog {
     let high = Math.min(index, this.lastIndex);
     if (high < low) return { index: high, term: 0 };
     if (this.compactedTerm > term) return { index: low - 1, term: 0 };
-    // Terms never decrease. Invariant: the term at `low` is at most `term`, and all terms after `high` are greater.
+    // Binary search works because terms never decrease. Invariant: the result lies between `low` and `high`, inclusive.
     while (low < high) {
       const middle = Math.ceil((low + high) / 2);
       if ((this.termAt(middle) as number) <= term) low = middle;
@@ -263,7 +263,7 @@ export class RaftLog {
     return this.handedToWrite < this.lastIndex;
   }
 
-  /** Returns the entries that no Ready has handed out for writing yet. Call handedOut() afterwards. */
+  /** Returns the entries that Raft has not yet asked its caller to write. Call handedOut() afterwards. */
   takeEntriesToWrite(): readonly Entry[] {
     const entries = this.slice(this.handedToWrite + 1, Number.POSITIVE_INFINITY);
     this.handedToWrite = this.lastIndex;
@@ -274,7 +274,7 @@ export class RaftLog {
     this.writes.push({ id, tick, hardState, durableIndex: this.handedToWrite });
   }
 
-  /** Marks the writes of all Readys up to `id` as durable, and returns the last of these writes. */
+  /** Marks every write up to the Ready with this id as durable. Returns the last such write. */
   persisted(id: number): Write | undefined {
     const write = this.writes.complete(id);
     if (write !== undefined) this.persistedIndex = Math.max(this.persistedIndex, write.durableIndex);

@@ -40,7 +40,10 @@ class WorkingClock {
   #lookedMs = performance.now();
   #seconds = 0;
 
-  /** Returns the elapsed seconds. Call this method every LOOK_MS, because a much longer gap between calls counts as a suspension. */
+  /**
+   * Returns the elapsed seconds. Call this method regularly (see LOOK_MS). After a long gap between calls, it assumes that the process was
+   * suspended.
+   */
   look(): number {
     const nowMs = performance.now();
     this.#seconds += Math.min(nowMs - this.#lookedMs, 4 * LOOK_MS) / 1000;

@@ -9,7 +9,7 @@ import { type Call, type Machine, type MachineUnderTest, runMachine, simulate } 
 const PACKAGE = fileURLToPath(new URL('../..', import.meta.url));
 const EXAMPLE = readFileSync(`${PACKAGE}/examples/tickets.mjs`, 'utf8');
 
-/** Runs the manual's example after replacing the text `part` with `by`. */
+/** Replaces one piece of text in the manual's example, then runs the example. */
 function runExample(part: string, by: string): string {
   assert.ok(EXAMPLE.includes(part), part);
   const args = ['--input-type=module', '--eval', EXAMPLE.replace(part, by)];

@@ -26,13 +26,14 @@ export interface GrpcServerOptions {
   /** High-water mark of a call's send queue. send() returns false above this size, and onDrain fires at half this size. Default 64 KiB. */
   readonly callQueueBytesHigh?: number;
   /**
-   * Limit on the response bytes that a connection has queued for its client. Above the limit, the server defers large responses. Default
-   * 4 MiB. Streaming calls get eight times this limit while the server as a whole has queued less than half of `serverQueueBytesMax`.
+   * Limit on the response bytes that a connection has queued for its client. Above the limit, the server defers large responses. Default 4
+   * MiB.
+   * The limit is eight times higher for streaming calls, as long as less than half of `serverQueueBytesMax` is in use.
    */
   readonly queueBytesMax?: number;
   /**
-   * Limit on the response bytes queued across all connections. Above the limit, the server defers large responses and aborts calls whose
-   * clients have stopped reading. It starts with the call that has been stalled longest. Default 512 MiB.
+   * Limit on the response bytes queued across all connections. Default 512 MiB. Above the limit, the server defers large responses. It
+   * also aborts calls whose clients have stopped reading, starting with the call that has been stalled longest.
    */
   readonly serverQueueBytesMax?: number;
   /** Timeout after which a call is aborted if its client has stopped reading the response. Default 60 s. */

@@ -10,11 +10,11 @@ export interface Codec<Input, Output> {
   decode(bytes: Uint8Array): Output | Promise<Output>;
   /** Value to use when the key does not exist. */
   absent?(): Promise<Output | undefined>;
-  /** Validates a value that is already in decoded form, if the codec supports that. Rejects if decode() could never return `value`. */
+  /** Validates an already decoded value. Rejects if the value is not a possible result of decode(). Not every codec can check this. */
   checkOutput?(value: unknown): Promise<void>;
   /**
-   * Checks an update from the decoded value `old` to the encoded value `next`. Rejects if `next` copies a field that the schema has
-   * already transformed, because the next read would transform it again.
+   * Checks an update, given the decoded old value and the encoded new value. Rejects if the new value copies a field that the schema has
+   * already transformed. Otherwise the next read would transform that field twice.
    */
   checkUpdate?(old: unknown, next: Bytes): Promise<void>;
 }
@@ -56,8 +56,10 @@ export function asJson<Type>(): Codec<Type, Type> {
 }
 
 /**
- * A JSON codec that validates with a schema. It stores the schema's input, not its output, so that transforms apply only once, on read.
- * Before a write, it validates the value as parsed back from JSON, because serialization can change a value (a Date becomes a string).
+ * A JSON codec that validates with a schema. It stores the schema's input and applies the transforms on each read, so that no value is
+ * transformed twice.
+ *
+ * Serialization can change a value: a Date becomes a string. So a write validates the value after a round trip through JSON.
  */
 export function checkedBy<Input, Output>(schema: Schema<Input, Output>): Codec<Input, Output> {
   if (typeof (schema as Partial<Schema> | null)?.['~standard']?.validate !== 'function') {
@@ -115,8 +117,9 @@ function acceptsItsOutput(schema: Schema<unknown, unknown>): boolean {
 }
 
 /**
- * JSON.stringify() replacer that drops the keywords `required` and `additionalProperties: false` from a JSON Schema. These keywords can
- * differ between a schema's input and output even without a transform, because parsing adds defaults and strips unknown fields.
+ * A replacer for JSON.stringify() that drops `required` and `additionalProperties: false` from a JSON Schema.
+ * Parsing adds defaults and strips unknown fields. So these keywords can differ between input and output even if the schema has no
+ * transform.
  */
 function widened(keyword: string, value: unknown): unknown {
   if (keyword === 'required' && Array.isArray(value)) return undefined;

@@ -5,6 +5,6 @@ export interface Random {
 }
 
 export interface RandomStream {
-  /** An integer in [0, bound), `bound` a positive safe integer. */
+  /** Returns an integer in [0, bound). The bound must be a positive safe integer. */
   integer(bound: number): number;
 }

@@ -11,8 +11,8 @@ export class GrantBlock {
   infos: (LeaseInfo | undefined)[] = [];
   live = 0;
   /**
-   * The freeze count at the time `infos` was created or copied. If the count has risen since, a frozen view shares the array, which must
-   * then be copied before a write.
+   * The number of freezes that had happened when `infos` was created or copied. After another freeze, a frozen view shares the array, so a
+   * write must copy it first.
    */
   edition: number;
 

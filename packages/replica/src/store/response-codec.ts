@@ -38,7 +38,7 @@ const KIND_AUTH = 10;
 const PREVIOUS = 1;
 const VALUE = 2;
 
-/** Maximum encoded sizes, in bytes, of a response without its items and of a key-value without its key and value. */
+/** Upper bounds on the encoding overhead, in bytes: for one response, and for one key-value pair. */
 const RESPONSE_BYTES_MAX = 2 + 3 * VARINT_BYTES_MAX;
 const KEY_VALUE_BYTES_MAX = 1 + 5 * VARINT_BYTES_MAX + INT64_BYTES;
 const KEY_VALUE_BYTES_MIN = 6;
@@ -97,7 +97,7 @@ export function encodeResponse(platform: Platform, response: Response): Uint8Arr
 }
 
 /**
- * Decodes a response, whose values are views into `bytes`. Throws a StoreCodecError unless the bytes are valid output of encodeResponse().
+ * Decodes a response. The values in the result share memory with `bytes`. Throws a StoreCodecError if the input is not a valid encoding.
  */
 export function decodeResponse(platform: Platform, bytes: Uint8Array): Response {
   const reader = new ByteReader(platform, bytes, 0, bytes.length);

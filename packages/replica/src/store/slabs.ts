@@ -18,11 +18,11 @@ export const SLAB_BYTES_DEFAULT: number = 1024 * 1024;
  * to the full slab size.
  */
 const FIRST_SLAB_BYTES = 64 * 1024;
-/** A record larger than 1/DEDICATED_PART of a slab gets a dedicated slab, which limits the space wasted at the end of shared slabs. */
+/** A record larger than an eighth of a slab gets its own slab. This limits the space wasted at the end of shared slabs. */
 const DEDICATED_PART = 8;
-/** Sparse slabs are defragmented only once their dead bytes reach 1/RECLAIM_SHARE of all slab memory. */
+/** Defragmentation waits until the dead bytes in sparse slabs reach an eighth of all slab memory. */
 const RECLAIM_SHARE = 8;
-/** Minimum dead memory, in slabs, before sparse slabs are defragmented. */
+/** Defragmentation also waits until the dead bytes would fill this many slabs. */
 const RECLAIM_SLABS_MIN = 2;
 
 export class Slab {
@@ -31,7 +31,7 @@ export class Slab {
   usedBytes = 0;
   /** Bytes of records that the present state or its history still needs. */
   liveBytes = 0;
-  /** Index in Slabs.byNumber, by which versions refer to the slab. */
+  /** The slab's index in Slabs.byNumber. A key's versions refer to their slabs by this number. */
   readonly number: number;
   /** Whether the sweep is moving records out of this slab. An evacuating slab accepts no new records. */
   evacuating = false;
@@ -66,9 +66,9 @@ export class Slabs {
   }
 
   /**
-   * Preallocates slabs for loading about `bytes` of records. Every 64 MB of new arrays triggers a full garbage collection in V8, so it is
-   * cheaper to allocate them up front, before the keys fill the heap. Overestimating is free, because the OS commits memory on first
-   * write.
+   * Preallocates slabs for loading this many bytes of records. V8 runs a full garbage collection after every 64 MB of new arrays. Those
+   * collections are cheap now, before the keys fill the heap.
+   * Overestimating is free, because the OS commits memory on first write.
    */
   expect(bytes: number): void {
     for (let left = bytes; left >= this.slabBytes; left -= this.slabBytes) {
@@ -117,7 +117,7 @@ export class Slabs {
     return deadBytes >= Math.max(RECLAIM_SLABS_MIN * this.slabBytes, this.allocatedBytes / RECLAIM_SHARE);
   }
 
-  /** Marks all sparse slabs for evacuation, so that the upcoming sweep pass moves their records out. */
+  /** Marks all sparse slabs for defragmentation. The next sweep over the keys moves the records out of those slabs. */
   beginEvacuation(): void {
     for (const slab of this.byNumber) slab.evacuating = this.#isSparse(slab);
   }

@@ -47,7 +47,7 @@ interface Reading {
   call: Call | undefined;
 }
 
-/** A batch of a Reading's events, delivered in one sink call per matching watcher. */
+/** A batch of events from one read of the history. Each matching watcher receives the batch in a single call. */
 interface Call {
   readonly matches: readonly Match[];
   /** Last revision in the batch. */
@@ -121,7 +121,7 @@ export class CatchUp {
     this.enterSet(set);
   }
 
-  /** Adds a lagging WatcherSet as a cohort. The set is either new or the hub's former synced set. */
+  /** Adds a set of lagging watchers as a cohort. The set may be new, or may hold the watchers that were up to date until now. */
   enterSet(set: WatcherSet): void {
     this.#cohorts.push({ number: this.#nextNumber++, set, reading: undefined });
   }
@@ -131,7 +131,10 @@ export class CatchUp {
     this.#lost.delete(watcher);
   }
 
-  /** Does about `steps` steps of catch-up work. If any cohort of watchers is waiting, at least one cohort is served. */
+  /**
+   * Does a limited amount of catch-up work, measured in steps. Always serves at least one cohort (a group of lagging watchers), if there
+   * is one.
+   */
   run(steps: number): void {
     const { sliceSteps } = this.#owner.limits;
     let left = steps;
@@ -176,9 +179,12 @@ export class CatchUp {
   }
 
   /**
-   * Finds a cohort to join that is at `position` or slightly behind it. The cohort must be behind by less than cohortRevisions or half the
-   * distance from `position` to the frontier, whichever is larger. A cohort that is still delivering events counts as being just past
-   * those events. `joining` is the cohort that wants to merge, or undefined for a single watcher.
+   * Finds a cohort to join that is at `position` or slightly behind. If a cohort is still delivering events, its position is taken to be
+   * just past those events.
+   *
+   * The allowed gap is half the distance to the last published revision, but at least `cohortRevisions`.
+   *
+   * The second argument is the cohort that wants to merge. A single watcher passes undefined.
    */
   #joinable(position: number, joining: Cohort | undefined): Cohort | undefined {
     const oldest = joining?.number ?? Number.POSITIVE_INFINITY;
@@ -190,7 +196,7 @@ export class CatchUp {
     });
   }
 
-  /** Moves up to `stepsMax` watchers between sets. `into` must not be ahead of `from`. */
+  /** Moves up to `stepsMax` watchers from one set to another. The destination must not be at a later revision than the source. */
   #move(from: WatcherSet, into: WatcherSet, stepsMax: number): number {
     const moved: HubWatcher[] = [];
     for (const watcher of from.all()) {
@@ -199,7 +205,7 @@ export class CatchUp {
       into.add(watcher);
       moved.push(watcher);
     }
-    // Notify the sinks only after the move, because they may open or close watchers in either set.
+    // Run the callbacks only after all watchers have moved, because a callback may open or close watchers in these sets.
     if (into.isSynced) {
       for (const watcher of moved) this.#owner.caughtUp(watcher);
     }

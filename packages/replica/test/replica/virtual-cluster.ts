@@ -223,7 +223,7 @@ export class VirtualMember {
     this.#disk = this.#disk.kill();
   }
 
-  /** Pauses the member until release(): inputs and timers wait. */
+  /** Pauses the member. Its inputs and timers are held back until release() is called. */
   pause(): void {
     this.#isPaused = true;
   }
@@ -265,7 +265,7 @@ export class VirtualMember {
     return this.ask({ kind: 'lease-grant', lease, ttlSeconds, timeMs: 0 });
   }
 
-  /** Passes an input to the member, at once or after its pause. */
+  /** Passes an input to the member. If the member is paused, the input waits until the member resumes. */
   enter(run: () => void): void {
     if (this.#isPaused) this.#backlog.push(run);
     else run();

@@ -1,15 +1,16 @@
 /**
- * Preserves command-line arguments that are not valid UTF-8. Linux allows any byte but NUL, but Node.js replaces invalid bytes with U+FFFD.
+ * Preserves command-line arguments that are not valid UTF-8. Linux allows such arguments, but Node.js replaces their invalid bytes with
+ * U+FFFD.
  *
- * Like Python's surrogateescape, this module maps the invalid bytes 0x80 to 0xFF to the lone surrogates U+DC80 to U+DCFF, which never occur
- * in valid text. bytesOfArgument() recovers the original bytes.
+ * Like Python's surrogateescape, this module maps the invalid bytes 0x80 to 0xFF to the lone surrogates U+DC80 to U+DCFF, which never
+ * occur in valid text. bytesOfArgument() recovers the original bytes.
  */
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { CliFailure, EXIT } from './io.js';
 
 const REPLACEMENT = '\ufffd';
-/** Placeholder for bytes of an argument that could not be recovered. */
+/** Stands in for an invalid byte of an argument when the original byte cannot be recovered. */
 const UNKNOWN = '\udfff';
 const ESCAPED_BYTE = /([\udc80-\udcff])/u;
 const ESCAPES_FROM = 0xdc00;

@@ -14,14 +14,14 @@ export interface Entry {
   readonly value: Buffer;
   /** Remaining time in milliseconds, if the key expires. */
   readonly ttlMs?: number;
-  /** Id of the key's lease. The lease must keep this id, because the key of a lock contains the id of its lease. */
+  /** Id of the key's lease. The id must be preserved, because locks use it in their key names. */
   readonly lease?: bigint;
 }
 
 export class Batches {
   readonly #store: ClientStore;
   readonly #sent = new Set<Promise<void>>();
-  /** Keys that are queued or in flight. Before add() queues one of them again, it waits for all pending writes, so the last value wins. */
+  /** Keys that are queued or in flight. A second write to such a key waits for all pending writes, so that the last value wins. */
   readonly #keys = new Set<string>();
   #waiting: Entry[] = [];
   #bytes = 0;

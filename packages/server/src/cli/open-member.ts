@@ -1,4 +1,4 @@
-/** Gives the server its functions for opening a member. They wrap @quorate/replica, which implements members. */
+/** Wraps the functions of @quorate/replica that open a member, for use by the server. */
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
 import type { JoinResult, Member, OpenOptions } from '@quorate/replica';
 import type { OpenMember } from '../run/serve.js';

@@ -1,6 +1,6 @@
 /**
  * Encodes the results of a range as the `kvs` field of a RangeResponse, directly from the store's memory. This bypasses the generic
- * protobuf codec, which would cause half of the time and most of the memory use of a large range request.
+ * protobuf codec, which would account for half of the time and most of the memory of a large range request.
  */
 import { nodePlatform, type RangeWalk, varintBytes, writeVarint } from '@quorate/replica/internal';
 

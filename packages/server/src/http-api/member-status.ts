@@ -4,7 +4,10 @@ import { JOIN_TOKEN_HEADER, statusTokenOf } from './admission.js';
 import { type ClientRequest, send } from './client.js';
 
 export interface OtherStatus extends MemberStatus {
-  /** The founding members, not validated yet. Present only while the cluster has no leader: see run/founders-file.ts. */
+  /**
+   * The cluster's founding members, as raw JSON that the caller must validate. Present only while the cluster has no leader (see
+   * run/founders-file.ts).
+   */
   readonly founders?: unknown;
 }
 

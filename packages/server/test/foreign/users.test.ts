@@ -1,8 +1,9 @@
 /**
  * Tests users and password logins with etcdctl and the npm package etcd3.
  *
- * `ETCD=<path of etcd 3.7> node --test packages/server/dist/test/foreign/users.test.js` also runs against that etcd: each caller in
- * rights-table.ts sends it each request, and the answers are compared. Older etcd versions lack some permission checks, so CI builds 3.7.
+ * To compare the answers with etcd's, run `ETCD=<path of etcd 3.7> node --test packages/server/dist/test/foreign/users.test.js`. The
+ * comparison covers every combination of caller and request in rights-table.ts. Older etcd versions lack some permission checks, so CI
+ * builds 3.7.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';

@@ -21,7 +21,7 @@ export interface Tenure {
 export interface TenureOptions {
   readonly clock: Clock;
   readonly loop: Pick<EventLoop, 'timer'>;
-  /** Milliseconds without a renewal after which another process may take over the folder. */
+  /** Another process may take over the folder if the lock file is not renewed for this many milliseconds. */
   readonly stillMs: number;
   /** Touches the lock file to show that this process is alive. Fails with `not-found` if another process has revoked the lock. */
   readonly renew: (done: (error: DiskError | undefined) => void) => void;
@@ -29,7 +29,9 @@ export interface TenureOptions {
   readonly lost: (error: DiskError) => void;
 }
 
-/** Renewals per `stillMs`. Several can fail or be late before ownership of the folder is in doubt. */
+/**
+ * Number of lock renewals within the takeover timeout (`stillMs`). Several can fail or be late before ownership of the folder is in doubt.
+ */
 const RENEWALS = 10;
 
 export class HeldFolder implements Tenure {

@@ -65,7 +65,7 @@ export const SYSTEM = 'system';
 
 export type Author = NamedAuthor | typeof SYSTEM;
 
-/** Defaults a command's author to SYSTEM. While authentication is disabled the author is omitted, which keeps the command shorter. */
+/** Sets a command's author to SYSTEM if the command has none. Does nothing while authentication is disabled, to keep commands short. */
 export function bySystem<Command extends { readonly author?: Author | undefined }>(
   { isEnabled }: AuthState,
   command: Command,
@@ -99,7 +99,7 @@ export type AuthOperation = { readonly kind: 'auth' } & AuthChange;
 export type AuthErrorCode =
   | 'user-empty'
   | 'role-empty'
-  /** An empty range, or a change that would leave the cluster without its root user. */
+  /** The range is empty, or the change would leave the cluster without its root user. */
   | 'auth-invalid'
   /** Users or roles have changed since the caller was identified. */
   | 'auth-old'
