@@ -44,6 +44,7 @@ export class Calls {
   readonly #leaseClock: LeaseClock;
   readonly #endpoints: Endpoints;
   readonly #tokens: Tokens;
+  /** Each call adds an abort listener to this controller's signal. The limit on concurrent calls (`callsMax`) also limits these listeners. */
   readonly #closing = new AbortController();
   #callCount = 0;
   #idle: (() => void)[] = [];
@@ -57,7 +58,6 @@ export class Calls {
         ? undefined
         : (connection) => this.#authenticate(connection, { name: auth.user, password: auth.password }),
     );
-    // Each call adds an abort listener to the `closing` signal. The limit on concurrent calls (`callsMax`) also limits these listeners.
   }
 
   get origins(): readonly string[] {
@@ -91,7 +91,7 @@ export class Calls {
     );
   }
 
-  /** Opens a stream, with a timeout of `openingMs`. Any later error is thrown when the caller reads from the stream. */
+  /** Opens a stream. The `openingMs` timeout applies only to opening it. Later errors are thrown when the caller reads from the stream. */
   async stream<Request, Response>(
     method: Method<Request, Response>,
     options: CallOptions = {},
@@ -226,7 +226,10 @@ export class Calls {
     }
   }
 
-  /** Throws if the call is canceled. First aborts the signals of expired leases, because one of them may be the call's abort signal. */
+  /**
+   * Throws if the call is canceled. The call may use a lease's abort signal, so this method aborts the signals of expired leases before it
+   * checks.
+   */
   #checkBeforeSending({ cancellation }: Bounds, connection: Connection): void {
     this.#leaseClock.endExpired();
     if (!cancellation.isCanceled) return;

@@ -46,8 +46,8 @@ export class Core {
   /** Ticks since the start. */
   ticks = 0;
   /**
-   * Ticks since the election timer was reset. A follower resets it when it hears from the leader, a candidate when it starts a campaign,
-   * and a leader when it checks its quorum.
+   * Ticks since the election timer was reset. The timer is reset when a follower hears from the leader, when a candidate starts a
+   * campaign, and when a leader checks its quorum.
    */
   electionElapsed = 0;
   heartbeatElapsed = 0;
@@ -76,14 +76,17 @@ export class Core {
 
   transferee: MemberId = NO_MEMBER;
   transferElapsed = 0;
-  /** True if this leader has sent a TimeoutNow in this term. That voids its lease, because voters may elect the recipient at any time. */
+  /**
+   * True if this leader has told a member to campaign (TimeoutNow) in this term. The leader's lease is then void, because that member may
+   * be elected at any time.
+   */
   leaseBroken = false;
   /**
-   * A removed leader announces in its heartbeats that its removal is committed. This map holds, for each member, the number of the first
-   * heartbeat round with that announcement.
+   * A removed leader uses heartbeats to announce that its removal is committed. Maps each member to the first heartbeat round that carried
+   * this news to it.
    */
   readonly farewellRounds: Map<MemberId, number> = new Map();
-  /** Members that have durably recorded this leader's removal as committed. */
+  /** Members that know that this leader's removal is committed, and have saved that fact to disk. */
   readonly farewellKnown: Set<MemberId> = new Set();
 
   /** Messages that can be sent without waiting for the disk. */
@@ -124,8 +127,8 @@ export class Core {
     this.configCommit = this.log.configEntryBetween(this.log.applied, this.log.commit);
     // This member may have granted a lease to a leader just before the restart. Refuse votes until any such lease has expired.
     if (options.reads === 'lease' && hardState.term > 0) this.promise();
-    // The log may prove a higher commit index than the stored one. Start from the lower index, so that the next Ready reports the higher
-    // one.
+    // The log's commit index may be higher than the stored one. Treat only the lower index as reported, so that the next Ready reports the
+    // higher index.
     this.hardStateReported = { term: this.term, vote: this.vote, commit: Math.min(hardState.commit, this.log.commit) };
     this.hardStatePersisted = this.hardStateReported;
     this.softStateReported = { role: this.role, leader: this.leader };
@@ -163,7 +166,10 @@ export class Core {
     return this.role === 'leader' && !this.isVoter;
   }
 
-  /** True if an entry of the leader's own term is committed. Then its commit index covers every write that an earlier leader acknowledged. */
+  /**
+   * True if an entry of the leader's own term is committed. From then on, the commit index covers every write that an earlier leader
+   * acknowledged.
+   */
   get hasCommittedInTerm(): boolean {
     return this.log.termAt(this.log.commit) === this.term;
   }

@@ -1,8 +1,8 @@
-/** Thrown when a disk has lost acknowledged entries, here or at other members. The member that notices must stop. */
+/** Thrown when acknowledged entries are missing from the disk of this member or of other members. The member that notices must stop. */
 export class LostEntriesError extends Error {
   override readonly name = 'LostEntriesError';
 
-  /** Creates the error for a local log that ends before `commit`, an index that this member has already acknowledged to the leader. */
+  /** Creates the error for a member whose log lacks an entry that it has already acknowledged to the leader. */
   static here(commit: number, lastIndex: number): LostEntriesError {
     return new LostEntriesError(
       `this member has lost a part of its log: it had acknowledged entry ${commit}, and its log ends at ${lastIndex}, as if its data ` +

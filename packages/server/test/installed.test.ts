@@ -46,7 +46,7 @@ function linked(at: string, name: string): string {
   return path.join(at, 'node_modules', '.bin', process.platform === 'win32' ? `${name}.cmd` : name);
 }
 
-/** Runs `npm install` for `what` in a new empty folder. */
+/** Installs a package with `npm install` in a new, empty folder. */
 async function install(name: string, what: string): Promise<string> {
   const at = path.join(folder, name);
   mkdirSync(at);
@@ -56,8 +56,8 @@ async function install(name: string, what: string): Promise<string> {
 }
 
 /**
- * Fills the clone's node_modules with symlinks to this repository's third-party packages. The workspace packages are relative symlinks
- * already, so they are copied unchanged and then point into the clone.
+ * Fills the clone's node_modules with symlinks to this repository's third-party packages. The symlinks to workspace packages are copied
+ * unchanged. They are relative, so the copies point into the clone.
  */
 function linkModules(to: string): void {
   const from = path.join(ROOT, 'node_modules');
@@ -190,8 +190,8 @@ interface FormerCompiler {
 }
 
 /**
- * Returns the errors that TypeScript 5 finds in a program and in the installed packages. That compiler is a dependency of `attw`.
- * Skips the built-in JavaScript and Node.js declarations, because checking them would take most of the time.
+ * Type-checks a program and the installed packages with TypeScript 5, and returns the errors. To save time, the built-in JavaScript and
+ * Node.js declarations are skipped. The compiler comes from the dependencies of `attw`.
  */
 function errorsOfFormerCompiler(file: string, words: readonly string[]): string {
   const checks = createRequire(path.join(ROOT, 'node_modules', '@arethetypeswrong', 'core', 'package.json'));

@@ -5,7 +5,10 @@
 
 type Path = readonly string[];
 
-/** Returns the path of a field that was copied unchanged from `old` to `json`, but that the schema transforms again on every parse. */
+/**
+ * Returns the path of a field that would be transformed twice, if any. Such a field was copied unchanged from the old value, and the
+ * schema changes it on every parse.
+ */
 export async function transformedTwice(
   old: unknown,
   json: string,
@@ -15,12 +18,12 @@ export async function transformedTwice(
   const suspects = [...copiedAndChanged(old, JSON.parse(json), output, [])];
   if (suspects.length === 0) return undefined;
   try {
-    // Rule out two harmless cases. A random field changes when the same input is parsed again. A derived or normalized field stays the
-    // same when the output is parsed again.
+    // Rule out two harmless cases. A field with a random value differs when the same input is parsed again. A derived or normalized field
+    // does not change when the output is parsed again.
     const [again, further] = [await parse(json), await parse(JSON.stringify(output))];
     return suspects.find((path) => at(again, path) === at(output, path) && at(further, path) !== at(output, path));
   } catch {
-    // The schema does not accept its own output as input. So ordinary validation already catches a field copied from the output.
+    // The schema rejects its own output. In that case, ordinary validation already catches a field that was copied from the output.
     return undefined;
   }
 }

@@ -1,7 +1,7 @@
 /**
  * Wraps `member.door`, the callback API for protocol servers, to validate arguments and to copy the bytes passed in and out.
  *
- * Invalid arguments are reported to the call's callback. Calls without a callback throw.
+ * A method reports invalid arguments to its callback. If the method has no callback, it throws instead.
  */
 import { nodePlatform } from '../adapters/platform.js';
 import {
@@ -184,10 +184,10 @@ export class CheckedDoor implements MemberDoor {
 }
 
 /**
- * Returns `member.door` without checks and copies, for latency-critical servers.
+ * Returns a version of `member.door` that neither validates nor copies. It is meant for servers that need the lowest latency.
  *
- * The caller must pass arguments of the right types and leave passed bytes unchanged. Responses point into the store's memory and must not
- * be modified or retained.
+ * The caller must pass arguments of the right types, and must not modify the bytes afterwards. Responses point into the store's memory and
+ * must not be modified or retained.
  */
 export function directDoor(door: MemberDoor): MemberDoor {
   return CheckedDoor.direct(door);

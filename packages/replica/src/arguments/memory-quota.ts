@@ -1,10 +1,12 @@
 /**
- * Derives the store's default quota from the memory of the machine or container and from the JavaScript heap limit.
+ * Derives the store's default quota from the available memory and from the JavaScript heap limit.
  *
- * RESERVE_BYTES is set aside for the program, the in-memory log and connections. The store gets only the fraction SHARE of the rest,
- * because a member keeps its old state while receiving a snapshot, and because overwritten values fragment memory. Keys and leases live
- * on the JavaScript heap and have a separate quota. HEAP_RESERVE_BYTES of the heap is set aside for short-lived objects, and the quota is
- * the fraction HEAP_SHARE of the rest.
+ * Some of the machine's or container's memory is reserved for the program, the in-memory log and connections (RESERVE_BYTES). The store
+ * gets only half of the rest (SHARE), for two reasons: a member keeps its old state while receiving a snapshot, and overwritten values
+ * fragment memory.
+ *
+ * Keys and leases live on the JavaScript heap and have a separate quota. Part of the heap is reserved for short-lived objects
+ * (HEAP_RESERVE_BYTES), and the quota is 45% of the rest (HEAP_SHARE).
  */
 import { totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
@@ -21,8 +23,8 @@ const HEAP_RESERVE_BYTES: number = 64 * MiB;
 const HEAP_BYTES_MIN: number = 8 * MiB;
 const HEAP_SHARE = 0.45;
 /**
- * If the store already exceeds the default quota, the quota may grow to this fraction of memory. This leaves less headroom than SHARE,
- * which is rarely a problem: memory runs short only if a snapshot transfer coincides with heavy fragmentation.
+ * If the store already exceeds the default quota, the quota may grow to this fraction of memory. The smaller headroom is rarely a problem:
+ * memory runs short only if a snapshot arrives while memory is badly fragmented.
  */
 const GROWN_SHARE = 0.75;
 
@@ -34,7 +36,7 @@ export interface Memory {
 }
 
 export function memoryThere(): Memory {
-  // Some runtimes lack constrainedMemory(). If no memory limit is set, it returns 0 or a value above the machine's total.
+  // Not all runtimes have constrainedMemory(). Without a memory limit, the function returns 0 or more than the machine's total memory.
   const constrained = (process as Partial<NodeJS.Process>).constrainedMemory?.() ?? 0;
   const { heap_size_limit: heapBytes } = getHeapStatistics();
   return {

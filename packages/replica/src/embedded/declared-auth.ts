@@ -43,8 +43,8 @@ export async function declareAuth(member: Member, options: AuthOptions, versionW
       if (!(error instanceof QuorateError)) throw error;
       if (error.code === 'configuration-refused') refusal = error;
       else if (!TRANSIENT.has(error.code)) throw error;
-      // If the cluster version is still too old for authentication at the deadline, give up even if the last error was transient. Other
-      // members may have hit the same deadline and shut down, so this loop could otherwise wait forever for a quorum.
+      // At the deadline, give up if the cluster version is still too old for authentication. Do so even after a transient error: the other
+      // members may have given up too, and then a quorum would never come.
       const lacksVersion = error === refusal || (member.cluster.status().clusterVersion ?? 0) < AUTH_VERSION;
       if (lacksVersion && performance.now() >= deadlineMs) throw refusal ?? error;
     }

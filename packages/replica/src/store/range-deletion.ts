@@ -35,7 +35,7 @@ export const MARKED_DELETION_KEYS_MIN = 1000;
 
 /** A bulk deletion that marks whole subtrees as deleted and writes the individual tombstones later. */
 export interface LazyDeletion extends ManyChanges {
-  /** Expands the deletion into tombstones for about `keysMax` more keys. Returns true if keys remain. */
+  /** Writes the tombstones of the next keys, about `keysMax` of them. Returns true if keys remain. */
   expand(keysMax: number): boolean;
 }
 
@@ -66,7 +66,10 @@ export class RangeDeletion implements Mark, LazyDeletion {
     changes.pushDeletion(this);
   }
 
-  /** Applies the deletion to the subtree `source`, which spans [low, high). Returns `source`, or a copy if a frozen view may share it. */
+  /**
+   * Applies the deletion to a subtree that covers the keys in [low, high). Changes the subtree in place, unless a frozen view may share
+   * it. In that case, returns a changed copy.
+   */
   #cut(source: Node, edition: number, low: Key | undefined, high: Key | undefined): Node {
     if (source.live === 0) return source;
     opened(source);
@@ -105,8 +108,8 @@ export class RangeDeletion implements Mark, LazyDeletion {
   /** Returns a replacement for `node` in which all keys are marked as deleted. */
   #marked(node: Node, edition: number): Node {
     if (node.live === 0) return node;
-    // The node may already be marked by the lazy deletion of a lease's keys. Open the node first: that deletion is older, so its
-    // tombstones must be written before this one's.
+    // The node may still carry the mark of an older lazy deletion, which removed a lease's keys. The older tombstones must be written
+    // first, and opened() does that.
     const { keys, children, versions } = opened(node);
     return new Node(edition, 0, keys, children, versions, this);
   }
@@ -170,11 +173,11 @@ export class RangeDeletion implements Mark, LazyDeletion {
 }
 
 /**
- * Filters a lease's keys, dropping those that a lazy range deletion has deleted but not yet detached. All keys must be within `span`. The
- * function opens no marked nodes, so it stays cheap even after a million keys were deleted.
+ * Returns the keys of a lease that are still live. A lazy range deletion may have deleted some keys without detaching them from the lease
+ * yet. All keys must lie within `span`. The function opens no marked nodes, so it stays cheap even after a million keys were deleted.
  *
- * Pending deletions of other leases' keys (scattered-deletion.ts) can be ignored. They never delete this lease's keys, and a range
- * deletion expands them before it changes the subtree.
+ * Pending deletions of other leases' keys (scattered-deletion.ts) can be ignored. They never delete this lease's keys, and they are
+ * completed before a range deletion changes the same subtree.
  */
 export function stillLive(root: Node, keys: readonly Key[], span: KeyRange): readonly Key[] {
   // Boundaries of the key ranges that contain no live keys: start, end, start, end, and so on.

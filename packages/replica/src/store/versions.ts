@@ -10,18 +10,18 @@
  * A key's versions are linked through `previous`, newest first. A read at revision r uses the first version at or below r. A version's
  * other fields are in its record (record.ts). A delete leaves a tombstone, which has no record and stores its `order` in the offset field.
  *
- * Only the sweep modifies a version, and only in two ways. It may move the version's record to another slab, and it clears the `previous`
- * link of the oldest version that a reader can still ask for.
+ * The sweep is the garbage collector for obsolete versions (compaction.ts). Only the sweep modifies a version, and only in two ways.
+ * It may move the version's record to another slab, and it clears the `previous` link of the oldest version that a reader can still ask
+ * for.
  *
  * **Freeing rows.** A freed row is reused, so a stale handle would refer to another version. Two callers free rows:
  *
  * - Keyspace.restore() undoes a transaction and frees the versions that it created. No other code can hold their handles: no view is
  *   frozen and no sweep runs during a command, and responses and events contain bytes rather than handles.
- * - The sweep (compaction.ts) frees versions that no reader can reach, and tombstones once no frozen view refers to them.
+ * - The sweep frees versions that no reader can reach. It frees a tombstone when no frozen view refers to it.
  *
- * Most code keeps a handle only during one call. Handles that a frozen view can see live longer, and so does the handle at which the sweep
- * has paused; their rows are not freed meanwhile. The change index may hold stale handles, but never dereferences those: see
- * isCurrentAt().
+ * Most code keeps a handle only during one call. Frozen views and a paused sweep keep handles for longer, so those rows are not freed
+ * meanwhile. The change index may hold stale handles, but never dereferences those: see isCurrentAt().
  */
 import type { Slab, Slabs } from './slabs.js';
 

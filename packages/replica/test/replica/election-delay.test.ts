@@ -7,8 +7,8 @@ import { randomOf } from './virtual-cluster.js';
 const config = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
 /**
- * Returns 50 pairs of election delays for two voters. Each voter normally has its own time slot, chosen from its position among the voters
- * and its applied term. Here the applied terms differ in such a way that both voters get the same slot.
+ * Returns 50 pairs of election delays for two voters that share a time slot. A slot depends on the voter's position and on the term of its
+ * last applied entry. Slots normally differ, but here the terms are chosen to make them collide.
  */
 function draws(electionTicks: number, hasLeader: boolean): readonly (readonly [one: number, other: number])[] {
   const random = randomOf(1);

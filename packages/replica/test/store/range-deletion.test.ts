@@ -42,8 +42,8 @@ const anyOperation: fc.Arbitrary<Command['operation']> = fc.oneof(
   { weight: 4, arbitrary: anyDelete },
   { weight: 1, arbitrary: anyKey.map((key) => del(key)) },
   { weight: 2, arbitrary: fc.array(fc.oneof(anyPut, anyDelete), { maxLength: 3 }).map((all) => txn([], all)) },
-  // Exercise rollback. A put with ignoreValue needs an existing key, so it fails midway through the transaction if the delete has just
-  // removed that key.
+  // Test rollback. The put uses `ignoreValue`, so its key must exist. If the delete has just removed that key, the transaction fails
+  // midway.
   {
     weight: 1,
     arbitrary: fc

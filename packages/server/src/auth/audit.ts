@@ -98,7 +98,7 @@ function partOf(request: unknown): unknown {
   const { ignoreLease } = request as { readonly ignoreLease?: unknown };
   const fields = Object.entries(request)
     .filter(([name]) => ABOUT.has(name))
-    // Omit a put request's `lease` field if ignore_lease is set, and its `change` field if that has the default value, SET.
+    // Omit two fields of a put: `lease` if ignore_lease is set, and `change` if it is the default (SET).
     .filter(([name, value]) => !(name === 'lease' && ignoreLease === true) && !(name === 'change' && value === 'SET'))
     .map(([name, value]): readonly [string, unknown] => [name, partOf(value)])
     .filter(([, value]) => value !== undefined);
@@ -117,7 +117,10 @@ function listOf(list: readonly unknown[]): readonly unknown[] | undefined {
   return items.length === 0 ? undefined : items;
 }
 
-/** Reopens the file for each batch of lines, so the file can be rotated at any time and logging resumes after the disk was full. */
+/**
+ * Reopens the file for each batch of lines. This allows log rotation at any time, and lets logging resume once a full disk has space
+ * again.
+ */
 export class AuditLog implements Audit {
   /** Number of lines lost since startup because they could not be written. */
   linesLost = 0;
@@ -132,8 +135,8 @@ export class AuditLog implements Audit {
   #isFailing = false;
 
   /**
-   * `target` is a file path or `stderr`. The constructor throws if the file cannot be opened. When writes start to fail, the log calls
-   * `failed` once, and does not call it again until a write has succeeded.
+   * The target is a file path or `stderr`. Throws if the file cannot be opened. The callback reports only the first error in each series
+   * of failed writes.
    */
   constructor(target: string, failed: (error: Error) => void) {
     this.#target = target;

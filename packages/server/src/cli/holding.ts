@@ -45,7 +45,7 @@ export interface ElectOptions extends HoldOptions {
   readonly listen?: boolean;
 }
 
-/** Returns the command's exit code. With `listen`, prints each new leader until the program is stopped. */
+/** Returns the command's exit code. If the `listen` option is set, prints each new leader until the program is stopped. */
 export async function elect(
   io: CliIo,
   name: string,
@@ -113,7 +113,7 @@ async function whileHeld(
     child.once('exit', (exitCode, exitSignal) => resolve([exitCode, exitSignal]));
   });
   const processes = new CommandProcesses(child, marker);
-  // A second signal makes this process exit immediately. Kill the command in an exit handler, so that it is not left running.
+  // A second signal makes this process exit immediately. The command must not outlive it, so kill the command in an exit handler.
   const kill = (): void => processes.kill();
   process.once('exit', kill);
   try {

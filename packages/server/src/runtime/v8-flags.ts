@@ -1,6 +1,6 @@
 /** Detects V8 flags that the user has set, so that Quorate does not override them. */
 
-/** Whether `given` (process.execArgv) sets `flag`, to any value. */
+/** Whether the Node.js arguments (process.execArgv) contain the flag, with any value. */
 export function isFlagGiven(flag: string, given: readonly string[]): boolean {
   return given.some((argument) => nameOf(argument) === nameOf(flag));
 }

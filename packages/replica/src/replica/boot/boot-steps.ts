@@ -16,8 +16,8 @@ export type BootStep =
   /** Waits up to `forMs` for a connection from a cluster that has already added this member. The result is a Caller, or undefined. */
   | { readonly kind: 'await-caller'; readonly forMs: number }
   /**
-   * Waits `pauseMs`, then asks each peer for its view of the cluster. Peers that ask the same of this member get the view in `own`. The
-   * result has the type Consulted.
+   * Pauses, then asks each peer for its view of the cluster. If a peer asks too, this member answers with its own view (`own`). The result
+   * has the type Consulted.
    */
   | ({ readonly kind: 'consult'; readonly pauseMs: number } & Question);
 
@@ -58,7 +58,7 @@ export interface FoundingList {
   readonly state: 'new' | 'existing';
 }
 
-/** A peer that connected to this member, which shows that the peer's cluster has already added it. */
+/** A peer that has connected to this member. The connection proves that the peer's cluster has already added this member. */
 export interface Caller {
   readonly clusterId: number;
   readonly from: number;

@@ -27,7 +27,7 @@ export type FailureCode =
   /** Only learners can be promoted. */
   | 'not-a-learner'
   | 'too-many-learners'
-  /** Too few members have started to form the new quorum. */
+  /** The new configuration would have no quorum, because too few of its members have started. */
   | 'not-enough-started'
   /** Too few members are connected for a safe change. */
   | 'unhealthy'

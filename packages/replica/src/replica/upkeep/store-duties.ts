@@ -47,7 +47,7 @@ interface Report extends NeededRevisions {
   readonly untilTick: number;
 }
 
-/** Number of reporting intervals after which the leader forgets which revisions a member's watchers need. */
+/** Members report which revisions their watchers need. A report expires after this many reporting intervals. */
 const REPORT_INTERVALS = 4;
 
 export class StoreDuties {
@@ -57,7 +57,7 @@ export class StoreDuties {
   readonly #lessor: Lessor;
   readonly #quota: Quota;
   readonly #version: ClusterVersion;
-  /** The revisions that each peer last reported as needed by its watchers. */
+  /** Each peer's latest report of the revisions that its watchers need. */
   readonly #reports = new Map<MemberId, Report>();
   #nowTick = 0;
   #leaderTerm: number | undefined;
@@ -138,7 +138,10 @@ export class StoreDuties {
     this.#reports.set(member, { revision, pausedRevision, untilTick });
   }
 
-  /** The current term if this member is the leader and has applied an entry of that term (and so all earlier entries); else undefined. */
+  /**
+   * Returns the current term if this member leads and has applied an entry of that term. All earlier entries are then applied too.
+   * Otherwise returns undefined.
+   */
   #term(): number | undefined {
     const { raft } = this.#owner;
     return raft.role === 'leader' && this.#owner.appliedTerm() === raft.term ? raft.term : undefined;
@@ -159,7 +162,7 @@ export class StoreDuties {
     });
   }
 
-  /** The lowest revisions that watchers at any member need. */
+  /** The oldest revisions that are still needed by any watcher in the cluster. */
   #needed(): NeededRevisions {
     // A new leader keeps all revisions until the other members have had time to report what their watchers need.
     if (this.#nowTick - this.#leaderSinceTick < 2 * this.#reportTicks) return { revision: 0 };
