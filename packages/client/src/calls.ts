@@ -44,7 +44,7 @@ export class Calls {
   readonly #leaseClock: LeaseClock;
   readonly #endpoints: Endpoints;
   readonly #tokens: Tokens;
-  /** Each call adds an abort listener to this controller's signal. The limit on concurrent calls (`callsMax`) also limits these listeners. */
+  /** Each call adds a listener to this controller's signal. The limit on concurrent calls (`callsMax`) also limits these listeners. */
   readonly #closing = new AbortController();
   #callCount = 0;
   #idle: (() => void)[] = [];
