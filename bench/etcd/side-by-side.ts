@@ -49,7 +49,7 @@ if (first === undefined || sides.length < 2)
   throw new Error('name two sides or more: etcd, or folders of built clones');
 if (values.pairs && sides.length % 2 === 1) throw new Error('--pairs needs an even number of sides');
 
-/** The clusters take turns to run. Each waiting cluster has a callback in this queue, which gives the cluster its turn. */
+/** Queue of the clusters that are waiting for their turn to run. Each element is a callback that lets one cluster continue. */
 const waiting: (() => void)[] = [];
 const ownTurn = (): Promise<void> => new Promise((resolve) => void waiting.push(resolve));
 const passOn = (): void => waiting.shift()?.();

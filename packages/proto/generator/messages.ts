@@ -72,7 +72,7 @@ interface FieldCode {
   readonly type: string;
   readonly zero: string;
   readonly wireType: number;
-  /** Returns an expression that reads a value. A nested message is merged into the value of the expression `existing`. */
+  /** Returns code that reads a value. If the value is a nested message, the code merges it into the message that the argument names. */
   read(existing: string): string;
   /** Returns a statement that writes the value of an expression. */
   write(value: string): string;
@@ -118,8 +118,7 @@ function fieldCode(field: protobuf.Field): FieldCode {
     ...kind,
     read: () => `reader.${kind.method}()`,
     write: (value) => {
-      // Writer.bool() can only write true. That is enough for ordinary fields, which omit false. A member of a oneof must write false
-      // too.
+      // Writer.bool() always writes true, which suits ordinary fields because they omit false. A field in a oneof must also encode false.
       if (isBool) return isMember ? `writer.boolValue(${tag}, ${value});` : `writer.bool(${tag});`;
       return `writer.${kind.method}(${tag}, ${value});`;
     },
@@ -132,8 +131,8 @@ function fieldCode(field: protobuf.Field): FieldCode {
 }
 
 /**
- * Returns whether the message has a bytes field at any depth. Repeated fields are skipped. This also prevents endless recursion, because
- * a message can contain itself only through a repeated field.
+ * Returns whether the message has a bytes field at any depth, ignoring repeated fields. The recursion always ends, because a message can
+ * contain itself only through a repeated field.
  */
 function hasBytes(message: protobuf.Type): boolean {
   return message.fieldsArray.some(

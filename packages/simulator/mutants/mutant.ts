@@ -2,7 +2,7 @@
  * A mutant is a known bug, deliberately injected into Quorate's code to see whether the simulator or a test detects it.
  *
  * Mutants change the compiled JavaScript in a private copy (workshop.ts), never the working tree, and no published package contains them.
- * mutants.test.ts checks that the text `find` occurs exactly once in its file, so that each mutant still fits the code.
+ * To make sure that each mutant still fits the code, mutants.test.ts checks that its search text occurs exactly once in the file.
  */
 export interface Edit {
   /** Path of a compiled file, relative to the repository root. */
@@ -34,17 +34,17 @@ export interface Inexpressible {
   readonly reason: string;
 }
 
-/** Creates an edit to the consensus core. `room` is the file's path in packages/raft/src, without `.ts`. */
+/** Creates an edit to a file in packages/raft/src. Pass the path relative to that folder, without `.ts`. */
 export function inRaft(room: string, find: string, replace: string): Edit {
   return { file: `packages/raft/dist/src/${room}.js`, find, replace };
 }
 
-/** Creates an edit to the replica. `room` is the file's path in packages/replica/src, without `.ts`. */
+/** Creates an edit to a file in packages/replica/src. Pass the path relative to that folder, without `.ts`. */
 export function inReplica(room: string, find: string, replace: string): Edit {
   return { file: `packages/replica/dist/src/${room}.js`, find, replace };
 }
 
-/** Creates an edit to the server. `room` is the file's path in packages/server/src, without `.ts`. */
+/** Creates an edit to a file in packages/server/src. Pass the path relative to that folder, without `.ts`. */
 export function inServer(room: string, find: string, replace: string): Edit {
   return { file: `packages/server/dist/src/${room}.js`, find, replace };
 }

@@ -77,7 +77,7 @@ test('a network that changes frames is found', () => {
       input: (input, _to, random) => ({
         ...input,
         frame: (from, channel, frame) => {
-          // If an append frame ends in a value's padding, change the last byte. The frame stays well-formed but carries a different value.
+          // Corrupt the last byte of an append frame, but only if that byte pads a value. The frame then stays well-formed.
           const last = frame.length - 1;
           if (channel === 'append' && frame[last] === PADDING && random.chance(0.2)) frame[last] = PADDING + 1;
           input.frame(from, channel, frame);

@@ -127,7 +127,9 @@ const REFUSALS_BY_NAME: ReadonlySet<EtcdErrorName> = new Set<EtcdErrorName>([
   'MissingElectionLeader',
 ]);
 
-/** Makes the error for a failed call. A read (`isRead`) changes nothing, so its outcome is never `unknown`. */
+/**
+ * Creates the error for a failed call. If the call only reads, its outcome is never 'unknown', because it cannot have changed anything.
+ */
 export function clientError(failure: CallFailure, isRead: boolean, endpoint?: string): ClientError {
   const { grpcCode, message, cause } = failure;
   return new ClientError(grpcCode, outcomeOf(failure, isRead), message, { endpoint, cause });

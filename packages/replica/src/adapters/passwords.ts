@@ -39,7 +39,10 @@ function derive(password: string, salt: Uint8Array, { log2N, r, p }: Cost): Prom
 let waiting = 0;
 let last: Promise<unknown> = Promise.resolve();
 
-/** Queues `work`. The queue is process-wide, like the thread pool. The work is skipped if `isWanted` returns false when it is dequeued. */
+/**
+ * Queues a hashing job. The whole process shares one queue, as it shares one thread pool. When the job's turn comes, it is skipped if
+ * isWanted() returns false.
+ */
 function inTurn<Value>(work: () => Promise<Value>, isWanted: () => boolean = () => true): Promise<Value> {
   if (waiting >= WAITING_MAX) {
     return Promise.reject(new PasswordsBusyError('too many passwords wait to be checked, try again in a few seconds'));

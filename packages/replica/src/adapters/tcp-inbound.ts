@@ -41,7 +41,7 @@ export interface TcpInboundOptions {
   readonly onAccepted: (inbound: TcpInbound, hello: Hello) => PeerCounters;
   /** Receives frames. A WireError closes the connection. */
   readonly onFrame: (hello: Hello, frame: Uint8Array) => void;
-  /** Called when the connection is closed. `bad` means that the other side broke the protocol or was refused. */
+  /** Called when the connection is closed. The last argument is true if the other side broke the protocol or was refused. */
   readonly onClosed: (inbound: TcpInbound, reason: string, bad: boolean) => void;
 }
 

@@ -1,4 +1,4 @@
-/** The lazy deletions that have not been fully expanded into tombstones. */
+/** Tracks unfinished lazy deletions. Such a deletion has marked its keys as deleted, but has not yet written all their tombstones. */
 import type { Keyspace } from './keyspace.js';
 import type { LazyDeletion } from './range-deletion.js';
 import { SCATTERED_DELETIONS_MAX, ScatteredDeletion } from './scattered-deletion.js';
@@ -27,7 +27,7 @@ export class PendingDeletions {
         if (scattered.length > SCATTERED_DELETIONS_MAX) scattered.shift()?.expand(Number.POSITIVE_INFINITY);
       } else {
         this.#ranges.push(deletion);
-        // A range deletion can delete keys of leases that still exist, so lease lookups must first detach those keys.
+        // Keys in the deleted range may still be attached to leases. Have the leases look up such keys in the tree, which detaches them.
         leases.expandAt = (key) => tree.find(key);
       }
     }

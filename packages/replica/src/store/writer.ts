@@ -71,7 +71,7 @@ interface Computed {
 
 export class Writer {
   readonly #keyspace: Keyspace;
-  /** See Store.watchedWithin. Undefined if events are not being collected. */
+  /** Returns the watched parts of a range (see Store.watchedWithin). This field is undefined if the store collects no events. */
   readonly #watchedWithin: ((range: KeyRange) => readonly KeyRange[]) | undefined;
   readonly #limits: WriteLimits | undefined;
   /** The store's revision before the command. */
@@ -90,7 +90,7 @@ export class Writer {
   #grantsMax = 0;
   /** Whether any put requires an existing key. Such a put can fail in the middle of the transaction. */
   #needsKey = false;
-  /** Minimum number of keys for a range or a lease to be deleted lazily. */
+  /** Deleting a range or a lease with at least this many keys may just mark the keys and write their tombstones later. */
   readonly #markedKeysMin: number;
   readonly #timeMs: number;
   /** The deletions whose tombstones are written later. */
@@ -145,8 +145,8 @@ export class Writer {
   }
 
   /**
-   * Validates a transaction against the current state before running any operation, so that the transaction cannot fail halfway on just
-   * one member [B77]. As in etcd 3.4 to 3.6, all put requests are checked before any range request.
+   * Validates a whole transaction before any of its operations runs. Otherwise one member could fail halfway through while the others
+   * succeed [B77]. As in etcd 3.4 to 3.6, all put requests are checked before any range request.
    */
   checkTransaction(txn: TxnOperation, path: readonly boolean[]): ErrorResponse | undefined {
     return this.#checkBranch(txn, path.values(), 'put') ?? this.#checkBranch(txn, path.values(), 'range');
@@ -209,8 +209,8 @@ export class Writer {
   }
 
   /**
-   * Computes and caches a put's new value during validation. The cached value goes stale only if the same transaction deletes the key
-   * first.
+   * Validates a put request that computes its value, and caches that value. The cache stays valid unless the transaction deletes the key
+   * before it runs the put.
    */
   #checkUpdate(operation: PutOperation): ErrorResponse | undefined {
     const computation = operation.update?.computation;
@@ -332,8 +332,8 @@ export class Writer {
   }
 
   /**
-   * Returns a lease that expires the key after `ttlMs`. If an earlier put with a TTL created the key's lease and no other key uses it,
-   * that lease is renewed, because a new lease would leave the old one behind without keys.
+   * Returns a lease that makes the key expire after its TTL. If the key already has its own TTL lease and shares it with no other key,
+   * that lease is renewed. Granting a new one would leave an empty lease behind.
    */
   #lasting({ key, lease }: PutOperation, present: LeaseId, ttlMs: number): LeaseId {
     const { leases } = this.#keyspace;
@@ -351,8 +351,8 @@ export class Writer {
   }
 
   /**
-   * Whether `key` is the only key attached to the lease. A lazily deleted key stays attached until a tree lookup reaches it, even if this
-   * command deleted it. This method therefore looks up each of the other keys before counting it.
+   * Whether the given key is the only one attached to the lease. Keys that are only marked as deleted, even by this command, may still be
+   * attached. So this method first looks up each other key in the tree, which detaches the deleted ones.
    */
   #isSole(key: Key, lease: LeaseId): boolean {
     const { leases, tree } = this.#keyspace;
@@ -400,7 +400,7 @@ export class Writer {
     }
   }
 
-  /** Deletes a large range lazily, visiting only the watched keys. */
+  /** Marks a large range as deleted, leaving the tombstones for later. Visits only the watched keys, to create their events. */
   #deleteMany(range: KeyRange, deleted: number): DeleteResponse {
     this.#changes++;
     for (const watched of this.#watchedWithin?.(range) ?? []) {
@@ -428,7 +428,10 @@ export class Writer {
     if (keys.length > 0) this.#deleteLargeLease(keys, span);
   }
 
-  /** Lazily deletes `keys`, visiting only those that are watched. All of `keys` must be live, sorted and within `span`. */
+  /**
+   * Marks the keys of a large lease as deleted, and visits only the watched ones. The keys must be live and sorted, and must lie within
+   * the given range.
+   */
   #deleteLargeLease(keys: readonly Key[], span: KeyRange): void {
     if (countLatest(this.#keyspace.tree.root, span) === keys.length) {
       // The lease's keys are the only keys in the span, so use a range deletion, which is cheaper.
@@ -484,9 +487,10 @@ function taken(txn: TxnOperation, succeeded: boolean | undefined): readonly Oper
 }
 
 /**
- * Whether a range read in a transaction must fail as `compacted` because its revision is negative. Outside a transaction, a negative
- * revision means the latest. Inside one, etcd compares it with the compacted revision like any other number. The only negative revision
- * that passes is -1 before the first compaction, and it reads the latest revision.
+ * Whether a negative revision makes a range request inside a transaction fail as `compacted`.
+ *
+ * Outside a transaction, a negative revision means the latest one. Inside, etcd refuses any revision below the compacted revision, which
+ * starts at -1. So -1 still means the latest revision until the first compaction, and every other negative revision fails.
  */
 function isBelowAll(revision: number, compactRevision: number): boolean {
   return revision < 0 && (compactRevision > 0 || revision < -1);

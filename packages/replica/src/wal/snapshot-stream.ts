@@ -62,11 +62,11 @@ export class SnapshotFramer {
 }
 
 /**
- * Decodes the output of a SnapshotFramer. On invalid input it throws a WalError (`corrupt` or `version`) that gives the stream's `name`
- * and the offset. The decoder cannot be used after that.
+ * Decodes the output of a SnapshotFramer. On invalid input, it throws a WalError (`corrupt` or `version`) with the stream's name and the
+ * offset. The decoder cannot be used after that.
  *
- * Each part of the stream gives the length of the next. Parts that arrive whole are parsed in place, and only split parts are buffered:
- * garbage-collecting gigabytes of copies would take longer than all the other work.
+ * Each part of the stream gives the length of the next. The decoder copies a part only if it is split across chunks. Copying every part
+ * would create gigabytes of garbage, and collecting that would take longer than all the other work.
  */
 export class SnapshotUnframer {
   readonly #platform: Platform;
@@ -85,7 +85,9 @@ export class SnapshotUnframer {
   #totalBytes = 0;
   #isOver = false;
 
-  /** `take` receives each block of the state; a block is valid only during the call. Do not trust the data until finish() succeeds. */
+  /**
+   * The callback receives each block of the state, and must copy any bytes that it keeps. Do not trust the data until finish() succeeds.
+   */
   constructor(platform: Platform, name: string, take: (block: Uint8Array) => void) {
     this.#platform = platform;
     this.#name = name;
@@ -119,7 +121,9 @@ export class SnapshotUnframer {
     return this.#header;
   }
 
-  /** Returns the snapshot header, plus any bytes after the end block as `trailer`. Throws if the stream is incomplete. */
+  /**
+   * Returns the snapshot header. Its `trailer` property holds any bytes that followed the end block. Throws if the stream is incomplete.
+   */
   finish(): SnapshotHeader & { readonly trailer: Uint8Array } {
     if (!this.#isOver || this.#header === undefined) throw this.#corrupt('the stream ends early');
     return { ...this.#header, trailer: this.#gathered.slice(0, this.#gatheredBytes) };

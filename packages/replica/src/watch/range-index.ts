@@ -11,7 +11,7 @@ export class RangeIndex<Item extends KeyRange> {
     return this.#keys.size + this.#ranges.size;
   }
 
-  /** The item of exactly this range. */
+  /** Returns the item whose range equals the given range, if any. */
   get(range: KeyRange): Item | undefined {
     return range.rangeEnd === undefined
       ? this.#keys.get(range.key)
@@ -37,21 +37,21 @@ export class RangeIndex<Item extends KeyRange> {
     }
   }
 
-  /** Calls `found` for every item whose range contains `key`. `found` must not change the index. */
+  /** Runs the callback for every item whose range contains the key. The callback must not change the index. */
   find(key: Key, found: (item: Item) => void): void {
     const item = this.#keys.get(key);
     if (item !== undefined) found(item);
     this.#tree.find(key, found);
   }
 
-  /** All items. They may be removed during the iteration. */
+  /** Yields all items. The caller may remove items while it iterates. */
   *all(): IterableIterator<Item> {
     yield* this.#keys.values();
     yield* this.#ranges.values();
   }
 }
 
-/** The range's end for the tree: undefined for "every key from `key` on". */
+/** Converts a range's end for the interval tree, which represents an unbounded end as undefined. */
 function endOf(rangeEnd: Key): Key | undefined {
   return rangeEnd === EVERY_KEY_FROM ? undefined : rangeEnd;
 }

@@ -108,7 +108,8 @@ export const OPTIONS: WalOptions = { segmentBytes: 16 * 1024, clusterId: 77, mem
 
 export interface Recovered extends RecoveredWal {
   /**
-   * All recovered entries. Recovery yielded the first `finalCount` of them while it was still reading, and returned the rest at the end.
+   * All recovered entries. Recovery yields some entries while it reads the log, and returns the rest at the end. The field `finalCount`
+   * counts the yielded ones.
    */
   readonly all: readonly Entry[];
   readonly finalCount: number;

@@ -120,7 +120,7 @@ function frameOf(message: PeerMessage, encoder = new PeerEncoder(platform)): Uin
   return new Uint8Array(Buffer.concat(encoder.encode(message)));
 }
 
-/** Makes Buffers and Uint8Arrays with the same bytes equal, for comparison. */
+/** Replaces byte arrays with hex strings, so that a Buffer compares equal to a Uint8Array with the same bytes. */
 function plain(value: unknown): unknown {
   if (value instanceof Uint8Array) return { bytes: Buffer.from(value).toString('hex') };
   if (Array.isArray(value)) return value.map(plain);

@@ -64,8 +64,8 @@ export class RequestLimits {
   }
 
   /**
-   * Counts the request and returns undefined if the rate limits allow it. Otherwise returns the milliseconds until the caller may try
-   * again. `address` is the client's host:port.
+   * If the rate limits allow the request, counts it and returns undefined. Otherwise returns the milliseconds until the caller may try
+   * again. Pass the client's address as host:port.
    */
   refuseFor(credentials: Credentials, address: string): number | undefined {
     const nowMs = this.#nowMs();

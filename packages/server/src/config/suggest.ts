@@ -1,7 +1,7 @@
 /** Finds the known name that is nearest to a mistyped one. */
 import { editDistance } from '@quorate/recipes/nearest';
 
-/** Returns the closest known name, or undefined if more than a third of `name` would have to change. */
+/** Returns the closest known name, or undefined if more than a third of the typed characters would have to change. */
 export function nearest(name: string, known: readonly string[]): string | undefined {
   let best: string | undefined;
   let bestDistance = Math.floor(name.length / 3) + 1;

@@ -42,8 +42,8 @@ export class ElectionService {
   }
 
   /**
-   * Fails with NOT_LEADER if the session expires during the wait. In that case, etcd reports that the candidate has won, and returns an
-   * error only for the candidate's first Proclaim call.
+   * If the session expires while the candidate waits, the campaign fails with NOT_LEADER. etcd differs: it reports that the candidate has
+   * won, and then fails the candidate's first Proclaim call.
    */
   #campaign(request: CampaignRequest, call: CallContext, reply: Reply<CampaignResponse>): void {
     const name = Uint8Array.from(request.name);

@@ -84,7 +84,7 @@ export class LeaseService {
       const { ID } = request;
       const header = headers.now();
       const lease = door.store().lease(ID);
-      // Never report more remaining time than the TTL. The deadline can be further away, because renewals add slack to it (renewals.ts).
+      // Cap the remaining time at the TTL. The real deadline can be later, because a renewal grants some extra time (renewals.ts).
       const leftMs = Math.min((lease?.deadlineMs ?? 0) - door.timeMs(), 1000 * (lease?.ttlSeconds ?? 0));
       // Report an expired lease as missing, even if it has not been revoked yet [E30].
       if (lease === undefined || leftMs <= 0) {
@@ -113,8 +113,8 @@ export class LeaseService {
 const RENEWALS_MAX = 1024;
 
 /**
- * One client's stream of lease renewals, answered in order. To bound memory, reading pauses while too many renewals are in flight or the
- * client is not consuming the responses.
+ * One client's stream of lease renewals, answered in order. To bound memory, the server stops reading the stream while too many renewals
+ * are in flight. It also stops while the client leaves responses unread.
  */
 class KeepAlive {
   readonly #owner: EtcdOwner;

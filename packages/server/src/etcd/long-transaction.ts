@@ -4,7 +4,10 @@ import type { ServedStore } from '@quorate/replica';
 import { type Operation, type RangeWalk, SLICE_STEPS, type TxnOperation } from '@quorate/replica/internal';
 import type { List } from './service.js';
 
-/** Returns iterators over a read-only transaction's results, or undefined if the results are small or the transaction is rejected. */
+/**
+ * Returns iterators over the results of a read-only transaction. Returns undefined if the results are small or if the store rejects the
+ * transaction.
+ */
 export function longTransaction(
   store: ServedStore,
   operation: TxnOperation,

@@ -33,7 +33,10 @@ export class PlainConnection {
   #isPipelined = false;
   #isHalfClosed = false;
 
-  /** `onLeave` is called once: with true if node:http must take over the open socket, or with false after the socket has closed. */
+  /**
+   * The callback runs once, when this class is done with the socket. Its argument is true if node:http must take over the socket, and
+   * false if the socket has closed.
+   */
   constructor(owner: PlainConnectionOwner, socket: Socket, onLeave: (isOpen: boolean) => void) {
     this.#owner = owner;
     this.#onLeave = onLeave;
@@ -78,7 +81,7 @@ export class PlainConnection {
     this.#owner.exchange(this.#underWay);
   };
 
-  /** Whether the `Host` header is allowed. Skips the check for TLS connections and for headers identical to the previous request's. */
+  /** Whether the `Host` header is allowed. Skips the check on a TLS connection, or if the previous request had the same headers. */
   #isForHere({ fields }: PlainRequest): boolean {
     return fields === this.#fields || 'encrypted' in this.#socket || this.#owner.isServedHost(fields);
   }

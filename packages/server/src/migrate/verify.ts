@@ -9,7 +9,7 @@ export interface Contents {
   readonly hash: string;
 }
 
-/** Reads at `revision`, which defaults to the latest revision. */
+/** Counts and hashes the cluster's keys at the given revision, by default the latest. */
 export async function contentsOf(client: Client, revision?: number): Promise<Contents> {
   const digest = createHash('sha256');
   const numbers = Buffer.alloc(16);

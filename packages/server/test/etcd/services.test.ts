@@ -64,7 +64,7 @@ function collect<Request, Response>(
   });
 }
 
-/** Delays reads until the server has reused the request's buffer. */
+/** Delays each read until the server has reused the request's buffer. */
 const answeringLater = (door: MemberDoor): MemberDoor =>
   doorWith(door, { read: (consistency, done) => setImmediate(() => setImmediate(() => door.read(consistency, done))) });
 

@@ -10,7 +10,7 @@ import { bringAllBack, expectStatus, forSeconds, startCluster, statusOf, underLo
 const KIB = 1024;
 const VALUE_BYTES = 16 * KIB;
 const BULK_KEYS = 32;
-/** A request counts as hung after this time, which exceeds any graceful stop. */
+/** A request counts as hung after this time. A graceful shutdown never takes this long. */
 const HANGS_MS = 15_000;
 
 describe('three members', () => {
@@ -69,7 +69,7 @@ describe('three members', () => {
       const next = await cluster.leader();
       expectStatus(await next.call({ ...put, body: { value: 'after' } }), 200);
       await writesGoOn(cluster, workload);
-      // These reads queue up while the old leader is paused. When it resumes, it must notice that it was deposed before answering them.
+      // Send read requests to the paused leader. After it resumes, it must notice that it was deposed before it answers any request.
       const reads = Array.from({ length: 5 }, () =>
         paused.call({ method: 'GET', path: '/key/paused', timeoutMs: 30_000 }),
       );
@@ -97,7 +97,8 @@ describe('three members', () => {
       return 'status' in result ? result.status : 0;
     };
     const keys = Array.from({ length: 60 }, (_, at) => `held${at}`);
-    // Pause the follower while the first 30 writes are in progress. The other 30 then wait in its socket buffers.
+    // Pause the follower while the first 30 writes are in progress. Then send 30 more writes, which wait in the follower's socket
+    // buffers.
     const early = keys.slice(0, 30).map(create);
     await early[0];
     follower.pause();

@@ -50,7 +50,7 @@ export class AuthModel {
   #isEnabled = false;
   #authRevision = 1;
   #index = 0;
-  /** Numbers of user commands that were permitted and refused. */
+  /** Counts how many commands the model has permitted, and how many it has refused. */
   readonly counts = { permitted: 0, refused: 0 };
 
   constructor(platform: Platform) {
@@ -117,7 +117,7 @@ export class AuthModel {
     );
   }
 
-  /** Applies an auth change, ignoring no-ops. No further validation is needed, because simulated changes are otherwise always valid. */
+  /** Applies an auth change. The model does not validate it, because every simulated change is either valid or has no effect. */
   #change(operation: AuthOperation): void {
     if (this.#changed(operation)) this.#authRevision += 1;
   }

@@ -40,7 +40,7 @@ export interface Seen {
   persisted: number;
   persistedId: number;
   snapshot: number;
-  /** The member's outgoing messages that await a disk write, and how many of them have been checked. */
+  /** The member's outgoing messages that wait for a disk write. The next field counts how many of them have been checked. */
   queue: readonly Message[];
   queueLength: number;
   readonly matches: Map<MemberId, number>;
@@ -56,8 +56,8 @@ export class Claims {
   #highestCommit = 0;
   readonly #writes = new Map<string, number>();
   /**
-   * Maps a member to the log index of a leader's removal or demotion, once that member has confirmed that it knows the change is
-   * committed. After a restart, the member's commit index must be at least this index.
+   * For each member, the log index of a leader's removal or demotion that the member has acknowledged as committed. The member must not
+   * restart with a lower commit index.
    */
   readonly #farewells = new Map<MemberId, number>();
   /** Called when a leader has committed entries. */
@@ -148,7 +148,7 @@ export class Claims {
     }
   }
 
-  /** Checks that a read is not stale. `begun` is the cluster's highest commit index at the time the read started. */
+  /** Checks that a read is not stale: the member must have applied everything that was committed when the read began. */
   read(id: MemberId, begun: number, applied: number): void {
     require(applied >= begun, 'fresh read', () =>
       `member ${id} answers a read at ${applied}; when it began, ${begun} was committed`);
@@ -217,8 +217,8 @@ export class Claims {
   }
 
   /**
-   * Checks the leader's match indexes against the followers' disks. Followers in a later term are exempt: they may have overwritten
-   * acknowledged entries, and a crash during the overwrite can leave either version on disk.
+   * Checks the leader's match indexes against the followers' disks. Skips followers in a later term, because they may be overwriting
+   * entries that they acknowledged. After a crash, such a disk can hold the old entries or the new ones.
    */
   #checkMatches(id: MemberId, { matches }: Seen, raft: Raft): void {
     const { peers, progress } = raft.core;

@@ -128,7 +128,7 @@ export class WatchSession {
     return new WatchRecord(this.#name, this.#oracle, options);
   }
 
-  /** Records delivered events during a member's step. Returns false to apply backpressure. */
+  /** Called from within a member's step when the watch delivers events. Records the events, and returns false to apply backpressure. */
   #told(open: Open, events: readonly StoreEvent[], revision: number): boolean {
     const { member, life, record } = open;
     const { scenario, schedule, isStorm, log } = this.#world;
@@ -148,7 +148,10 @@ export class WatchSession {
     return false;
   }
 
-  /** Handles a compaction error during a member's step. A new watch starts at or after the compact revision. */
+  /**
+   * Called from within a member's step when the watch fails with a compaction error. The next watch will start no earlier than the
+   * compacted revision.
+   */
   #compacted(open: Open, compactRevision: number): void {
     if (open.life.over || open !== this.#open) return;
     const { schedule, log } = this.#world;

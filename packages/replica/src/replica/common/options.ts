@@ -36,9 +36,10 @@ export interface ReplicaOptions extends HistoryOptions, QuotaOptions {
   /** URLs for clients; default: the URL of `clientAddress`. */
   readonly clientUrls?: readonly string[] | undefined;
   /**
-   * The data folder's instance id. Set only if the member id was assigned before the member first started (static cluster or `member
-   * add`). Several folders could then claim the same member id, so the cluster accepts only the first folder that publishes its instance
-   * id. A member with this option also keeps the peer URLs that the cluster has recorded for it, even if its own address differs.
+   * The data folder's instance id. It is set only if the member got its id before its first start (static cluster or `member add`).
+   * Several folders could claim such a member id, so the cluster accepts only the first one to publish its instance id.
+   *
+   * If this option is set, the member also keeps its recorded peer URLs, even if its own address differs.
    */
   readonly folderOfGivenId?: string | undefined;
   /** Maximum number of learners that can be added by peer URL. Default: LEARNERS_MAX. */

@@ -17,7 +17,7 @@ import {
 } from '@quorate/proto';
 import type { Random } from '../support/random.js';
 
-/** Facts learned from earlier answers on which both systems agreed. They keep later requests meaningful. */
+/** The revisions that both systems have reported so far. The generator uses them to pick realistic revisions for later requests. */
 export interface Known {
   revision: number;
   compactRevision: number;
@@ -54,7 +54,10 @@ const VALUES: readonly Uint8Array[] = [
 /** Lease ids to use in requests. UNKNOWN_LEASE is never granted. */
 const LEASES: readonly bigint[] = [1n, 2n, 3n, 4n, 2n ** 62n, -5n];
 const UNKNOWN_LEASE = 999n;
-/** Base TTL, long enough that no lease expires during a run. The TTLs are spaced widely, so that the expiry order is deterministic. */
+/**
+ * This TTL is so long that no lease expires during a run. Each lease adds a multiple of the large step below, so that the order of the
+ * deadlines does not depend on timing.
+ */
 const TTL_BASE_SECONDS = 1_000_000;
 const TTL_STEP_SECONDS = 10_000;
 const TTL_STEPS = 1_000;
@@ -105,7 +108,7 @@ export class RequestSource {
     return draw < 6 ? ZERO : this.#random.pick(KEYS);
   }
 
-  /** Usually a revision that can be read, sometimes a compacted, a future or an invalid one. */
+  /** Returns a random revision. It is usually readable, but sometimes it is compacted, in the future or negative. */
   revision(): number {
     const { revision, compactRevision } = this.#known;
     const draw = this.#random.below(20);
@@ -219,7 +222,7 @@ export class RequestSource {
       key: this.key(),
       rangeEnd: random.oneIn(3) ? this.rangeEnd() : NO_BYTES,
     };
-    // Sometimes omit the operand or set it for the wrong comparison target. The server then compares with 0.
+    // Sometimes leave out the value to compare with, or put it in the wrong field. The server then compares with 0.
     switch (random.oneIn(15) ? random.pick(['VERSION', 'VALUE', undefined] as const) : target) {
       case 'VERSION':
         return { ...shown, version: random.below(4) - (random.oneIn(20) ? 2 : 0) };
@@ -241,7 +244,7 @@ export class RequestSource {
   #compact(): Init<CompactionRequest> {
     const { revision, compactRevision } = this.#known;
     const isUsual = !this.#random.oneIn(4);
-    // Keep some history for reads of the past.
+    // Leave the latest revisions uncompacted, so that requests can still read older revisions.
     const usual = compactRevision + this.#random.below(Math.max(1, revision - compactRevision - 20));
     const drawn = isUsual ? usual : this.revision();
     // Allowed difference: etcd's compacted revision starts at -1, so etcd accepts a first compaction at revision 0 as a no-op.
