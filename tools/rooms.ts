@@ -1,6 +1,6 @@
 /**
  * Checks the layout of the sources:
- * - The folders of a package, called rooms, have an order, and each imports only from those before it.
+ * - A package's folders, called rooms, are ordered. A room may import only from earlier rooms.
  * - There are no import cycles, not even through type-only imports.
  * - A package imports only packages that its manifest names.
  */

@@ -11,7 +11,7 @@ export class ClientStore extends Store {
   readonly client: Client;
   readonly #backend: WireBackend;
 
-  /** Created by connect(). Closing the store closes the client. */
+  /** Takes the client that connect() created. Closing the store also closes that client. */
   constructor(client: Client) {
     const backend = new WireBackend(wireOf(client));
     super(backend);

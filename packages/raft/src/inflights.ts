@@ -77,7 +77,7 @@ export class Inflights {
     this.#bytes = 0;
   }
 
-  /** Slot of the message at `offset` from the oldest. */
+  /** Returns a message's slot in the ring. The oldest message has offset 0, the next has offset 1, and so on. */
   #slot(offset: number): number {
     const slot = this.#start + offset;
     const slots = this.#lastIndexes.length;

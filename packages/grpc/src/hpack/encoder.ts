@@ -14,7 +14,7 @@ const CONTENT_TYPE = 'application/grpc';
 const GRPC_STATUS = 'grpc-status';
 const SIZE_UPDATE_ZERO = Uint8Array.of(0x20);
 
-/** Indexed references to the dynamic table's only two entries. */
+/** The one-byte HPACK codes that refer to the two entries in the dynamic table. */
 const NEWEST = 0x80 | (STATIC_ENTRIES + 1);
 const SECOND = 0x80 | (STATIC_ENTRIES + 2);
 

@@ -25,7 +25,10 @@ const COMPUTATIONS: Readonly<Record<string, Computation>> = {
   MERGE: 'merge',
 };
 
-/** Matches the errors of servers that do not support extended put requests: etcd, its gateway, and a Quorate cluster in mid-upgrade. */
+/**
+ * Matches the errors that a server returns if it lacks the extensions to `put`. Such servers are etcd, etcd's gateway, and a Quorate
+ * cluster in the middle of an upgrade.
+ */
 const UNKNOWN_TO_SERVER = /lease is provided|unknown field|needs cluster version/;
 /** Milliseconds to wait before sending extended put requests again after a rejection. The server may have been upgraded by then. */
 const ASK_AGAIN_MS = 60_000;
@@ -33,8 +36,8 @@ const ASK_AGAIN_MS = 60_000;
 const PAUSE_MS_MAX = 50;
 
 /**
- * Tells a transaction to save a copy of a computed value, such as the result of an increment, under another key. The `of` field is the
- * operation that computes the value. The `in` field is the put whose value gets the copy appended.
+ * Tells a transaction to save a copy of a computed value, such as the result of an increment, under another key. The `of` field names the
+ * operation that computes the value. The `in` field names a `put` operation; the copy is appended to that operation's value.
  */
 export interface Note {
   readonly in: Operation;
@@ -50,7 +53,7 @@ function hasExtensions({ success = [], failure = [] }: MessageInit<TxnRequest>):
   return success.some(isExtended) || failure.some(isExtended);
 }
 
-/** Yields the put operations that use `change` or `ttlMs`, including those in nested transactions. */
+/** Yields each `put` operation that has a `change` or `ttlMs` field. Also searches nested transactions. */
 function* extensionsOf({ success = [], failure = [] }: MessageInit<TxnRequest>): Generator<Operation> {
   for (const operation of [...success, ...failure]) {
     if (operation.requestTxn !== undefined) yield* extensionsOf(operation.requestTxn);
@@ -58,7 +61,7 @@ function* extensionsOf({ success = [], failure = [] }: MessageInit<TxnRequest>):
   }
 }
 
-/** A standard etcd put request, sent instead of an extended request when the server does not support the extensions. */
+/** A standard etcd `put` request. It replaces an extended request if the server does not support the extensions. */
 interface Plain {
   readonly put: Put;
   /** The new value, if it was computed. */
@@ -98,7 +101,7 @@ function replaced(
   return { compare, success: success.map(own), failure: failure.map(own) };
 }
 
-/** Adds the computed values to the results, and collects the executed operations in `ran`. */
+/** Returns the results with the computed values filled in. Also adds each executed operation to the `ran` set. */
 function completed(
   operations: readonly Operation[],
   results: readonly OperationResult[],
@@ -128,8 +131,8 @@ export class Updates {
   }
 
   /**
-   * Like Backend.txn(), but emulates extended put requests if the server lacks them. If `note` is given, always emulates them, because no
-   * server can copy a computed value to another key (see Note).
+   * Like Backend.txn(), but emulates the extensions to `put` if the server lacks them. With a `note` argument, they are always emulated,
+   * because no server can copy a computed value to another key (see Note).
    */
   async txn(request: MessageInit<TxnRequest>, call: CallOptions, note?: Note): Promise<TxnResult> {
     if (!hasExtensions(request)) return await this.#backend.txn(request, call);
@@ -141,8 +144,8 @@ export class Updates {
         const isUnknown =
           error instanceof StoreError && error.outcome !== 'unknown' && UNKNOWN_TO_SERVER.test(error.message);
         if (!isUnknown) throw error;
-        // Stop sending extended requests for a while, unless the server only refused because its cluster version is too low. A new
-        // cluster raises its version quickly, and another rejected request is harmless.
+        // Stop sending extended requests for a while. The exception is a cluster version that is too low: a new cluster raises its version
+        // quickly, and another rejected request is harmless.
         if (!error.message.includes('cluster version')) this.#askAgainMs = this.#backend.clock.nowMs() + ASK_AGAIN_MS;
       }
     }
@@ -198,7 +201,7 @@ export class Updates {
     const own = { requestTxn: replaced(request, plain) };
     const { revision, results } = await this.#backend.txn({ compare, success: [own], failure: [] }, left());
     const [inner] = completed([{ requestTxn: request }], results, plain, ran);
-    // If the key already existed, it keeps its old lease. The newly granted lease is then unused and must be revoked.
+    // A computed update to an existing key keeps the key's old lease. The newly granted lease is then unused and must be revoked.
     for (const [operation, { put }] of plain) if (put.ignoreLease === true) ran.delete(operation);
     return inner?.kind === 'txn' ? { revision, succeeded: inner.succeeded, results: inner.results } : undefined;
   }

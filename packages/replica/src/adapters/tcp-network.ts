@@ -29,9 +29,9 @@ export interface TcpNetworkOptions {
   readonly listenHost: string;
   /** Port number; 0 picks a free port. */
   readonly listenPort: number;
-  /** host:port at which other members reach this one; default: where it listens. */
+  /** The address (host:port) that other members use to reach this one. Default: the listening address. */
   readonly advertisedAddress?: string | undefined;
-  /** Returns this member's current address. Unless the result is undefined, it overrides `advertisedAddress`. */
+  /** Returns this member's current address, which overrides `advertisedAddress`. A result of undefined means no override. */
   readonly presentAddress?: (() => string | undefined) | undefined;
   /** More addresses to listen on. */
   readonly alsoListen?: readonly HostPort[] | undefined;
@@ -44,7 +44,7 @@ export interface TcpNetworkOptions {
   /** True for members that were removed from the cluster. Their connections are refused with that reason. */
   readonly isRemoved: (id: number) => boolean;
   readonly platform: Platform;
-  /** Source of jitter for the reconnect backoff. The random stream named `network` is used. */
+  /** Randomness for the jitter of the reconnect backoff. Only the stream named `network` is used. */
   readonly random: Random;
   readonly trace?: Tracer | undefined;
   readonly limits?: Partial<TcpLimits> | undefined;
@@ -124,8 +124,8 @@ export class TcpNetwork implements Network {
   }
 
   /**
-   * Starts listening and dials the peers. Resolves with the advertised address, which defaults to the listening address. Rejects with an
-   * Error that names the address.
+   * Starts listening and dials the peers. Resolves with the advertised address, which defaults to the listening address. If listening
+   * fails, rejects with an Error that names the failing address.
    */
   async start(input: NetworkInput): Promise<{ readonly address: string; readonly port: number }> {
     if (this.#state !== 'new') throw new Error('a network starts once');
@@ -150,7 +150,7 @@ export class TcpNetwork implements Network {
     return { address: this.#address, port };
   }
 
-  /** `peers` may include this member. */
+  /** The list may include this member itself; that entry is ignored. */
   setPeers(peers: readonly PeerAddress[]): void {
     if (this.#state === 'closed') return;
     const wanted = new Map(peers.map((peer) => [peer.id, peer]));
@@ -293,7 +293,7 @@ export class TcpNetwork implements Network {
    */
   #judge(hello: Hello): RefusalReason | undefined {
     if (hello.clusterId !== this.#options.clusterId) return 'other-cluster';
-    // A peer that claims this member's own id must be running on a copy of its data folder.
+    // If the peer claims this member's id, the peer must be running on a copy of this member's data folder.
     if (hello.to !== this.#options.memberId || hello.from === hello.to) return 'other-member';
     return this.#options.isRemoved(hello.from) ? 'removed' : undefined;
   }

@@ -20,7 +20,7 @@ export interface ApplierOwner {
   readonly watches: WatchHub;
   readonly work: WorkMeter;
   applyConfig(entry: Entry): void;
-  /** A member published its name or addresses. */
+  /** Called when a member has published its name or addresses. */
   published(): void;
 }
 

@@ -1,6 +1,8 @@
 /**
- * Encodes and sends a member's messages. Two kinds of message are delayed briefly, because they usually become redundant: appends that
- * carry only a commit index (upkeep/commit-notices.ts), and heartbeats to followers that a read's quorum probably does not need
+ * Encodes and sends a member's messages.
+ *
+ * Two kinds of message are delayed briefly, because they usually become redundant. The first is an append that carries only a commit index
+ * (upkeep/commit-notices.ts). The second is a spare heartbeat: one that is probably not needed to reach a quorum for a read
  * (upkeep/spare-heartbeats.ts).
  */
 import type { AppendMessage, HeartbeatMessage, MemberId, Message, Ready } from '@quorate/raft';

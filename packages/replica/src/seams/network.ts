@@ -1,9 +1,9 @@
 /**
- * The Network seam: carries frames between members. A frame arrives intact or not at all.
+ * The interface of the network that carries frames between members. A frame arrives intact or not at all.
  *
  * Sending never blocks and never fails. A frame may be lost, delayed, repeated (by a reconnect) or overtaken by a frame on another
- * channel. Frames of one channel to one member arrive in order within a connection. Each channel is a connection of its own,
- * so that heartbeats never wait for a large transfer:
+ * channel. Frames of one channel to one member arrive in order within a connection. Each channel is a connection of its own, so that
+ * heartbeats never wait for a large transfer:
  *
  * - `control`: heartbeats, votes, responses, read indexes, forwarded commands and their answers;
  * - `append`: log entries;
@@ -23,8 +23,8 @@ export interface Network {
   /** Replaces the set of members to keep connections to. Frames queued for a member that is no longer in the set are dropped. */
   setPeers(peers: readonly PeerAddress[]): void;
   /**
-   * Queues one frame, given as chunks that must not change afterwards. When the channel's queue is full, its oldest frames are
-   * dropped; a frame to an unknown member is dropped.
+   * Queues one frame, given as chunks that must not change afterwards. A full queue drops its oldest frames. Frames addressed to an
+   * unknown member are dropped too.
    */
   send(to: number, channel: Channel, chunks: readonly Uint8Array[]): void;
   /** Sends the queued frames immediately. Otherwise they are sent when the current turn of the member's loop ends. */
@@ -42,6 +42,9 @@ export interface NetworkInput {
    * may not be a known member yet.
    */
   introduced(peer: PeerAddress, version: number): void;
-  /** A peer has permanently rejected this member. `removed` means removal from the cluster. `why` is a human-readable explanation. */
+  /**
+   * Called when a peer has permanently rejected this member. The reason 'removed' means that this member was removed from the cluster. The
+   * last argument is a human-readable explanation.
+   */
   refused(peer: number, reason: 'removed' | 'other-cluster' | 'version', why?: string): void;
 }

@@ -14,15 +14,15 @@ import type { Key, LeaseId, LeaseInfo } from './types.js';
 const EMPTY: Uint8Array = new Uint8Array(0);
 
 /**
- * Forwards encoded snapshot entries, dropping those that a compaction at `compactRevision` (if set) would remove. The input must contain
- * no version newer than that revision. Each key is buffered until its newest version shows whether the key survives.
+ * Passes encoded snapshot entries through. If `compactRevision` is set, drops the entries that a compaction at that revision would remove.
+ * The input must then contain no newer versions. Each key is buffered until its newest version shows whether the key survives.
  */
 class EntryFilter {
   readonly #platform: Platform;
   readonly #compactRevision: number | undefined;
   /** Output callback. `piece` is valid only during the call. */
   readonly #take: (piece: Uint8Array) => void;
-  /** The pending output is #source[#start, #end). */
+  /** The bytes of this array from #start up to #end are waiting to be output. */
   #source: Uint8Array = EMPTY;
   #start = 0;
   #end = 0;
@@ -164,7 +164,7 @@ export class StateSummary extends EntrySink {
 export class StateCopy extends EntrySink {
   readonly #platform: Platform;
   readonly #raiseBy: number;
-  /** Receives the stream in pieces, each valid during the call. */
+  /** Receives the stream in pieces. Each piece is valid only during the call. */
   readonly #write: (piece: Uint8Array) => void;
   protected override filter: EntryFilter;
   #checksum = 0;
@@ -206,7 +206,7 @@ export class StateCopy extends EntrySink {
   }
 
   readonly #pass = (piece: Uint8Array): void => {
-    // An unmodified stream keeps its original checksum.
+    // Recompute the checksum only if the revision is raised. Otherwise the stream is unchanged, and so is its checksum.
     if (this.#raiseBy > 0) this.#checksum = this.#platform.crc32(piece, this.#checksum);
     this.#write(piece);
   };

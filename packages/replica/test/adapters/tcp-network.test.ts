@@ -101,7 +101,7 @@ describe('TcpNetwork', () => {
     const two = await start(2);
     const { port, address } = two;
     await two.network.close();
-    // The backoff after a failed dial outlasts the test's timeout, so only the peer's hello can trigger the reconnect.
+    // Make the reconnect backoff longer than the test's timeout. Then only the peer's hello message can trigger a reconnect.
     const one = await start(1, { limits: { backoffFirstMs: 600_000, backoffMaxMs: 600_000 } });
     one.network.setPeers([{ id: 2, address }]);
     await waitUntil(() => statsOf(one, 2).dialFailures >= 2, 'dialling has failed on both channels');

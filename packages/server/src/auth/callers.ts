@@ -27,7 +27,7 @@ export const NO_RIGHTS: StoreRights = { auth: NO_AUTH, refusalOf: () => undefine
 
 /** The credentials that a client presented. */
 export interface Credentials {
-  /** The header `Authorization`: a token, with or without `Bearer `, or `Basic ` with name and password. */
+  /** The `Authorization` header. It holds a bare token, a `Bearer` token, or `Basic` credentials (name and password). */
   readonly authorization: string | undefined;
   readonly certificateName: string | undefined;
 }
@@ -127,8 +127,8 @@ export class Callers {
   }
 
   /**
-   * Verifies a password and issues a token, unless this member has no signing key. May reject with a PasswordsBusyError. `address` is the
-   * client's host:port, and `isWanted` returns whether the client is still waiting.
+   * Verifies a password and issues a token. No token is issued if this member has no signing key. May reject with a PasswordsBusyError.
+   * The `address` argument is the client's host:port. The `isWanted` callback reports whether the client is still waiting.
    */
   async login(name: string, password: string, address: string, isWanted?: () => boolean): Promise<Login> {
     const user = nameOf(name);
@@ -153,8 +153,8 @@ export class Callers {
       const { auth } = this.#rights();
       if (!auth.isEnabled) return { outcome: 'disabled' };
       const hash = auth.users.get(user)?.passwordHash;
-      // While this login waits for its password to be hashed, earlier logins may fail and trigger throttling. If they do, skip the hashing
-      // and do not reveal whether this password was correct.
+      // Earlier logins may fail and trigger throttling while this one is still queued for hashing. In that case, skip the hashing and do
+      // not reveal whether the password was correct.
       const isDue = (): boolean => !isThrottled() && isWanted?.() !== false;
       const isRight = await isPassword(password, hash, isDue).catch((error: unknown) => {
         if (!isThrottled()) throw error;
@@ -169,7 +169,7 @@ export class Callers {
     }
   }
 
-  /** The hash of a new password, or why the password is refused. May reject with a PasswordsBusyError. */
+  /** Hashes a new password, or returns the reason why the password is refused. May reject with a PasswordsBusyError. */
   async hashOf(password: string): Promise<{ readonly hash: string } | { readonly refusal: string }> {
     const { passwordBytesMin } = this.#options;
     if (Buffer.byteLength(password) < passwordBytesMin) {

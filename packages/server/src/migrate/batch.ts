@@ -8,9 +8,9 @@
 import type { Operation } from '@quorate/client';
 import type { Target } from './target.js';
 
-/** etcd allows 128 operations by default. One is needed for the progress marker (target.ts). */
+/** Maximum number of operations in a batch. etcd allows 128 by default, and the progress marker (target.ts) takes one of them. */
 const OPERATIONS_MAX = 120;
-/** etcd allows 1.5 MiB by default. A larger change gets its own transaction. */
+/** Maximum size of a batch, below etcd's default limit of 1.5 MiB. A change that exceeds this size gets its own transaction. */
 const BYTES_MAX = 1024 * 1024;
 /** Bytes reserved in each request for the progress marker and its condition. */
 const MARK_BYTES_MAX = 1024;
@@ -22,7 +22,9 @@ export interface Change {
   readonly bytes: number;
   /** Revision in the source. */
   readonly revision: number;
-  /** Whether this change must keep its revision order, and so cannot be batched with changes from other source revisions. */
+  /**
+   * Whether the order of revisions matters for this change. If so, it may share a batch only with changes from the same source revision.
+   */
   readonly isOrdered: boolean;
 }
 
@@ -35,7 +37,7 @@ export class Batch {
   #lastRevision = 0;
   /** Whether the batch contains a change with `isOrdered` set. */
   #isOrdered = false;
-  /** Source revision up to which the target is complete once this batch is applied. */
+  /** After this batch is applied, the target has every change up to this source revision. */
   #revision: number;
 
   constructor(target: Target) {
@@ -47,7 +49,7 @@ export class Batch {
     return this.#operations.length === 0;
   }
 
-  /** If the change does not fit, applies the batch first. */
+  /** Adds a change to the batch. If the change does not fit, first applies the current batch and starts a new one. */
   async add({ key, operation, bytes, revision, isOrdered }: Change): Promise<void> {
     const name = key.toString('latin1');
     const isFull = this.#operations.length >= OPERATIONS_MAX || this.#bytes + bytes > BYTES_MAX;

@@ -18,7 +18,7 @@ import { type End, isWrite, remember, type Told, type Write, writeOf } from './w
 interface Live {
   readonly value: object;
   readonly at: number;
-  /** Whether the object belongs to the cluster whose store is compared with the model. */
+  /** Whether the object belongs to the cluster under test. That cluster's store is compared with the model. */
   readonly isCluster: boolean;
   /** The object's owner, which may be the object itself. Closing the owner also closes this object. */
   readonly root: object;
@@ -122,7 +122,7 @@ export class Caller {
     this.#adopt({ kind: 'object', at }, value, true, value);
   }
 
-  /** Makes `count` calls, `atOnce` at a time, and resolves when all have finished. */
+  /** Makes `count` calls with a concurrency of `atOnce`, and resolves when all have finished. */
   async run(count: number, atOnce: number, mayWrite: boolean): Promise<void> {
     let left = count;
     const work = async (): Promise<void> => {
@@ -152,7 +152,7 @@ export class Caller {
     else if (mayWrite) await this.#write(one, signature, values, fit);
   }
 
-  /** Picks each function with equal probability, however many objects provide it. */
+  /** Picks a random function. All function names are equally likely, even if some are provided by more objects than others. */
   #choose(isToWrite: boolean): PublicFunction {
     const { random } = this.#options;
     this.#choices ??= this.#sorted();

@@ -66,13 +66,12 @@ interface Watched {
 }
 
 /**
- * Budget for checkState(), in log entries read per step on average. Each call reads all entries in memory, so the longer the log is, the
- * less often checkState() is called.
+ * Limits checkState() to reading this many log entries per step, on average. Each call reads every entry in memory, so a log of 800
+ * entries is checked about every 100 steps.
  */
 const FULL_CHECK_ENTRIES = 8;
 /**
- * Number of leading bytes in a command's fingerprint. The fingerprint also holds the length and checksum, and is used to detect
- * duplicates.
+ * A command's fingerprint consists of its length, its checksum and this many of its first bytes. Fingerprints detect duplicate commands.
  */
 const FINGERPRINT_BYTES = 40;
 
@@ -160,8 +159,8 @@ export class ClusterRules {
   }
 
   /**
-   * Called when a member's process ends. `withinCall` means that it crashed in the middle of a step, so its disk may hold more than the
-   * checker has recorded. Entries that it applied during that step count as committed even if no other member applies them, because
+   * Called when a member's process ends. If `withinCall` is true, the member crashed in the middle of a step, so its disk may hold more
+   * than the checker has recorded. Entries applied during that step count as committed even if no other member applies them, because
    * clients and watchers may have seen them.
    */
   forget(id: MemberId, withinCall: boolean): void {

@@ -23,9 +23,12 @@ export interface Call {
   readonly client: number;
   readonly command: Uint8Array;
   readonly invokedMs: number;
-  /** Virtual time in milliseconds; infinite until the call has ended. */
+  /** Virtual time at which the call ended, in milliseconds. Infinity while the call is pending. */
   endedMs: number;
-  /** `ok` means answered, and `rejected` means not executed. An `unknown` call may execute at any time after `invokedMs`, or never. */
+  /**
+   * The outcome is `ok` if the call was answered, and `rejected` if it was not executed. If the outcome is `unknown`, the call may execute
+   * at any time after its start, or never.
+   */
   outcome: OperationOutcome | 'pending';
   /** Set only if the outcome is `ok`. */
   response: Uint8Array | undefined;

@@ -1,4 +1,4 @@
-/** A watch that reconnects to another member when its member dies, and occasionally at random. */
+/** A watch that moves to another member when its current member dies. It also moves at random from time to time. */
 import type { Watcher, WatchOptions, WatchSink } from '@quorate/replica/internal';
 import type { Life } from '../world/life.js';
 import type { Member } from '../world/member.js';

@@ -49,10 +49,12 @@ export class Membership {
   }
 
   /**
-   * Whether the cluster would survive force() on this member. Besides mayLose(), every learner must know the latest configuration.
+   * Whether the cluster would survive force() on this member. mayLose() must be true, and every learner must know the latest
+   * configuration.
    *
-   * In a learner's outdated configuration, the forced member alone may be a majority. The learner would then believe that member's claim
-   * that the learner was removed, and would stop. If the learner's promotion is already in the log, the cluster would lack two voters.
+   * In an outdated configuration, the forced member may be a majority by itself. That member tells all others that they were removed, and
+   * a learner with such a configuration would believe it and stop. If the learner's promotion is already in the log, the cluster would
+   * then have lost two voters.
    */
   mayForce(member: Member): boolean {
     return this.mayLose(member) && this.#isKnown(this.#world.config?.learners ?? []);
@@ -152,7 +154,10 @@ export class Membership {
     this.#world.log.note('fault', leader.name, `proposes ${steps.join(', ')} (${change.transition}) at ${index}`);
   }
 
-  /** Draws random promotions and demotions. Promotes only running, caught-up learners, because an absent voter could cost the quorum. */
+  /**
+   * Picks random promotions and demotions. A learner is promoted only if it is running and caught up, because an absent voter could leave
+   * the cluster without a quorum.
+   */
   #drawChanges(leader: Member, { voters, learners }: ConfigState): readonly SingleChange[] {
     const demoted = [...voters];
     const count = voters.length < VOTERS_MIN ? 0 : this.#random.integer(voters.length < VOTERS_MANY ? 2 : 3);

@@ -6,11 +6,14 @@ import { areMembers, type DirectoryMember, PUBLICATION, type Publication } from 
 import type { AddRequest, AdmitRequest } from '../members/membership.js';
 import { NEVER } from './taken-requests.js';
 
-/** The lowest revisions that watches still need. A field is undefined if no watch of that kind needs a revision. */
+/** The lowest revisions that a member's watches still need. A field is undefined if no watch of that kind needs a revision. */
 export interface NeededRevisions {
-  /** Lowest revision needed by watches that are catching up. */
+  /** The lowest revision that any watch needs in order to catch up. */
   readonly revision?: number | undefined;
-  /** Lowest revision needed by watches paused by backpressure. They may never resume, so only limited history is kept for them. */
+  /**
+   * The lowest revision that any paused watch needs. A watch paused by backpressure may never resume, so only limited history is kept for
+   * it.
+   */
   readonly pausedRevision?: number | undefined;
 }
 
@@ -23,7 +26,7 @@ export type AdminOperation =
   /** A `target` of 0 selects the voter with the longest log. */
   | { readonly kind: 'transfer'; readonly target: MemberId }
   | { readonly kind: 'publish'; readonly publication: Publication }
-  /** Asks the leader to keep the revisions that watches at `member` need. */
+  /** Asks the leader to keep the revisions that the given member's watches still need. */
   | ({ readonly kind: 'hold'; readonly member: MemberId } & NeededRevisions)
   /** Asks the leader for the log positions of commands forwarded in `term`. The commands are identified by request id. */
   | { readonly kind: 'places'; readonly term: number; readonly requestIds: readonly number[] };
@@ -35,7 +38,7 @@ export interface AdminAnswer {
   readonly members: readonly DirectoryMember[];
   /** Log index that the receiver must apply before it replies to its client. Earlier releases omit this field. */
   readonly index?: number;
-  /** For a `places` query, the log index of each request id (see TakenRequests.find()). Absent if the leader cannot know. */
+  /** The answer to a `places` request: a log index for each request id (see TakenRequests.find()). Absent if the leader cannot tell. */
   readonly places?: readonly (number | null)[];
 }
 

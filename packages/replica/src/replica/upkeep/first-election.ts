@@ -10,7 +10,7 @@ import { type ConfigState, type MemberId, majorityOf, NO_MEMBER } from '@quorate
 
 /** Term of the bootstrap entries. This term never has a leader. */
 const FOUNDING_TERM = 1;
-/** Heartbeat intervals to wait for an existing leader before campaigning. Does not apply to a new cluster. */
+/** Number of heartbeat intervals that a member waits for an existing leader before it campaigns. A new cluster skips this wait. */
 const HEARTBEATS_AWAITED = 2;
 
 /** The Raft fields needed to schedule the first election. */
