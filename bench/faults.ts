@@ -23,7 +23,7 @@ const RESULTS = path.join(ROOT, 'bench', 'results');
 const GOAL_MS = 1500;
 const WRITE_EVERY_MS = 50;
 const WRITE_TIMEOUT_MS = 2000;
-/** Duration of each leader fault, and of the fault-free period after it. */
+/** A fault at the leader lasts for FAULT_MS. A period without faults follows and lasts for CALM_MS. */
 const FAULT_MS = 3000;
 const CALM_MS = 1000;
 /** Shortest and longest time that a flapping link stays down or up. The default election timeout lies within this range. */
@@ -107,7 +107,7 @@ function newestLeader(cluster: ProcessCluster): Promise<{ readonly member: Proce
   }, 'a member leads');
 }
 
-/** Writes while `during` runs. Resolves with timestamps for the start, each acknowledgement and the end. */
+/** Sends writes for as long as the callback runs. Resolves with the start time, the time of each acknowledgement, and the end time. */
 async function writing(members: readonly ProcessMember[], during: () => Promise<void>): Promise<number[]> {
   const agent = new Agent({ keepAlive: true });
   const call = { method: 'POST', path: '/key', timeoutMs: WRITE_TIMEOUT_MS, agent } as const;

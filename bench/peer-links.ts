@@ -14,7 +14,7 @@ import type { ProcessCluster, ProcessMember } from '@quorate/replica/testing';
 
 const HOST = '127.0.0.1';
 
-/** Whether the messages of `from` fail to reach `to`. */
+/** Returns true if messages from the first member cannot reach the second. */
 export type Cut = (from: ProcessMember, to: ProcessMember) => boolean;
 
 export const NO_CUT: Cut = () => false;
@@ -54,8 +54,8 @@ export class PeerLinks {
 
   #accept(near: Socket, to: ProcessMember): void {
     const far = connect({ host: HOST, port: Number(to.peerAddress.split(':').at(-1)), noDelay: true });
-    // The sender is unknown until its handshake arrives, and a connection that only carries a query never names its sender. Block a
-    // connection from an unknown sender while any link to the receiving member is cut.
+    // The sender is unknown until its handshake arrives, and stays unknown if the connection carries only a query. An unknown sender could
+    // be any other member, so block its connection while any link to the receiver is cut.
     let senders = [...this.#advertised.keys()].filter((member) => member !== to);
     near.once('data', (hello: Buffer) => {
       const sender = senders.find((member) => hello.includes(this.#advertised.get(member) as string));

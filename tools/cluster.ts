@@ -1,8 +1,9 @@
 /**
  * Implements `make cluster`, which runs one local member per env file until Ctrl-C is pressed.
  *
- * Each line of output begins with the member's name. If a member dies, the others go on, and this program prints the command that starts the
- * member again. Each member has its own process group: Ctrl-C reaches only this program, which then stops them gracefully.
+ * Each line of output begins with the member's name. If a member dies, the others go on, and this program prints the command that starts
+ * the member again. Each member has its own process group, so Ctrl-C reaches only this program. The program then stops the members
+ * gracefully.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';

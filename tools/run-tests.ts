@@ -94,7 +94,7 @@ function testFiles(folder: string): string[] {
   });
 }
 
-/** False for the compiled output of a test whose source was removed. */
+/** Whether the source of a compiled test still exists. */
 function hasSource(compiled: string): boolean {
   const source = compiled.replace(`${path.sep}dist${path.sep}`, path.sep).replace(/\.js$/, '.ts');
   return statSync(source, { throwIfNoEntry: false }) !== undefined;

@@ -1,6 +1,6 @@
 /**
- * Our tables must cover everything in etcd's own .proto files, as shipped in the etcd3 package. That copy is older, so our tables may
- * contain more.
+ * Tests that our tables cover everything in the .proto files of etcd that ship with the etcd3 package. Those files are from an older etcd
+ * version, so our tables may contain more.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

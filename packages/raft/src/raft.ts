@@ -133,8 +133,8 @@ export class Raft {
   }
 
   /**
-   * Hands leadership to `to`, or to the active voter with the longest log if `to` is NO_MEMBER. A follower forwards the request to
-   * the leader.
+   * Hands leadership to the given member. Pass NO_MEMBER to choose the active voter with the longest log. A follower forwards the request
+   * to the leader.
    *
    * Returns false if nothing was started: no leader is known, or the target is the leader itself or is not a voter.
    */
@@ -166,8 +166,8 @@ export class Raft {
   }
 
   /**
-   * Number of upcoming ticks in which no timeout fires; 0 if there is no leader. The caller may postpone the tick() calls for these ticks,
-   * but must make them before passing any other input.
+   * Number of upcoming ticks in which no timeout fires, or 0 if there is no leader. The caller may postpone this many tick() calls. It
+   * must catch up on the postponed calls before it passes any other input.
    */
   get idleTicks(): number {
     const { core } = this;
@@ -198,12 +198,12 @@ export class Raft {
     if (write === undefined) return;
     core.hardStatePersisted = write.hardState;
     persistedVote(core, write.hardState);
-    // The leader's own copy of an entry counts towards the quorum only once it is durable (Raft thesis 10.2.1).
+    // The leader's own copy of an entry does not count towards the quorum until it is durable (Raft thesis 10.2.1).
     const own = core.role === 'leader' ? core.progress.get(core.id) : undefined;
     if (own?.maybeUpdate(core.log.persistedIndex) === true) advanceCommit(core);
   }
 
-  /** Reports that all entries up to `index` are applied. Configuration entries go through applyConfigChange() first. */
+  /** Reports that all entries up to `index` are applied. The caller must first pass any configuration entries to applyConfigChange(). */
   applied(index: number): void {
     applyNormalEntries(this.core, index);
   }
@@ -224,8 +224,8 @@ export class Raft {
   }
 
   /**
-   * Drops in-memory entries up to `index`, except those not yet applied or not yet durable. Also keeps the entries that a follower will
-   * need after the snapshot that it is receiving.
+   * Drops the entries up to `index` from memory. An entry stays if it is not yet applied or not yet durable. If a follower is receiving a
+   * snapshot, the entries after that snapshot stay too.
    */
   compact(index: number): void {
     const { core } = this;
@@ -236,7 +236,10 @@ export class Raft {
     core.log.compact(target);
   }
 
-  /** Leader only: the lowest match index among active members that are not receiving a snapshot, or Infinity if there are none. */
+  /**
+   * Returns the lowest match index of any active member, ignoring members that are receiving a snapshot. Returns Infinity if no member
+   * qualifies. Only meaningful on the leader.
+   */
   get slowestMatch(): number {
     let slowest = Number.POSITIVE_INFINITY;
     for (const { match, state, isActive } of this.core.progress.values()) {

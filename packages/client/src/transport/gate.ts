@@ -32,8 +32,8 @@ export class Gate extends Duplex {
   }
 
   /**
-   * Whether the gate holds data that it is too late to stop. Returns false while `maySend` runs, because that callback can still veto the
-   * write.
+   * True if the gate holds data whose write can no longer be vetoed. False while the `maySend` callback runs, because the callback can
+   * still veto the write.
    */
   get isBusy(): boolean {
     return !this.destroyed && !this.#isAsking && this.writableLength > 0;

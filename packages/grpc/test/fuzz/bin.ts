@@ -1,8 +1,10 @@
 /**
- * The fuzzer as a program: `node packages/grpc/dist/test/fuzz/bin.js [--frames 1000000] [--seed 1] [--one SEED]`.
- * On a failure, the fuzzer prints the seed of the failing input, and `--one SEED` reruns only that input. The inputs are mutations of
- * recorded traffic, which contains timings and so differs between runs. The fuzzer therefore also saves the recordings on a failure. Pass
- * them with `--recordings FILE` to reproduce it.
+ * Runs the fuzzer: `node packages/grpc/dist/test/fuzz/bin.js [--frames 1000000] [--seed 1] [--one SEED]`.
+ *
+ * On a failure, the fuzzer prints the seed of the failing input. `--one SEED` reruns only that input.
+ *
+ * The inputs are mutations of recorded traffic. The recordings contain timings and differ between runs, so the fuzzer saves them on a
+ * failure. To reproduce the failure, also pass `--recordings FILE`.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import os from 'node:os';

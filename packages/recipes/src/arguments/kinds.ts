@@ -116,8 +116,8 @@ export function isBytes(value: unknown): value is Bytes {
 const BYTES = 'a string or a Uint8Array, such as a Buffer';
 
 /**
- * Returns the bytes without copying them. So the request must be encoded before control returns to the application, which could modify the
- * bytes.
+ * Returns the bytes without copying them. The application could modify the bytes later, so encode the request before returning control to
+ * the application.
  */
 export const sharedBytes: Check<Uint8Array> = (name, value) => {
   if (typeof value === 'string') return encoder.encode(value);
@@ -169,7 +169,7 @@ export function textOf(value: Uint8Array): string {
 
 /**
  * Validates the options and returns a copy. `owner` is the function name for error messages. An option that is set to undefined stays in
- * the copy. It normally means "use the default", but selection.ts rejects it in key selections.
+ * the copy. Undefined normally means "use the default", but selection.ts rejects undefined fields in key selections.
  */
 export function optionsOf<Options extends object>(owner: string, given: unknown, table: Table<Options>): Options {
   const taken: Record<string, unknown> = {};

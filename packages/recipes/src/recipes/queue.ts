@@ -39,7 +39,10 @@ export interface QueueOptions<Type> {
 }
 
 export interface NewJobOptions extends CallOptions {
-  /** Deduplication id. Adding the same id again is a no-op until `rememberMs` after the job is done. Default: a random UUID. */
+  /**
+   * An id for deduplication. Adding a job with the same id has no effect while the id is remembered. The queue forgets the id when the job
+   * has been done for `rememberMs` milliseconds. Default: a random UUID.
+   */
   readonly id?: string;
   /** Delay in milliseconds before the job may start. On etcd, the delay is rounded up to whole seconds. */
   readonly delayMs?: number;

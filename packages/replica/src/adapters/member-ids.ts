@@ -12,7 +12,8 @@ export function idsOf(token: string, members: readonly Omit<FoundingMember, 'id'
   const sorted = members
     .map((member) => ({ ...member, id: hash53(['member', token, ...member.peerUrls]) }))
     .toSorted((a, b) => a.id - b.id);
-  // The first log entries contain the member names and must match on all members, so different names must give a different cluster id.
+  // Include the member names in the cluster id. The names appear in the first log entries, which must be identical on all members of a
+  // cluster.
   const described = sorted.map(({ name, peerUrls }) => [name, ...peerUrls]);
   return { clusterId: hash53(['cluster', token, described]), members: sorted };
 }

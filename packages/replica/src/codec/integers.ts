@@ -33,7 +33,10 @@ export function writeVarint(bytes: Uint8Array, offset: number, value: number): n
   return position;
 }
 
-/** Reads the varint at `offset`; its length is varintBytes(result). Errors are negative: VARINT_TRUNCATED or VARINT_MALFORMED. */
+/**
+ * Reads the varint at `offset`. Call varintBytes() on the result to get its length. On an error, returns one of the negative values
+ * VARINT_TRUNCATED and VARINT_MALFORMED.
+ */
 export function readVarint(bytes: Uint8Array, offset: number, end: number): number {
   let value = 0;
   let scale = 1;

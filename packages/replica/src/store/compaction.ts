@@ -10,20 +10,21 @@
  * therefore pins history in memory.
  *
  * A reader follows a chain only as far as the newest version at or below its compacted revision. Older versions can therefore be freed as
- * soon as they are detached. If that newest version is a tombstone, the sweep detaches it too, but a frozen view may still read the
- * tombstone's revision to find out that it was compacted. Such tombstones are freed only after all current views are released.
+ * soon as they are detached. If that newest version is a tombstone, the sweep detaches it too. A frozen view may still read the
+ * tombstone's revision to learn that the tombstone is compacted. The tombstone is therefore not freed until all current views are
+ * released.
  */
 import { Cursor } from './cursor.js';
 import { KEY_OVERHEAD_BYTES, type Keyspace, VERSION_OVERHEAD_BYTES } from './keyspace.js';
 import type { Key } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
-/** The sweep measures its work in keys visited. Moving this many bytes of records counts as one key. */
+/** The sweep measures its work in keys visited. When it moves records, it counts this many bytes as the work of one key. */
 const MOVED_BYTES_PER_KEY = 4096;
 
 /**
- * Tombstones that frozen views may still read. Views are numbered in creation order, and the tombstones can be freed once all views up to
- * number `freezes` are released.
+ * Tombstones that frozen views may still read. Views are numbered in creation order. For example, if `freezes` is 3, the tombstones can be
+ * freed once views 1 to 3 are released.
  */
 interface Waiting {
   readonly freezes: number;
@@ -34,18 +35,18 @@ interface Pass {
   readonly trimRevision: number;
   /** The key at which the pass resumes. All smaller keys have been swept. */
   position: Key;
-  /** Resume point in the current key's version chain: the next version to sweep, and the newer version that links to it. */
+  /** Where the pass resumes within the current key's chain. `version` is swept next, and `newer` is the version that links to it. */
   resume: { readonly newer: Version; readonly version: Version } | undefined;
 }
 
 export class Sweeper {
   readonly #keyspace: Keyspace;
   #pass: Pass | undefined;
-  /** The revision up to which the last complete sweep removed history. */
+  /** The last complete sweep removed the history up to this revision. */
   #trimmedRevision: number;
   /** Version chains that have been detached from their keys but not yet freed. */
   readonly #detached: Version[] = [];
-  /** Tombstone batches, sorted by `freezes`. Each batch waits until the frozen views that may read it are released. */
+  /** Batches of tombstones, oldest first. A batch stays here as long as a frozen view may read it. */
   readonly #waiting: Waiting[] = [];
   /** Sequence number (starting at 1) of the oldest frozen view still in use, or Infinity if there is none. */
   #oldestView = 0;
@@ -65,8 +66,9 @@ export class Sweeper {
   }
 
   /**
-   * Sweeps about `keysMax` keys and returns true if more work is ready. `trimRevision` is the lowest compacted revision among all readers.
-   * `oldestView` is the sequence number (from 1) of the oldest frozen view still in use, or Infinity if there is none.
+   * Sweeps about `keysMax` keys. Returns true if more work is ready.
+   * - `trimRevision`: the lowest compacted revision of any reader.
+   * - `oldestView`: the number of the oldest frozen view still in use, counting from 1. Pass Infinity if no view is in use.
    */
   sweep(keysMax: number, trimRevision: number, oldestView: number): boolean {
     this.#budget = keysMax;
@@ -127,7 +129,7 @@ export class Sweeper {
     return true;
   }
 
-  /** Sweeps a chain from `first` towards older versions. Returns false if the budget runs out first. */
+  /** Sweeps a chain from the given version towards older ones. Returns false if the budget runs out before the chain is finished. */
   #sweepChain(pass: Pass, before: Version, first: Version): boolean {
     const { versions } = this.#keyspace;
     let newer = before;

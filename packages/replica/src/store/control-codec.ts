@@ -34,7 +34,7 @@ const TIME_OFFSET = 3;
 /** Offset of the timestamp in a TIMED command: after the format version and the flags. */
 const FLAGGED_TIME_OFFSET = 2;
 
-/** Highest cluster time that a command may have, in milliseconds. With the longest TTL added, it is still a safe integer. */
+/** Highest cluster time that a command may have, in milliseconds. This time plus the longest TTL is still a safe integer. */
 export const TIME_MS_MAX: number = 2 ** 52;
 
 const ALARM_ACTIONS: readonly AlarmOperation['action'][] = ['activate', 'deactivate'];

@@ -17,7 +17,7 @@ export class KeyRanges {
 
   /** Adds a single key or a range with an end. */
   add({ key, rangeEnd }: KeyRange): void {
-    // The next possible key after `key` is `key` with a zero byte.
+    // Appending a zero byte to a key gives the next possible key.
     this.#push({ from: key, end: rangeEnd ?? `${key}\0` });
   }
 

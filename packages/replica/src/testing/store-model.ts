@@ -40,7 +40,7 @@ export interface ModelEvent {
   readonly type: 'put' | 'delete';
   readonly key: string;
   readonly revision: number;
-  /** Undefined for a delete. */
+  /** The key's new value, or undefined if the key was deleted. */
   readonly keyValue: ModelValue | undefined;
   readonly previous: ModelValue | undefined;
 }
@@ -98,13 +98,13 @@ export function comparable(response: Response): unknown {
   }
 }
 
-/** An event of the store on one line. */
+/** Formats an event of the store as one line. */
 export function showEvent({ type, keyValue, previous }: StoreEvent): string {
   const before = previous === undefined ? '' : ` before ${showKeyValue(previous)}`;
   return `${type} ${showKeyValue(keyValue)}${before}`;
 }
 
-/** An event of the model, in the same form as showEvent(). */
+/** Formats an event of the model in the same way as showEvent(). */
 export function showModelEvent({ type, key, revision, keyValue, previous }: ModelEvent): string {
   const deleted = { value: '', create: 0, mod: revision, version: 0, lease: 0n };
   const before = previous === undefined ? '' : ` before ${shown(key, previous)}`;
@@ -158,7 +158,7 @@ export class StoreModel {
       .toSorted();
   }
 
-  /** Returns the events for the keys in `range`, in order, from revision `from` through revision `to`. */
+  /** Returns the events for a key range, in order. The revisions `from` and `to` are both inclusive. */
   history(range: KeyRange, from: number, to: number): ModelEvent[] {
     return this.log
       .filter(({ key, revision }) => inRange(key, range) && revision >= from && revision <= to)
@@ -172,7 +172,7 @@ export class StoreModel {
       .map((event) => (event.revision - 1 < this.compactRevision ? { ...event, previous: undefined } : event));
   }
 
-  /** The response in comparable form, with its events. */
+  /** Applies a command. Returns its events and its response, in the format of comparable(). */
   apply({ operation, limits, timeMs = 0 }: Command): { response: unknown; events: readonly ModelEvent[] } {
     this.timeMs = Math.max(this.timeMs, timeMs);
     try {
@@ -342,7 +342,10 @@ export class StoreModel {
     return { kind: 'range', revision, keyValues, more: cut.length < chosen.length, count: all.length };
   }
 
-  /** In a transaction, negative revisions count as compacted, except -1 before the first compaction. */
+  /**
+   * Checks the revision of a read inside a transaction. A negative revision counts as compacted. As an exception, -1 is accepted until the
+   * first compaction.
+   */
   checkNestedRevision(operation: RangeOperation): void {
     if (operation.revision < (this.compactRevision === 0 ? -1 : 0)) {
       throw new Refusal('compacted');
@@ -461,7 +464,7 @@ class Run {
   readonly events: ModelEvent[] = [];
   /** Leases that the command has granted or renewed. */
   readonly leases: Map<LeaseId, LeaseInfo> = new Map();
-  /** Leases from which a put request or a single-key delete has detached a key. */
+  /** Leases that have lost a key through a put request or a single-key delete. */
   readonly left: Set<LeaseId> = new Set();
   readonly #model: StoreModel;
   readonly #limits: WriteLimits | undefined;

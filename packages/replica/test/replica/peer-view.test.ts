@@ -24,7 +24,7 @@ function directoryOf(...ids: readonly number[]): Directory {
   return directory;
 }
 
-/** Returns a stub member whose log holds `contents`, and whose applied index is `applied`. */
+/** Returns a stub member with the given vote, applied index and log contents. */
 function traced(vote: number, applied: number, contents: readonly Uint8Array[], type: EntryType = 'normal'): Traced {
   const entry = (index: number): Entry => ({ index, term: 1, type, data: contents[index - 1] as Uint8Array });
   return { core: { vote, log: { applied, entry, lastIndex: contents.length } } };

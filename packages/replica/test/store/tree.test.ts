@@ -1,4 +1,4 @@
-/** The tree with many keys: splits, merges, counts, frozen roots. */
+/** Tests the tree with many keys, covering splits, merges, counts and frozen roots. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';

@@ -1,4 +1,4 @@
-/** Node's Platform, but with memory that is not zeroed, so that a byte that was never written is noticed. */
+/** The Platform for Node.js, except that allocated memory is not zeroed. This lets tests notice bytes that were never written. */
 import { nodePlatform } from '../../src/adapters/platform.js';
 import type { Platform } from '../../src/seams/platform.js';
 

@@ -38,7 +38,7 @@ export interface CallContext {
   readonly requestBytes: number;
   /** Whether the client no longer waits for the answer. */
   readonly isCancelled: boolean;
-  /** Calls `listener` at most once, if the call ends before it was answered. */
+  /** Calls `listener` if the call ends without having been answered. The listener runs at most once. */
   onCancel(listener: () => void): void;
 }
 
@@ -57,11 +57,11 @@ export interface List {
 export interface Reply<Response> {
   ok(message: Response): void;
   fail(failure: RpcFailure): void;
-  /** Responds with range results, encoded in slices as the client reads. */
+  /** Responds with range results. They are encoded one slice at a time, at the pace at which the client reads them. */
   list(list: List): void;
   /**
-   * Backpressure for large responses: calls `then` once the client has read enough of its earlier responses, usually immediately. If the
-   * call ends first, `then` is never called.
+   * Provides backpressure for large responses. The callback runs when the client has read enough of its earlier responses, which is
+   * usually immediately. The callback never runs if the call ends first.
    */
   whenRoom(then: () => void): void;
 }
@@ -88,8 +88,8 @@ export interface Duplex<Request, Response> {
   /** Queues the message. Returns false if the sender should wait for onDrain() before sending more. */
   send(message: Response): boolean;
   /**
-   * Like send(), with an encoded message in parts, so that many streams can share one encoding. The bytes must never change. `head` is
-   * copied and goes before the parts.
+   * Like send(), but takes a message that is already encoded, as a list of parts. Many streams can share the same parts, so their bytes
+   * must never change. `head` is copied and sent before the parts.
    */
   sendEncoded(parts: readonly Uint8Array[], head?: Uint8Array): boolean;
   /** Whether the send buffer of this stream or its connection is full. Wait for onDrain() before creating a large message. */

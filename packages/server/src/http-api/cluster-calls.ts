@@ -22,7 +22,7 @@ export class ClusterCalls {
   readonly #onFault: (error: unknown) => void;
   readonly #founders: readonly unknown[] | undefined;
 
-  /** `founders` lists the founding members, which the status response includes while there is no leader. */
+  /** While there is no leader, the status response includes the list of founding members given in `founders`. */
   constructor(
     { cluster, kv }: Pick<Member, 'cluster' | 'kv'>,
     onFault: (error: unknown) => void,

@@ -69,8 +69,8 @@ export class Connection
 
   execute({ operation }: Command, done: Answer<Response>): void {
     const isWrite = operation.kind === 'put' || operation.kind === 'txn';
-    // Make each write unique in the log, so that the `at most once` check can detect duplicates. The unique number goes into the `keysMax`
-    // limit, and is so large that the limit never applies.
+    // Make each write unique in the log, so that the `at most once` check can detect duplicates. To do so, add a unique number to the
+    // `keysMax` limit. The limit is far too high to have any other effect.
     const limits = { keyBytesMax: NO_LIMIT, valueBytesMax: NO_LIMIT, keysMax: NO_LIMIT + this.#owner.nextNumber() };
     const data = encodeCommand(this.#world.platform, { operation, limits: isWrite ? limits : undefined });
     this.#ask(

@@ -46,7 +46,7 @@ export class Looker {
     this.#past.view(name, key, at, store, store.range(rangeOf(key, undefined, { revision: at })));
   }
 
-  /** Requests a compaction and ignores the outcome, which only affects which past revisions can be read. */
+  /** Requests a compaction. The outcome is ignored, because it affects only how far back reads can go. */
   #compact(member: Member, revision: number): void {
     const { platform } = this.#world;
     member.execute(encodeCommand(platform, { operation: { kind: 'compact', revision }, limits: undefined }), () => {});

@@ -2,8 +2,9 @@
  * Corrupts the durable data of a stopped member. On restart, the member must either reject its data folder or recover everything that it
  * had considered durable (rule `kept promises`).
  *
- * This file injects only damage that a member can detect. If the last frames of the log vanish, the log looks as if they had never been
- * written. So the last segment is never deleted on its own, and its sectors are never zeroed. A flipped bit can be detected anywhere.
+ * This file injects only damage that a member can detect. A member can detect a flipped bit anywhere. It cannot detect the loss of the
+ * log's last frames, because the log then looks as if they had never been written. This file therefore never deletes only the last
+ * segment, and never zeroes that segment's sectors.
  */
 import type { MemoryDisk } from '@quorate/replica/internal';
 import type { Stream } from './random.js';

@@ -1,6 +1,6 @@
 /**
- * Reads the cluster version that a log entry requires, which is the entry's first byte. upkeep/cluster-version.ts raises the cluster's
- * version.
+ * The first byte of a log entry is the cluster version that the entry requires. This file reads that byte. The cluster's own version is
+ * raised in upkeep/cluster-version.ts.
  */
 import type { Versions } from '../../wire/versions.js';
 import { type Failure, failure } from '../common/failure.js';
