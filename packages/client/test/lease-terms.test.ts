@@ -85,7 +85,7 @@ describe('the terms of leases', () => {
       assert.deepEqual([grpcName, outcome, cause], ['CANCELED', 'rejected', signal.reason]);
       await reconnected(clock);
     }
-    // Work that does not depend on the lease goes on.
+    // A request that does not depend on the lease still succeeds.
     await client.kv.put('a', 'free');
     assert.deepEqual(puts, ['free']);
   });

@@ -18,7 +18,10 @@ import type { Entry, EntryType } from './types.js';
 
 const CHUNK_ENTRIES = 256;
 const SLAB_BYTES: number = 64 * 1024;
-/** Entry data up to this size is copied into slabs. Larger data usually has its own buffer and would waste space at the end of a slab. */
+/**
+ * Entry data up to this size is copied into slabs. Larger data is not copied, because it usually has its own buffer and would waste space
+ * at the end of a slab.
+ */
 const COPIED_BYTES_MAX: number = 4 * 1024;
 /** Maximum numbers of free slabs and chunks kept for reuse. */
 const FREE_SLABS_MAX = 64;
@@ -30,7 +33,7 @@ class Chunk {
   readonly positions: Float64Array = new Float64Array(CHUNK_ENTRIES);
   readonly lengths: Float64Array = new Float64Array(CHUNK_ENTRIES);
   readonly areConfig: Uint8Array = new Uint8Array(CHUNK_ENTRIES);
-  /** The data of entries larger than COPIED_BYTES_MAX, which is referenced here instead of being copied into a slab. */
+  /** References to the data of large entries (above COPIED_BYTES_MAX). Such data is not copied into a slab. */
   readonly large: (Uint8Array | undefined)[] = [];
 }
 
@@ -48,7 +51,7 @@ export class PackedEntries {
   #droppedIndex: number;
   #lastIndex: number;
 
-  /** Creates an empty queue whose first entry will be `index` + 1. */
+  /** Creates an empty queue. Its first entry will have the index `index + 1`. */
   constructor(index: number) {
     this.#chunksFrom = index + 1;
     this.#droppedIndex = index;
@@ -75,7 +78,7 @@ export class PackedEntries {
     this.#lastIndex = index;
   }
 
-  /** Copies of the entries from `from` to `to`, all of which must be present. */
+  /** Returns copies of the entries in the index range [from, to]. All these entries must be present. */
   entries(from: number, to: number): Entry[] {
     let copiedBytes = 0;
     for (let index = from; index <= to; index++) {
@@ -133,7 +136,10 @@ export class PackedEntries {
     }
   }
 
-  /** Reserves `bytes` contiguous bytes at `#end` and returns their slab. Advances `#end` to the next slab if they do not fit. */
+  /**
+   * Reserves contiguous space at `#end`, and returns the slab that contains the space. If the current slab has too little room, `#end`
+   * first moves to the next slab.
+   */
   #reserve(bytes: number): Uint8Array {
     const room = SLAB_BYTES - (this.#end % SLAB_BYTES);
     if (bytes > room) this.#end += room;

@@ -51,10 +51,13 @@ const STATE_NAMES: Readonly<Record<ProgressState, string>> = {
 export class Progress {
   /** Highest index that is known to be durable at the member. */
   match: number;
-  /** Index of the next entry to send. In `replicate`, the entries between `match` and `next` are in flight. Invariant: 0 <= match < next. */
+  /**
+   * Index of the next entry to send. In the `replicate` state, all entries between the match index and this index are in flight.
+   * Invariant: 0 <= match < next.
+   */
   next: number;
   state: ProgressState = 'probe';
-  /** In `snapshot`, the last index of the snapshot in flight; else 0. Invariant: pendingSnapshot < next. */
+  /** The last index of the snapshot in flight, or 0 outside the `snapshot` state. Invariant: pendingSnapshot < next. */
   pendingSnapshot = 0;
   /**
    * True if the member has sent a message recently; the leader clears this flag every electionTicks. The flag starts as true for a newly
@@ -66,8 +69,8 @@ export class Progress {
   /** The value that `recentlyActive` had just before the leader last cleared it. */
   activeBefore = false;
   /**
-   * True while sending is paused: in `probe` after a probe, in `replicate` when the window is full. Any response, even to a heartbeat, ends
-   * the pause, so lost messages cannot stall replication forever.
+   * True while sending is paused, because a probe is unanswered or the in-flight window is full. Any response ends the pause, even a
+   * heartbeat response. So lost messages cannot stall replication forever.
    */
   probeSent = false;
   learner: boolean;
@@ -97,8 +100,8 @@ export class Progress {
   }
 
   /**
-   * Switches to the `probe` state. Probing starts after `match` or after the pending snapshot, whichever is later. If the snapshot failed,
-   * the caller must clear pendingSnapshot first.
+   * Switches to the `probe` state. Probing starts after the match index or after the pending snapshot, whichever is later. If the snapshot
+   * failed, the caller must clear pendingSnapshot first.
    */
   becomeProbe(): void {
     const snapshot = this.pendingSnapshot;
@@ -140,10 +143,11 @@ export class Progress {
   }
 
   /**
-   * Handles the rejection of an append whose previous index was `rejected`. `hint` is the highest index at which the logs may match.
+   * Handles the rejection of an append. The `rejected` argument is that append's previous index, and `hint` is the highest index at which
+   * the logs may match.
    *
-   * Returns false and does nothing if the rejection is stale. Otherwise lowers `next`, keeping it above `match`. The caller must then
-   * resend, calling becomeProbe() first if the state is `replicate`.
+   * Returns false and does nothing if the rejection is stale. Otherwise lowers the next index, but keeps it above the match index. The
+   * caller must then resend. In the `replicate` state, it must call becomeProbe() first.
    */
   maybeDecrementTo(rejected: number, hint: number): boolean {
     if (this.state === 'replicate') {
@@ -166,14 +170,14 @@ export class Progress {
   }
 
   /**
-   * Records that an append with `count` entries and `bytes` bytes of data was sent, starting at `next`. An append may be empty, to probe
-   * the log or to carry the commit index. While the in-flight window is full, appends must be empty. In the `snapshot` state, no append is
-   * allowed.
+   * Records that an append was sent, starting at the next index. The arguments are its number of entries and its data size. An append may
+   * be empty, to probe the log or to carry the commit index. While the in-flight window is full, appends must be empty. In the `snapshot`
+   * state, no append is allowed.
    */
   sentEntries(count: number, bytes: number): void {
     assert(this.state !== 'snapshot', () => 'append sent while a snapshot is under way');
     if (this.state === 'probe') {
-      // `next` does not advance until the response arrives. An empty append also counts as a probe.
+      // Every append in this state is a probe, even an empty one. The next index advances only when the response arrives.
       this.probeSent = true;
       return;
     }
@@ -186,7 +190,10 @@ export class Progress {
     this.#check();
   }
 
-  /** True if no append may be sent now. A heartbeat response ends a pause caused by a full window, to allow one empty append. */
+  /**
+   * True if no append may be sent now. Even if the in-flight window is full, a heartbeat response ends the pause, so that one empty append
+   * can be sent.
+   */
   isPaused(): boolean {
     return this.state === 'snapshot' || this.probeSent;
   }

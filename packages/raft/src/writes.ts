@@ -17,7 +17,7 @@ export interface Write {
   readonly tick: number;
   /** Hard state that this write makes durable. */
   readonly hardState: HardState;
-  /** Last index of the current log that this write makes durable. */
+  /** Once this write completes, the current log is durable up to this index. */
   durableIndex: number;
 }
 
@@ -39,7 +39,7 @@ export class WriteQueue {
     this.#writes.push(write);
   }
 
-  /** Called when the log is truncated after `index`. Caps the durableIndex of every write in flight at `index`. */
+  /** Called when the log is truncated after `index`. Afterwards, no write in flight has a durableIndex beyond the truncation point. */
   truncated(index: number): void {
     for (const write of this.#writes) write.durableIndex = Math.min(write.durableIndex, index);
   }

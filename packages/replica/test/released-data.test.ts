@@ -54,7 +54,7 @@ test('[D1] a killed member of version 0.1.0 restarts with all its data', () =>
     }
   }));
 
-/** This fixture's log holds a reset record and some entries, and only then a hard state record (with term 9). */
+/** In this fixture's log, the hard state record (with term 9) comes after a reset record and some entries. */
 test('[D1] a log of version 0.1.0 opens when entries come before the hard state', () =>
   withFolder('reset-log-0.1.0.json.gz', async (dir) => {
     const disk = new FileDisk(dir);

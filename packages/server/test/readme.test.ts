@@ -8,7 +8,7 @@ import { type EtcdFlag, etcdFlags } from '../src/etcd-command/flags.js';
 /** The docs folder, relative to packages/server/dist/test. */
 const DOCS = new URL('../../../../docs/', import.meta.url);
 
-/** Asserts that the table below `heading` in a docs page consists of `rows`. With REWRITE=1, replaces the table instead. */
+/** Asserts that the table below a heading in a docs page has exactly the given rows. With REWRITE=1, replaces the table instead. */
 function checkTable(page: string, heading: string, rows: readonly string[]): void {
   const file = new URL(page, DOCS);
   const text = readFileSync(file, 'utf8');

@@ -92,7 +92,7 @@ export function messageCopied<Message>(name: string, given: unknown, codec: Code
   }
 }
 
-/** Checks that `given` is a method from SERVICES and that the method's kind is one of `kinds`. */
+/** Checks that the value is a method from SERVICES and has one of the allowed kinds. */
 export function checkMethod(owner: string, given: unknown, ...kinds: readonly MethodKind[]): void {
   const { path, kind, request, response } = (given ?? {}) as Partial<AnyMethod>;
   const isMethod = typeof path === 'string' && typeof request === 'object' && typeof response === 'object';

@@ -37,7 +37,7 @@ export interface LeaseClock {
 export class Request {
   readonly stream: ClientHttp2Stream;
   readonly isCanceled: () => boolean;
-  /** Whether the Gate has let this request's data through to the socket. Always true in sessions without a Gate. */
+  /** Whether this request's data has passed the session's write gate (gate.ts) and reached the socket. Always true if there is no gate. */
   hasPassed: boolean;
   readonly #gate: Gate | undefined;
 
@@ -48,7 +48,10 @@ export class Request {
     this.#gate = gate;
   }
 
-  /** Whether the request counts as sent: its data has passed the Gate, or the Gate holds data that it is too late to stop. */
+  /**
+   * Whether the request counts as sent. That is the case once its data has passed the write gate (gate.ts). It is also the case while the
+   * gate holds data that can no longer be stopped.
+   */
   get hasLeft(): boolean {
     return this.hasPassed || this.#gate?.isBusy === true;
   }
@@ -120,8 +123,8 @@ export class Session {
   }
 
   /**
-   * Whether the session accepts new requests. Once the client has a lease, a session without a Gate accepts none, because only the Gate
-   * checks for expired leases before each write.
+   * Whether the session accepts new requests. Once the client has a lease, the session must have a write gate (gate.ts) to accept
+   * requests. Only the gate checks for expired leases before each write.
    */
   get isOpen(): boolean {
     const isSafe = this.#isGated || !this.#owner.leaseClock.hasLeases;

@@ -19,7 +19,7 @@ export interface ScheduleOptions {
   readonly timeZone?: string;
   /** Milliseconds until another process takes over if this process dies. Default: 10,000. */
   readonly ttlMs?: number;
-  /** Timeout in milliseconds for the first contact with the store. The schedule waits out later outages. Default: no limit. */
+  /** Timeout in milliseconds for the first contact with the store. During later outages, the schedule simply waits. Default: no limit. */
   readonly deadlineMs?: number;
   /** Ends the schedule in this process when aborted. */
   readonly signal?: AbortSignal;
@@ -91,7 +91,10 @@ export async function schedule(
   }
 }
 
-/** Rejects unless the store answers within `deadlineMs`. Otherwise an unreachable store would go unnoticed until the first run. */
+/**
+ * Rejects if the store does not answer before the deadline. Without this check, an unreachable store would go unnoticed until the first
+ * run.
+ */
 async function reach(store: BasicStore, name: string, deadlineMs: number, signal?: AbortSignal): Promise<void> {
   const ends = linked(signal, store.closing);
   const deadline = deadlineOf(store, name, ends, deadlineMs);

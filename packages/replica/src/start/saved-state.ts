@@ -38,7 +38,7 @@ export class SavedStateReader {
     const end = Math.max(0, chunk.length - DIGEST_BYTES);
     const last = Buffer.concat([this.#tail, chunk.subarray(end)]);
     const keep = Math.min(last.length, DIGEST_BYTES);
-    // Hash all but the last DIGEST_BYTES, without copying the whole chunk.
+    // Hash everything except the last bytes, which may be the digest. Avoid copying the whole chunk.
     if (end > 0) this.#digest.update(this.#tail).update(chunk.subarray(0, end));
     else this.#digest.update(last.subarray(0, last.length - keep));
     this.#tail = last.subarray(last.length - keep);
@@ -56,7 +56,7 @@ export class SavedStateReader {
   }
 }
 
-/** Whether the trailer is a digest preceded by less than PAGE_BYTES of zero padding, as in etcdctl's files. */
+/** Whether the trailer consists of zero padding and then a digest, as in etcdctl's files. The padding must be shorter than PAGE_BYTES. */
 function isFilled(trailer: Uint8Array): boolean {
   const fillBytes = trailer.length - DIGEST_BYTES;
   return fillBytes >= 0 && fillBytes < PAGE_BYTES && trailer.subarray(0, fillBytes).every((byte) => byte === 0);

@@ -16,8 +16,8 @@ export class Cursor {
   #index = 0;
 
   /**
-   * Starts at the first key >= `key`. With `isLiveOnly`, the cursor skips subtrees whose keys are all deleted, but may still yield deleted
-   * keys elsewhere.
+   * Starts at the given key, or at the next greater key. If `isLiveOnly` is true, the cursor skips subtrees that hold only deleted keys.
+   * It may still yield deleted keys from other subtrees.
    */
   constructor(root: Node, key: Key, isLiveOnly = false) {
     this.#isLiveOnly = isLiveOnly;

@@ -5,8 +5,9 @@
  * No branch may put a key twice, or put a key that it deletes [E11]. As in etcd there are two exceptions, which allow one revision to
  * change a key several times:
  *
- * - A nested transaction may put a key that a later nested transaction deletes. This is because each put is compared only with the writes
- *   collected so far. The check collects a branch's own deletes first, then its nested transactions in order, then its own puts.
+ * - A nested transaction may put a key that a later nested transaction deletes. The check misses this because it compares each put
+ *   only with the writes that it has already visited. It visits a branch's own deletes first, then the nested transactions in order, and
+ *   the branch's own puts last.
  * - A delete whose `rangeEnd` is '\0' is exempt from the check.
  */
 import { compareBytes, unreachable } from './bytes.js';
@@ -19,13 +20,16 @@ import type { Compare, CompareResult, Key, Operation, StoreErrorCode, TxnOperati
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
 /**
- * Maximum number of compares in a transaction, or of operations in a branch, which bounds the cost of a log entry. Nested transactions
- * share the outer transaction's budget. All members must refuse the same commands, so this limit is fixed; the API has lower, configurable
- * limits.
+ * Maximum number of compares in a transaction, or of operations in a branch. The limit bounds the cost of a log entry. Nested transactions
+ * share the outer transaction's budget. The limit is fixed because all members must refuse the same commands. The API has lower,
+ * configurable limits.
  */
 export const TXN_OPERATIONS_MAX = 16_384;
 
-/** Runs the checks that need no state, such as for an empty key or a key written twice. The API also calls this, to reject early. */
+/**
+ * Runs the checks that need no state. For example, it refuses an empty key or a key that is written twice. The API also calls this
+ * function, to reject requests early.
+ */
 export function validateOperation(operation: Operation, txnOperationsMax: number): StoreErrorCode | undefined {
   if (operation.kind !== 'txn') return validateShape(operation, txnOperationsMax);
   return validateShape(operation, txnOperationsMax) ?? validateWrites(operation);
@@ -70,7 +74,7 @@ function overlaps(branch: readonly Operation[]): boolean {
   return (branch.length > 1 || branch[0]?.kind === 'txn') && writesOf(branch) === undefined;
 }
 
-/** Keys that a branch may write, whichever branches its nested transactions take. */
+/** All keys that a branch may write. This includes the writes in both branches of each nested transaction. */
 interface Writes {
   readonly puts: Set<Key>;
   readonly deletes: KeyRanges;
@@ -78,7 +82,7 @@ interface Writes {
 
 /**
  * Collects a branch's writes, or returns undefined if they conflict (see the top of this file). The two branches of a transaction may
- * overlap, since only one runs.
+ * write the same keys, since only one branch runs.
  */
 function writesOf(branch: readonly Operation[]): Writes | undefined {
   const puts = new Set<Key>();

@@ -1,4 +1,4 @@
-/** The contract of Clock, as tests for every implementation. */
+/** A shared test suite that every implementation of Clock must pass. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Clock } from '../seams/clock.js';

@@ -19,7 +19,7 @@ export const SECTOR_DATA_BYTES: number = SECTOR_BYTES - 1;
 /** The last byte of every written sector. It has five bits set, so one flipped bit cannot make the sector look unwritten. */
 export const SECTOR_MARKER = 0xb5;
 
-/** Returns the file offset `count` data bytes after `position`, skipping the sector markers. */
+/** Advances a file offset by the given number of data bytes. Sector markers are skipped and do not count. */
 export function advance(position: number, count: number): number {
   const stream = Math.floor(position / SECTOR_BYTES) * SECTOR_DATA_BYTES + (position % SECTOR_BYTES) + count;
   return Math.floor(stream / SECTOR_DATA_BYTES) * SECTOR_BYTES + (stream % SECTOR_DATA_BYTES);
@@ -30,7 +30,10 @@ export function fileBytesMax(count: number): number {
   return count + Math.ceil(count / SECTOR_DATA_BYTES) + 1;
 }
 
-/** Copies `count` data bytes starting at `position`, skipping the sector markers. `bytes` starts at file offset `base`. */
+/**
+ * Copies data bytes, starting at the file offset `position` and skipping the sector markers. `base` is the file offset of the source
+ * buffer's first byte.
+ */
 export function copyStream(
   bytes: Uint8Array,
   base: number,
@@ -52,7 +55,10 @@ export function copyStream(
   }
 }
 
-/** Whether any sector of the frame at file offsets [start, end) was not fully written. `bytes` starts at file offset `base`. */
+/**
+ * Whether any sector of a frame was not fully written. The frame occupies [start, end) in the file. `base` is the file offset of the
+ * buffer's first byte.
+ */
 export function hasUnwrittenPortion(bytes: Uint8Array, base: number, start: number, end: number): boolean {
   let from = start;
   while (from < end) {
@@ -80,7 +86,7 @@ export class SectorWriter {
   base = 0;
   /** File offset just past the bytes that lay() has moved into sectors. */
   position = 0;
-  /** Buffer range of the bytes that put() has staged and lay() has not moved yet. */
+  /** Start and end of the staged bytes in the buffer. put() adds bytes to this range, and lay() moves them into sectors. */
   #from = 0;
   #to = 0;
 

@@ -58,9 +58,9 @@ export class WatchHub {
   #isPublishing = false;
   #isGathering = false;
   /**
-   * Watchers that became synced after a command was applied but before its events were published. The command did not know about these
-   * watchers, so its publication may be partial and lack their events. Each value is the last revision that can be affected: the store's
-   * revision when the watcher became synced.
+   * Watchers that became synced between the execution of a command and the publication of its events. The command may have omitted their
+   * events, because it did not know about these watchers. Each watcher maps to the store's revision at the time it became synced. Later
+   * revisions are not affected.
    */
   readonly #early = new Map<HubWatcher, number>();
   #isPolling = false;
@@ -97,7 +97,7 @@ export class WatchHub {
     return this.#synced.position - 1;
   }
 
-  /** Whether no further watcher can be opened. */
+  /** Whether the hub has reached its maximum number of watchers. */
   get isFull(): boolean {
     return this.#watchers >= this.limits.watchersMax;
   }
@@ -129,8 +129,8 @@ export class WatchHub {
   }
 
   /**
-   * The oldest revision still needed by a watcher that is catching up, or undefined if there is no such watcher. The result may be up to
-   * WatchLimits.cohortRevisions too low. Paused watchers are ignored.
+   * The oldest revision still needed by a watcher that is catching up, or undefined if there is no such watcher. The result may be too
+   * low, by at most WatchLimits.cohortRevisions. Paused watchers are ignored.
    */
   get lowestRevisionNeeded(): number | undefined {
     return this.#catchUp.lowestRevision;
@@ -197,9 +197,9 @@ export class WatchHub {
   }
 
   /**
-   * Call this after a snapshot has replaced the store. Watchers catch up on missed revisions from the new store's history [B73]. All synced
-   * watchers become one catch-up cohort, including those with a future start revision [B80]. Events already read from the old store are
-   * still delivered.
+   * Call this after a snapshot has replaced the store. Watchers get the missed revisions from the new store's history [B73]. All synced
+   * watchers catch up as one group, including those with a future start revision [B80]. The hub still delivers any events that it has
+   * already read from the old store.
    */
   replaced(): void {
     assert(!this.#isPublishing && !this.#isPolling, () => 'the store is replaced from within a sink');
@@ -223,8 +223,8 @@ export class WatchHub {
   }
 
   /**
-   * Runs about `budget` steps of catch-up work, and at least one slice. A step is one change read or one sink call. Returns true if work
-   * remains. Does nothing if called from a sink, or between gather() and deliver().
+   * Does catch-up work, at least one slice of it. `budget` is the approximate number of steps, where a step reads one change or calls one
+   * sink. Returns true if work remains. Does nothing if called from a sink, or between gather() and deliver().
    */
   poll(budget: number): boolean {
     if (this.#isPolling || this.#isPublishing || this.#isGathering) return this.#catchUp.hasWork;
@@ -242,7 +242,10 @@ export class WatchHub {
     store.watchedWithin = (range) => this.#synced.within(range);
   }
 
-  /** Merges queued publications, up to JOINED_BYTES_MAX and the catch-up batch limits. Partial publications are never merged. */
+  /**
+   * Merges queued batches of events into one, within the size limit (JOINED_BYTES_MAX) and the limits for catch-up batches. A batch that
+   * may omit events (`isPartial`) is never merged.
+   */
   #nextPublication(): Publication | undefined {
     const waiting = this.#publications;
     while (waiting[0] !== undefined && waiting[0].revision <= this.#frontier) waiting.shift();
@@ -279,7 +282,7 @@ export class WatchHub {
       return;
     }
     const first = events[0]?.keyValue.modRevision;
-    // Unless the publication is partial, every revision has events. A gap here would make all watchers miss events.
+    // Unless the command published only some of its events, no revision may be missing. A gap would make all watchers miss events.
     assert(isPartial || first === this.#frontier + 1, () => `published ${first} after ${this.#frontier}`);
     assert(isPartial || events.at(-1)?.keyValue.modRevision === revision, () => `events end before ${revision}`);
     const late = this.#early.size === 0 ? [] : this.#takeLate(revision, isPartial);
@@ -292,7 +295,10 @@ export class WatchHub {
     for (const watcher of late) if (!watcher.isClosed) this.#enter(watcher);
   }
 
-  /** Removes watchers from the synced set if a partial publication may lack their events. These watchers catch up from history. */
+  /**
+   * If a command published only some of its events, a newly synced watcher may miss events that it needs. Removes such watchers from the
+   * synced set, so that they catch up from history.
+   */
   #takeLate(revision: number, isPartial: boolean): readonly HubWatcher[] {
     const late: HubWatcher[] = [];
     for (const [watcher, through] of this.#early) {

@@ -50,13 +50,13 @@ describe('ticks', () => {
     const replica = follower.replica ?? assert.fail();
     assert.ok(replica.ticksTogether > 0, 'the follower rests');
     const frame = replica.frame.bind(replica);
-    /** For each frame that the follower receives, how many milliseconds its ticks lag behind the clock at that moment. */
+    /** How far the follower's ticks lag behind the clock, in milliseconds. One sample is taken for each received frame. */
     const lagsMs: number[] = [];
     replica.frame = (...input) => {
       lagsMs.push(cluster.nowMs - ticksOf(follower) * TICK_MS);
       frame(...input);
     };
-    // Space the reads unevenly, so that zero, one or several ticks are due when a frame arrives.
+    // Vary the pause between reads, so that zero, one or several ticks are due when a frame arrives.
     for (let pauseMs = 1; pauseMs < 4 * TICK_MS; pauseMs += 3) {
       cluster.theLeader.replica?.read(() => {});
       cluster.run(pauseMs);
@@ -86,7 +86,7 @@ const fail = (): never => {
   throw defect;
 };
 
-/** Calls `breakIt` on the leader of a new cluster, and returns the reason why the leader halts. */
+/** Starts a cluster and lets the callback break its leader. Returns the reason why the leader halts. */
 function reasonAfter(breakIt: (member: VirtualMember) => void): HaltReason | undefined {
   const cluster = new VirtualCluster(3);
   const member = cluster.theLeader;

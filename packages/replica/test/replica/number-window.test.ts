@@ -1,4 +1,4 @@
-/** NumberWindow, compared with a Map. */
+/** Tests NumberWindow by comparing it with a Map. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import * as fc from 'fast-check';

@@ -1,4 +1,4 @@
-/** The addresses at which a member connects to others. */
+/** Tests which addresses a member uses to connect to the other members. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { EMPTY_CONFIG } from '@quorate/raft';

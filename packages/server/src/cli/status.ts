@@ -26,7 +26,7 @@ interface Report {
   readonly remarks: readonly string[];
 }
 
-/** Prints the status table. `neighbours` are fallback addresses to query if no endpoint responds. */
+/** Prints the status table. If no endpoint responds, queries the fallback addresses in `neighbours`. */
 export async function status(context: Context, neighbours: readonly string[]): Promise<void> {
   const { rows, remarks } = await collect(context, neighbours);
   if (context.json) context.io.out(`${JSON.stringify({ members: rows.map(jsonRow), remarks })}\n`);

@@ -21,8 +21,8 @@ const FOLDER = /^(?!(["'`]).*\1$)(?!\s|.*\s(?:#|$))\P{Cc}+$/u;
 const NAME = /^(?!(["'`]).*\1$)[^\s,\p{Cc}]{1,128}$/u;
 
 /**
- * The highest values to which the key size limit and the value size limit can be set. With QUORATE_HTTP_BODY_MAX_BYTES at its maximum, one
- * request can still hold a key and a value of these sizes.
+ * The configurable limits on key size and value size cannot exceed these ceilings. A key and a value of these sizes still fit into one
+ * request if QUORATE_HTTP_BODY_MAX_BYTES is at its maximum.
  */
 export const KEY_BYTES_CEILING: number = 64 * 1024;
 export const VALUE_BYTES_CEILING: number = 8 * MEBIBYTE;
@@ -37,7 +37,10 @@ export interface Config extends TlsConfig, AuthConfig {
   readonly keyBytesMax: number;
   readonly valueBytesMax: number;
   readonly keysMax: number;
-  /** These five fields are undefined only with SERVICE_DEBUG. `raftLeader` may also be undefined if `expect` is set. */
+  /**
+   * These five fields are always defined unless SERVICE_DEBUG is on. The exception is `raftLeader`, which may also be undefined if
+   * `expect` is set.
+   */
   readonly raftLeader: boolean | undefined;
   readonly raftStoreDir: string | undefined;
   readonly raftAddress: string | undefined;

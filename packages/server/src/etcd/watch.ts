@@ -41,7 +41,10 @@ export class WatchService {
     if (needsLeader) ends.push(this.#whenLeaderless(() => fail(etcdFailure('NoLeader'))));
   }
 
-  /** Calls `lost` after LEADERLESS_ELECTIONS election timeouts without a leader. Returns a function that cancels the wait. */
+  /**
+   * Calls the callback if there is no leader for several election timeouts (LEADERLESS_ELECTIONS). Returns a function that cancels the
+   * wait.
+   */
   #whenLeaderless(lost: () => void): () => void {
     const { door, settings } = this.#owner;
     let timer: NodeJS.Timeout | undefined;

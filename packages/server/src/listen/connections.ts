@@ -55,7 +55,10 @@ export class Connections {
     this.server.on('checkContinue', (incoming, outgoing) => this.#enter(incoming, outgoing));
   }
 
-  /** Serves a new connection. `isOrdinary` disables the fast parser and HTTP/2. TLS connections are passed to `tls`. */
+  /**
+   * Serves a new connection. If `isOrdinary` is true, the connection uses neither the fast parser nor HTTP/2. TLS connections go to the
+   * given TLS acceptor.
+   */
   serve(socket: Socket, isOrdinary: boolean, tls?: TlsAcceptor): void {
     this.count += 1;
     this.#fresh.add(socket);

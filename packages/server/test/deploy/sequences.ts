@@ -1,6 +1,6 @@
 /**
- * Applies random pod events while clients write: kills (some with volume loss), scaling and rolling restarts. Sometimes the next event
- * follows immediately, and sometimes the cluster gets time to recover first.
+ * Applies random events to the pods while clients write. An event kills pods (sometimes with volume loss), scales the cluster or does a
+ * rolling restart. Sometimes the next event follows immediately, and sometimes the cluster gets time to recover first.
  *
  * A majority of the members always keeps its volumes, because no cluster can preserve acknowledged writes otherwise.
  */

@@ -21,7 +21,10 @@ export interface Shrunk<R extends Shrinkable = RunResult> {
   readonly tries: number;
 }
 
-/** Shrinks a failing run. `given` holds its scenario overrides, and `again` reruns the seed with other overrides. */
+/**
+ * Shrinks a failing run. The `given` argument holds the run's scenario overrides. The `again` callback reruns the same seed with other
+ * overrides.
+ */
 export function shrinkBy<R extends Shrinkable>(
   failed: R,
   given: Partial<Scenario>,

@@ -16,7 +16,7 @@ import type { Stream } from '../world/random.js';
 /** Key prefix reserved for StoreClients. */
 const KEYS = 'e';
 const KEYS_END = 'f';
-/** How far a read's revision may lie before and after the last known revision. */
+/** A read uses a revision close to the last known revision. These constants limit the distance in each direction. */
 const REVISIONS_BACK = 12;
 const REVISIONS_AHEAD = 2;
 const OPERATIONS_MAX = 3;

@@ -2,11 +2,12 @@
  * Users and roles as bytes: authors and changes in commands, and the whole state in a snapshot.
  *
  *     author  user | auth revision varint
- *     change  number u8 | its fields in the order below; a range end has a byte 0, or 1 and the key
+ *     change  number u8 | the change's fields, in the order of writeChange()
  *     state   enabled u8 | revision varint | token key | users: count varint, each: name | hash | password's revision varint
  *             | roles: count varint and names | roles: count varint, each: name | permissions: count varint, each: type u8 | key | range end
  *
- * Names, hashes and keys are a length (varint) and bytes. Users and roles are sorted by name.
+ * Names, hashes and keys are stored as a length (varint) followed by the bytes. A range end is the byte 1 followed by a key, or just the
+ * byte 0 if there is no range end. Users and roles are sorted by name.
  */
 import { VARINT_BYTES_MAX } from '../../codec/integers.js';
 import type { Platform } from '../../seams/platform.js';
@@ -189,7 +190,7 @@ function byName<Named extends { readonly name: string }>(all: ReadonlyMap<string
   return [...all.values()].toSorted((one, other) => (one.name < other.name ? -1 : 1));
 }
 
-/** Reads the auth section of a snapshot of a store at `revision`. */
+/** Reads a snapshot's auth section. `revision` is the store's revision in that snapshot. */
 export function readRights(reader: ByteReader, revision: number): LoadedRights {
   const stateBytes = reader.bytes();
   const blocks: Uint8Array[] = [];
