@@ -224,7 +224,8 @@ describe('a restored folder', () => {
     const left = folder();
     async function* source(): AsyncGenerator<Uint8Array> {
       yield whole.subarray(0, -1);
-      // Copy the folder as a process killed during the restore would leave it. Skip the lock file, because its owner is still running.
+      // Copy the folder now, to simulate a process that was killed during the restore. Skip the lock file, because its owner is still
+      // running.
       cpSync(dir, left, { recursive: true, filter: (file) => !path.basename(file).startsWith('lock-') });
       yield whole.subarray(-1);
     }
@@ -240,7 +241,7 @@ describe('a restored folder', () => {
   it('is removed if it cannot be finished, so that a second try finds an empty one', async () => {
     const whole = Buffer.concat(await withFilled((member) => Promise.resolve(save(member))));
     const dir = path.join(folder(), 'new');
-    // Simulate a full disk with a file size limit that is too small for the first log segment.
+    // Simulate a full disk: limit the file size so that the first log segment does not fit.
     const limited = `ulimit -f 2048; exec "$0" --input-type=module -e "$1" "$2" "$3"`;
     const program = `
       import { readFileSync } from 'node:fs';

@@ -223,7 +223,7 @@ describe('a static cluster', () => {
         now.map(({ name }) => name),
         ['node1'],
       );
-      // The member is already a cluster of its own, so a restart must give the same result with and without `force`.
+      // The member is already the only one in its cluster, so the `force` option must make no difference to a restart.
       for (const force of [true, false]) {
         await cluster.stop('node1');
         const again = await cluster.start('node1', { force });

@@ -118,8 +118,8 @@ export class Writer {
     if (length > this.#position) throw new RangeError('a writer cannot be truncated to more than its length');
     this.#position = length;
     this.#depth = 0;
-    // Drop the references to byte strings that start after `length`. Keep a reference that starts exactly at `length`: it holds the data
-    // of the last remaining field.
+    // Drop the references to byte strings that start after the new end. Keep one that starts exactly at the end, because it holds the
+    // data of the last remaining field.
     for (let last = this.#references.at(-1); last !== undefined && last.at > length; last = this.#references.at(-1)) {
       this.#references.pop();
       this.#referencedBytes -= last.bytes.length;
@@ -182,7 +182,7 @@ export class Writer {
     else this.#halves(value >>> 0, 0xffff_ffff);
   }
 
-  /** Writes a number as int64. Clamps 2^63 to 2^63 - 1, because the maximum int64 rounds up to 2^63 when read as a number. */
+  /** Writes a number as int64. The value 2^63 is written as 2^63 - 1, because JavaScript rounds the largest int64 up to 2^63. */
   int64(tag: number, value: number): void {
     this.#reserve(2 * VARINT_BYTES_MAX);
     this.#smallVarint(tag);
@@ -202,7 +202,7 @@ export class Writer {
     else this.int64(tag, value);
   }
 
-  /** Writes a number as uint64. Clamps 2^64 to 2^64 - 1, because the maximum uint64 rounds up to 2^64 when read as a number. */
+  /** Writes a number as uint64. The value 2^64 is written as 2^64 - 1, because JavaScript rounds the largest uint64 up to 2^64. */
   uint64(tag: number, value: number): void {
     this.#reserve(2 * VARINT_BYTES_MAX);
     this.#smallVarint(tag);
@@ -332,7 +332,7 @@ export class Writer {
     this.#position = position + 1;
   }
 
-  /** Writes 64 bits as a varint into reserved memory. Both halves are uint32. */
+  /** Writes a 64-bit integer as a varint into reserved memory. The integer is given as two uint32 halves. */
   #halves(low: number, high: number): void {
     if (high === 0) {
       this.#smallVarint(low);

@@ -13,8 +13,8 @@ export interface Deadline {
 }
 
 /**
- * Starts a timer that aborts the signal in `ends` after `deadlineMs`, unless clear() is called first. `what` is the name of the call, for
- * the error message.
+ * Starts a timer that aborts the given signal (`ends`) at the deadline. clear() cancels the timer. `what` names the call in the error
+ * message.
  */
 export function deadlineOf(store: BasicStore, what: string, ends: Linked, deadlineMs: number = Infinity): Deadline {
   let timeout: StoreError | undefined;

@@ -67,7 +67,10 @@ export class BasicStore {
     return () => void this.#held.delete(release);
   }
 
-  /** Stops background tasks and releases locks, waiting up to `waitMs`, so that other processes need not wait for lease expiry. */
+  /**
+   * Stops background tasks and releases locks, so that other processes need not wait for the leases to expire. `waitMs` limits how long
+   * this may take.
+   */
   protected async leave(reason: unknown, waitMs: number = LEAVING_MS): Promise<void> {
     if (this.#closing.signal.aborted) return;
     this.#closing.abort(reason);
@@ -89,7 +92,7 @@ export class BasicStore {
     return new StoreWatch(this.#backend, options);
   }
 
-  /** Starts a transaction, which commit() sends. */
+  /** Starts building a transaction. Call commit() to send it. */
   txn(): Txn {
     return new Txn(this.#writes);
   }

@@ -1,8 +1,8 @@
 /**
  * Implements locks that the kernel releases when the owning process or thread ends, even in a crash.
  *
- * Node.js has no file locks. On Linux a listening Unix socket serves as the lock, which is held as long as connecting to the socket file
- * succeeds. This also works across containers that share the folder. On other systems, a flag of open() locks the file.
+ * Node.js has no file locks. On Linux the lock is a listening Unix socket: if a connection to it succeeds, the lock is
+ * held. This also works across containers that share the folder. On other systems, a flag of open() locks the file.
  */
 import { chmodSync, closeSync, constants, existsSync, openSync, unlinkSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
@@ -78,7 +78,10 @@ async function isSocketHeld(folder: string, name: string): Promise<boolean> {
 /** Connection errors meaning that the lock is free: nothing is listening, or the file is not a socket. */
 const FREE: ReadonlySet<string> = new Set(['ECONNREFUSED', 'EINVAL', 'ENOENT', 'ENOTSOCK', 'ENOTSUP', 'EOPNOTSUPP']);
 
-/** Calls `use` with a path to the file that is short enough for a Unix socket address. Returns undefined if there is no such path. */
+/**
+ * Finds a path to the file that fits in a Unix socket address, and passes it to the callback. Returns undefined if no path is short
+ * enough.
+ */
 async function withShortPath<T>(
   folder: string,
   name: string,

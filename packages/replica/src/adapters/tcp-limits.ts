@@ -14,7 +14,10 @@ export interface TcpLimits {
    * mark is higher, that mark is the limit.
    */
   readonly handoverBytes: number;
-  /** Handshake timeout: from dialling until the answer arrives, or from accepting until the hello arrives. */
+  /**
+   * Handshake timeout. It limits how long the accepting side waits for the hello, and how long the dialling side takes to connect and
+   * get an answer.
+   */
   readonly handshakeTimeoutMs: number;
   /** Interval between keepalives on idle connections, and between the receiver's acknowledgements. */
   readonly keepaliveMs: number;

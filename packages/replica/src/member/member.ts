@@ -61,8 +61,8 @@ async function openIn(
   const alsoListen = peer?.alsoListen ?? [];
   const peerAddress = peer?.advertise ?? listen ?? '';
   const isSecure = settings.tls !== undefined && settings.tls.plain !== 'allowed';
-  // This member's peer URL uses https if TLS is required. If not, a member of a static cluster keeps the scheme from the member list, and
-  // any other member uses http.
+  // Choose the scheme of this member's peer URL. It is https if TLS is required. Otherwise it comes from the static member list, or is
+  // http if there is no such list.
   const isPeerSecure = isSecure || (cluster === undefined ? false : undefined);
   const times = new MemberTimes();
   const booting = boot(

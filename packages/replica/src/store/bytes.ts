@@ -55,7 +55,10 @@ export function unreachable(value: never): never {
   throw new Error(`not a kind that the store knows: ${String(value)}`);
 }
 
-/** Checks for a Uint8Array from any realm, such as a test runner's sandbox. Wider typed arrays are rejected: they would be truncated. */
+/**
+ * Whether the value is a Uint8Array, even one from another realm such as a test runner's sandbox. Other typed arrays are rejected,
+ * because their elements could be truncated to bytes.
+ */
 export function isBytes(value: unknown): value is Uint8Array {
   return ArrayBuffer.isView(value) && (value as Uint8Array)[Symbol.toStringTag] === 'Uint8Array';
 }
@@ -67,14 +70,14 @@ export function codeOf<Name extends string>(names: readonly Name[], name: Name, 
   return code;
 }
 
-/** `bit` if the option is true, 0 if it is false or absent. */
+/** Converts a boolean option to a flag bit. Returns 0 if the option is false or absent. */
 export function flagBit(name: string, option: boolean | undefined, bit: number): number {
   if (option === true) return bit;
   if (option !== false && option !== undefined) throw new StoreCodecError(`${name} is neither true nor false`);
   return 0;
 }
 
-/** Converts any error to a StoreCodecError, such as the TypeError caused by encoding a value of the wrong type. */
+/** Converts any error to a StoreCodecError. For example, encoding a value of the wrong type can throw a TypeError. */
 export function asCodecError(error: unknown): StoreCodecError {
   if (error instanceof StoreCodecError) return error;
   return new StoreCodecError(error instanceof Error ? error.message : 'it cannot be read', { cause: error });

@@ -41,11 +41,14 @@ export interface StateSink {
   /** Receives a lease, encoded in source[start, end). */
   lease(lease: LeaseInfo, source: Uint8Array, start: number, end: number): void;
   hasLease(lease: LeaseId): boolean;
-  /** A key, whose versions follow. */
+  /** Receives a key. The key's versions come next. */
   key(key: Key): void;
   /** Receives a version, encoded in source[start, end). Its record (record.ts) begins at `recordStart`. */
   version(version: VersionItem, source: Uint8Array, start: number, recordStart: number, end: number): void;
-  /** Fast path for a key with one version, no lease and order 0. The entry is source[start, end); its record begins at `recordStart`. */
+  /**
+   * Fast path for a key that has one version and no lease, and whose `order` field is 0. The entry is source[start, end). `recordStart`
+   * is the offset of the entry's record.
+   */
   plain(key: Key, modRevision: number, source: Uint8Array, start: number, recordStart: number, end: number): void;
   /** Called before the source buffer is reused. */
   flush(): void;
@@ -69,7 +72,8 @@ export class StateReader {
   #expected: Expectation = 'header';
   #key: Key = '';
   /**
-   * Fields of the last version read, used to validate the next (older) version. #newerNumber is its version number, or 0 for a tombstone.
+   * Fields of the previously read version of the key. They are used to validate the next version, which is older. `#newerNumber` holds
+   * the version number, or 0 for a tombstone.
    */
   #newerModRevision = 0;
   #newerCreateRevision = 0;
@@ -78,7 +82,10 @@ export class StateReader {
   #entries = 0;
   #live = 0;
   #checksum = 0;
-  /** Buffers an incomplete item in #rest[0, #restEnd). Parsing resumes once #neededBytes have arrived. */
+  /**
+   * Holds the bytes of an incomplete item. `#restEnd` counts the bytes so far, and `#neededBytes` is the count at which parsing
+   * resumes.
+   */
   #rest: Uint8Array = EMPTY;
   #restEnd = 0;
   #neededBytes = 0;
@@ -254,8 +261,8 @@ export class StateReader {
   }
 
   /**
-   * Fast path for the most common entry: a key with one version, no lease and order 0. Returns the offset after the entry, or -1 for any
-   * other or malformed entry, which #item() then parses.
+   * Fast path for the most common entry: a key that has one version and no lease, and whose `order` field is 0. Returns the offset
+   * after the entry. Returns -1 if the entry is different or malformed, and leaves it to #item().
    */
   #plainEntry(bytes: Uint8Array, at: number, end: number): number {
     const keyLength = readVarint(bytes, at, end);
@@ -348,8 +355,8 @@ export class StateReader {
   }
 
   /**
-   * Throws unless this version can directly precede the newer version that was just read. If both have the same revision, one must be a
-   * put and the other a delete, and this version must have the lower `order`.
+   * Checks that this version can come directly before the newer version that was just read. Two versions can share a revision only if
+   * one is a put and the other is a delete. The older one must then have the lower `order` field.
    */
   #checkOrder(modRevision: number, createRevision: number, number: number, order: number, isNewest: boolean): void {
     if (modRevision > this.#revision || createRevision < 2) {
@@ -368,7 +375,10 @@ export class StateReader {
     }
   }
 
-  /** Throws if compaction would have dropped this version or the next older version: see Versions.visibleBelow(). */
+  /**
+   * Throws if the stream contains a version that compaction should have dropped. Checks this version and the next older one. See
+   * Versions.visibleBelow().
+   */
   #checkVisible(modRevision: number, isDelete: boolean, more: boolean): void {
     if ((isDelete && modRevision < this.#compactRevision) || (more && modRevision <= this.#compactRevision)) {
       throw new StoreCodecError(`a version that compaction at ${this.#compactRevision} has dropped`);

@@ -4,7 +4,10 @@ import type { BootAnswer, Booting, BootStep } from '../replica/boot/boot-steps.j
 
 export type WaitingStep = Exclude<BootStep, { readonly kind: 'breathe' }>;
 
-/** `carryOut` executes a step and may later pass its result to `next`. Boot errors are thrown from walkBoot() or from `next`. */
+/**
+ * Runs the boot sequence. The `carryOut` callback executes each step, and resumes the sequence by calling next() with the result. Both
+ * walkBoot() and next() can throw boot errors.
+ */
 export function walkBoot(
   booting: Booting<Booted>,
   carryOut: (step: WaitingStep, next: (answer?: BootAnswer) => void) => void,

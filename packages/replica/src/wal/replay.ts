@@ -19,11 +19,11 @@ export interface ReplayRefusal {
 export class Replay {
   readonly #snapshot: LogPosition;
   #hardState: HardState = { term: 0, vote: 0, commit: 0 };
-  /** False until a hard state has been read from the oldest segment. Entries may precede that hard state: see begin(). */
+  /** False until replay reaches the first hard state record of the oldest segment. Entries may come before that record: see begin(). */
   #isHardStateKnown = true;
   #lastIndex = 0;
   #lastTerm = 0;
-  /** Term of the entry at the snapshot's index; undefined while the log ends before it. */
+  /** Term of the entry at the snapshot's index. Undefined while the replayed log ends before that index. */
   #termAtSnapshot: number | undefined;
   /** Contiguous entries after the snapshot, up to the end of the log. takeFinal() has already returned the first `#taken` of them. */
   #entries = new EntryRun();
@@ -55,9 +55,10 @@ export class Replay {
   }
 
   /**
-   * Starts replay at the oldest remaining segment. The snapshot must cover everything before that segment [B41] [B65]. `isFirst` is true
-   * for segment 1. Every later segment repeats the hard state at its start. In a segment written by release 0.1.0, a reset and entries may
-   * come before that hard state.
+   * Starts replay at the oldest remaining segment. The snapshot must cover everything before that segment [B41] [B65].
+   *
+   * `isFirst` is true for segment 1. All other segments begin with a copy of the hard state. Release 0.1.0 sometimes wrote a reset
+   * record and entries before that copy.
    */
   begin(position: LogPosition, isFirst: boolean): ReplayRefusal | undefined {
     this.#isHardStateKnown = isFirst;
@@ -85,7 +86,8 @@ export class Replay {
   }
 
   /**
-   * Combines the snapshot with the log, after the last record. `reset` is set if the log does not reach the snapshot or does not match it.
+   * Combines the snapshot with the log. Call this after replaying the last record. The result has a `reset` position if the log ends
+   * before the snapshot or contradicts it.
    */
   finish(): { readonly hardState: HardState; readonly reset: LogPosition | undefined } {
     const { index, term } = this.#snapshot;
@@ -181,8 +183,8 @@ export class Replay {
   }
 
   /**
-   * Returns an error if the snapshot and the committed entry at its index have different terms, which means that their histories have
-   * diverged [B23].
+   * Compares the snapshot's term with the term of the committed entry at the same index. Returns an error if they differ, because the
+   * snapshot and the log then have different histories [B23].
    */
   #checkSnapshot(): ReplayRefusal | undefined {
     const { index, term } = this.#snapshot;

@@ -119,7 +119,7 @@ describe('a list of founders', () => {
   const members = [1, 2, 3].map((id) => ({ id, name: `node${id}`, peerUrls: [`http://host${id}:1`] }));
   const identity = { clusterId: 0, memberId: 0, name: 'node1', instance: 'x' };
 
-  /** No other member answers. Returns the seconds after which the member stops waiting. */
+  /** Simulates a member that gets no answers from its peers. Returns how many seconds the member waits before it gives up. */
   function waitAlone(isFromJoin: boolean): number | undefined {
     let seconds = 0;
     const seams = { clock: { nowMs: () => seconds * 1000 }, trace: noTrace };

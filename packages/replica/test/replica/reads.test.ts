@@ -1,4 +1,4 @@
-/** Linearizable reads: which of them share a read index, and when one may be served. */
+/** Tests which linearizable reads share a read index, and when a read may be served. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Reads } from '../../src/replica/requests/reads.js';
@@ -99,7 +99,7 @@ describe('Reads', () => {
   it('ends a read whose request is never answered, however often it is repeated', () => {
     const { reads, contexts, answers, source } = setUp();
     reads.add((result) => answers.push(result.ok ? 'served' : result.code), 10);
-    // Act like a member: on each tick, expire overdue reads and reissue the unanswered read index requests.
+    // On each tick, do what a member does: fail the overdue reads, and repeat any unanswered request for a read index.
     for (let tick = 1; tick <= 10; tick++) {
       reads.expire(tick);
       reads.reissue(tick - 2);

@@ -43,7 +43,7 @@ test('pages at an earlier revision have the count of that revision, whatever is 
       }
     }
   };
-  // In the first rounds, the number of changes since the requested revision exceeds what a single read may examine.
+  // In the first rounds, there are too many changes since the requested revision for one read to examine.
   for (let round = 0; round < 20; round++) {
     expectCounts();
     for (let i = 0; i < 50; i++) change();

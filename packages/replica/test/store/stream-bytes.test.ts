@@ -1,4 +1,4 @@
-/** The estimated length of a snapshot compared with its real length. */
+/** Tests the estimated length of a snapshot against its real length. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { Store } from '../../src/store/index.js';

@@ -47,7 +47,7 @@ export function readTls(reader: Reader, { clients, metrics, peers }: SecureUrls)
       ...common,
       allowedHosts: listOf(reader, 'client-cert-allowed-hostname'),
       namesUsers: reader.boolean('client-cert-auth'),
-      // `plain` is only a default. The `offers` setting overrides it, and decides for each listen address whether plaintext is allowed.
+      // This is only a default. Each listen address has its own `offers` setting, which decides whether plaintext is allowed there.
       plain: 'refused',
     },
     members: forPeers && {

@@ -1,6 +1,6 @@
 /**
- * Renews leases, avoiding a Raft log entry where possible. A renewal that goes through the log extends the deadline by the TTL plus some
- * slack (see the store's control.ts). Until the slack is used up, a full TTL still remains, so further renewals can skip the log.
+ * Renews leases, avoiding a Raft log entry where possible. A renewal through the log grants the TTL plus some extra time, called slack
+ * (see the store's control.ts). Further renewals can skip the log as long as a full TTL remains.
  *
  * Before skipping the log, a member must check that the lease has not been revoked. The leader can check locally, because no member
  * acknowledges a revocation before the leader has applied it. Followers, and a leader with unapplied entries, do a linearizable read first.
@@ -22,7 +22,10 @@ import type { EtcdOwner } from './owner.js';
 
 type Done = (result: Result<Response>) => void;
 
-/** A timestamp from two clocks, because neither is reliable alone: the monotonic clock may pause in sleep, and the wall clock may jump. */
+/**
+ * A timestamp from two clocks, because neither is reliable alone. The monotonic clock may stop while the machine sleeps, and the wall
+ * clock may jump.
+ */
 export interface Moment {
   readonly monotonicMs: number;
   readonly wallMs: number;
@@ -32,7 +35,7 @@ function now(): Moment {
   return { monotonicMs: performance.now(), wallMs: Date.now() };
 }
 
-/** First cluster version in which renewals add slack to the deadline. */
+/** First cluster version in which a renewal extends the deadline by more than the TTL. */
 const SLACK_VERSION = 3;
 
 function isWithin(slackMs: number, from: Moment, to: Moment): boolean {
@@ -51,8 +54,8 @@ interface Logged {
 export class Renewals {
   readonly #owner: RenewalsOwner;
   /**
-   * For each lease, the last renewal that went through the Raft log. New entries go into #latest, and older entries are in #former. That
-   * lets the whole #former map be dropped at once when all its entries have expired.
+   * The last logged renewal of each lease. New renewals go into #latest, and older ones are in #former. Two maps make cleanup cheap:
+   * #former is dropped as a whole when all its renewals have expired.
    */
   #latest = new Map<LeaseId, Logged>();
   #former = new Map<LeaseId, Logged>();
@@ -94,7 +97,10 @@ export class Renewals {
     done({ ok: true, value: { kind: 'lease', revision: door.header.revision, lease, ttlSeconds } });
   }
 
-  /** Whether the caller may renew the lease and more than a full TTL remains. False for a lease that was revoked and granted again. */
+  /**
+   * True if the lease has more than a full TTL left and the caller is allowed to renew it. A lease that was revoked and granted again
+   * does not qualify.
+   */
   #hasSlackLeft(lease: LeaseId, ttlSeconds: number): boolean {
     const { door, refusalOf } = this.#owner;
     const info = door.store().lease(lease);

@@ -19,6 +19,7 @@ export const ETCD_DEFAULTS: EtcdSettings = {
 };
 
 /**
- * Highest allowed `txnOperationsMax`, equal to the store's TXN_OPERATIONS_MAX. Repeated here so that reading flags does not load the store.
+ * Upper limit for the `txnOperationsMax` setting. It duplicates the store's TXN_OPERATIONS_MAX, so that flags can be parsed without
+ * loading the store.
  */
 export const TXN_OPERATIONS_CEILING = 16_384;

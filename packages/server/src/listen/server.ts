@@ -1,6 +1,6 @@
 /**
- * The HTTP server: enforces timeouts and limits on bodies, requests and connections, and shuts down gracefully. connections.ts reads from
- * the sockets.
+ * The HTTP server. It enforces timeouts, limits the bodies, requests and connections, and shuts down gracefully. The code that reads
+ * from the sockets is in connections.ts.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { Server as NetServer, type Socket } from 'node:net';
@@ -20,7 +20,7 @@ import type { HttpRequest, HttpResponse, RequestHandler } from './types.js';
 export interface HttpTlsOptions {
   /** Creates the TLS acceptor for one listen address. */
   accept(options: Pick<TlsAcceptorOptions, 'handshakeTimeoutMs' | 'chooseProtocol' | 'onSecure'>): TlsAcceptor;
-  /** Whether the common name of a client's certificate names a user. */
+  /** Whether the common name in a client's certificate is treated as a user name. */
   readonly namesUsers: boolean;
 }
 
@@ -43,9 +43,7 @@ export interface HttpServerOptions {
   /** Maximum number of concurrent key requests. */
   readonly requestsMax: number;
   readonly connectionsMax: number;
-  /**
-   * Milliseconds until an idle connection is closed. Default 75 s, because proxies usually close theirs after 60 s and should close first.
-   */
+  /** Milliseconds until an idle connection is closed. The default is 75 s, so that a proxy, which usually waits 60 s, closes first. */
   readonly keepAliveMs?: number;
   /** Serves an HTTP/2 connection. `head` is the data read so far. If this option is unset, HTTP/2 is rejected as a malformed request. */
   readonly http2?: (socket: Socket, head: Buffer) => void;
@@ -68,13 +66,13 @@ export interface HttpServerOptions {
 
 const KEEP_ALIVE_MS = 75_000;
 /**
- * Time that an idle connection stays open past the advertised timeout, so that a last-moment request is still served. Keep it below one
- * second, or it would show in the Keep-Alive header.
+ * An idle connection stays open this much longer than the advertised timeout, so that a last-moment request is still served. The margin
+ * must be under one second, because the Keep-Alive header shows whole seconds and must not include it.
  */
 const KEEP_ALIVE_MARGIN_MS = 900;
 /** Idle time before TCP keepalive probes start. */
 const TCP_KEEP_ALIVE_MS = 30_000;
-/** Extra connections beyond `connectionsMax`, reserved for the health and metrics listeners. */
+/** The health and metrics listeners may exceed the connection limit by this many connections. */
 const OPERATORS_CONNECTIONS_MAX = 100;
 /** TLS handshake timeout, as in etcd. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
@@ -106,7 +104,7 @@ export class HttpServer implements ConnectionsOwner {
   readonly #furtherListeners: NetServer[] = [];
   /** Access rules for each connection that is restricted to certain paths. */
   readonly #entrances: WeakMap<Socket, Entrance> = new WeakMap();
-  /** Rules for connections to the first listener, which node:http owns. */
+  /** Connection rules for the first listener. That listener belongs to node:http. */
   #firstEntrance: Entrance | undefined;
   readonly #acceptors: TlsAcceptor[] = [];
 

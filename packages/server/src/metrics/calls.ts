@@ -17,7 +17,7 @@ const KINDS: Readonly<Record<MethodKind, string>> = {
   duplex: 'bidi_stream',
 };
 
-/** Codes as Go's gRPC metrics spell them: `InvalidArgument`, but `OK`. */
+/** Status code names as spelled in Go's gRPC metrics, such as `InvalidArgument` and `OK`. */
 const CODE_NAMES: readonly string[] = Object.keys(GRPC_CODES).map((name) =>
   name === 'OK' ? name : name.toLowerCase().replace(/(?:^|_)([a-z])/g, (_, letter: string) => letter.toUpperCase()),
 );

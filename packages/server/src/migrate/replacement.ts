@@ -10,8 +10,8 @@ export interface Replacement {
 }
 
 /**
- * Rejects with a MigrationFailure if the source is empty or more than `deletedMax` keys would be deleted. `deletedMax` defaults to the
- * source's key count.
+ * Rejects with a MigrationFailure if the source is empty, or if too many keys would be deleted. The limit is `deletedMax`, or by
+ * default the number of keys in the source.
  */
 export async function checkReplacement(
   source: Client,

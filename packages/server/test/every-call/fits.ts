@@ -3,8 +3,8 @@ import { types } from 'node:util';
 import type { Shape, Surface } from './public-types.js';
 
 /**
- * Whether a value matches a type. `perhaps` means that the compiler could not decide either, or could decide only if the value were
- * written as a literal.
+ * Whether a value matches a type. The answer is `perhaps` if even the compiler could not tell, or would need to see the value as a
+ * literal.
  */
 export type Fit = 'yes' | 'no' | 'perhaps';
 

@@ -10,7 +10,7 @@ const INCREMENTS = 4;
 /** The shortest lease with etcd's default election timeout. */
 const TTL_SECONDS_MIN = 2;
 
-/** Isolation levels by their number in the package, which declares them as a const enum. */
+/** Names of etcd3's isolation levels, indexed by number. They are listed here because etcd3 declares them as a const enum. */
 const ISOLATIONS = ['serializable snapshot', 'serializable', 'repeatable reads'] as const;
 
 describe('the npm package etcd3', () => {
@@ -104,7 +104,7 @@ describe('the npm package etcd3', () => {
     lease.on('keepaliveSucceeded', () => (renewals += 1));
     await lease.put('lease/kept').value('x');
     assert.equal((await lease.keepaliveOnce()).TTL, String(TTL_SECONDS_MIN));
-    // Wait longer than the lease's TTL. The client renews every third of the TTL.
+    // Wait longer than the lease's TTL. The client renews the lease three times per TTL.
     await until('renewals for more than its time', () => renewals > 4);
     assert.equal(await client.get('lease/kept').string(), 'x');
     const lost = new Promise<Error>((resolve) => {
@@ -210,7 +210,7 @@ describe('the npm package etcd3', () => {
       await writeSomewhere(system.members, value);
     };
     await write();
-    // The client picks which member serves its watch, so kill the members in turn until the watch is interrupted.
+    // The test cannot know which member serves the watch, so kill the members one by one until the watch is interrupted.
     for (const member of system.members) {
       await member.stop('SIGKILL');
       await system.leader();
@@ -228,7 +228,10 @@ describe('the npm package etcd3', () => {
   });
 });
 
-/** Writes the value through any running member. Each value has its own key, which is created only once, so retries are safe. */
+/**
+ * Writes the value through any running member. Retries are safe, because each value has its own key and is written only if that key is
+ * missing.
+ */
 async function writeSomewhere(members: readonly ForeignMember[], value: string): Promise<void> {
   const hosts = members.filter(({ pid }) => pid !== undefined).map(({ endpoint }) => endpoint);
   const writer = new Etcd3({ hosts });

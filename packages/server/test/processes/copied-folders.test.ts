@@ -68,7 +68,7 @@ describe('a copy of a data folder', () => {
       workingFolder: cluster.folder,
     });
     const other = cluster.member('node1');
-    // Wait for one check of the peer addresses, which runs every three seconds.
+    // Peer addresses are checked every three seconds. Wait for one check.
     await forSeconds(3.5);
     second.start();
     try {

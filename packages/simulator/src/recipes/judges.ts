@@ -1,4 +1,4 @@
-/** Helpers that check how many processes hold a lock or semaphore at once, and that list the keys left at the end of a run. */
+/** Helpers for checking recipes. They count the simultaneous holders of a lock or semaphore, and list the keys left after a run. */
 import { type KeyValue, rangeOf, type Store as StoreState } from '@quorate/replica/internal';
 import { require } from '../checks/violation.js';
 
@@ -18,7 +18,7 @@ export class Holders {
   }
 
   async during(held: Held, work: () => Promise<void>): Promise<void> {
-    // Forget the processes whose abort signal has fired. A killed process still counts until its lease expires.
+    // A process stops counting as a holder when its abort signal fires. A killed process keeps counting until its lease expires.
     for (const one of this.#held) if (one.signal.aborted) this.#held.delete(one);
     if (held.signal.aborted) return;
     this.#held.add(held);

@@ -34,7 +34,7 @@ export class LeaseHolder {
     this.#nextId = client * IDS_EACH + 1;
   }
 
-  /** The client's current leases and its last two former leases. */
+  /** The leases that the client holds, plus the last two that it gave up. */
   get known(): readonly LeaseId[] {
     return [...this.#held.map(({ lease }) => lease), ...this.#former.slice(-2)];
   }

@@ -9,14 +9,20 @@ export interface KnownMember {
   readonly id: MemberId;
   readonly name: string;
   readonly peerUrls: readonly string[];
-  /** True if the member is known to have run: it published its addresses, connected, or appears in Raft's vote or log. */
+  /**
+   * True if there is evidence that the member has ever started: it published its addresses, made a connection, or appears in Raft's
+   * vote or log.
+   */
   readonly isStarted: boolean;
   /** Current host:port. Absent if the responder has no contact with the member or runs an earlier release. */
   readonly address?: string | undefined;
 }
 
 export interface PeerView {
-  /** False while the responder is bootstrapping. The ids are then provisional; `clusterId` is 0 if it is joining an existing cluster. */
+  /**
+   * False while the responder is bootstrapping. The ids below are then provisional. A responder that is joining an existing cluster
+   * reports cluster id 0.
+   */
   readonly isMember: boolean;
   readonly clusterId: number;
   readonly memberId: MemberId;
@@ -26,7 +32,10 @@ export interface PeerView {
   readonly isRemoved: boolean;
 }
 
-/** Answers a membership query. `heardOf` lists additional members that are known to have run, and `reachedAt` has current addresses. */
+/**
+ * Answers a membership query. `heardOf` lists members that have started, even if the directory does not show that yet. `reachedAt`
+ * holds the members' current addresses.
+ */
 export function peerViewOf(
   ids: { readonly clusterId: number; readonly memberId: MemberId },
   directory: Directory,
@@ -50,8 +59,8 @@ interface Traced {
 }
 
 /**
- * Returns the ids of members that must have run at some time. The evidence is this member's vote for a member, or a log entry in which a
- * member published its addresses. Uncommitted entries count too, because the commit index may be stale after a restart.
+ * Returns the ids of members that must have started at some time. A member counts if it got this member's vote, or if it published its
+ * addresses in a log entry. Uncommitted entries are included, because the commit index may be stale after a restart.
  */
 export function tracesIn({ core: { log, vote } }: Traced): MemberId[] {
   const found = [vote];

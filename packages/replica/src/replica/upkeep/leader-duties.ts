@@ -39,7 +39,7 @@ export interface LeaderDutiesOwner {
   readonly peers: Peers;
   readonly identifiers: RandomStream;
   readonly trace: Tracer;
-  /** Protects the revisions that `member`'s watchers need from compaction. */
+  /** Stops compaction from removing the revisions that a member's watchers still need. */
   keepRevisions(member: MemberId, needed: NeededRevisions): void;
   /** Submits a request again, to the present leader. */
   resubmit(request: Request): void;
@@ -104,8 +104,8 @@ export class LeaderDuties {
         this.#succeed(request, operation.member);
         break;
       case 'places':
-        // The router answers a peer's `places` query itself, so this query came from the leader. It asks for the log positions of
-        // forwarded commands. A leader forwards none, so the answer is empty.
+        // This query asks for the log positions of forwarded commands. It must come from the leader itself, because the router answers
+        // for peers. A leader forwards no commands, so the answer is empty.
         this.#succeed(request, this.#options.memberId);
         break;
     }
@@ -116,7 +116,10 @@ export class LeaderDuties {
     return this.#retries.length + this.#transfers.length + this.#handOvers.length;
   }
 
-  /** Call on non-leaders too: a leadership transfer request stays pending after this member steps down. */
+  /**
+   * Must be called even if this member is not the leader, because a request to transfer leadership stays pending after the leader steps
+   * down.
+   */
   tick(nowTick: number): void {
     this.#nowTick = nowTick;
     if (this.pending > 0) this.#endIf(({ deadlineTick }) => deadlineTick <= nowTick, late);
@@ -238,7 +241,7 @@ export class LeaderDuties {
     };
   }
 
-  /** To remove itself, the leader transfers leadership and resubmits the request to its successor. */
+  /** Handles a request to remove the leader itself. The leader transfers leadership, then resubmits the request to the new leader. */
   #handOver(request: AdminRequest): void {
     if (this.#owner.raft.transferLeadership(NO_MEMBER)) {
       this.#handOvers.push(request);
