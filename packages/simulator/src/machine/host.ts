@@ -151,9 +151,8 @@ export class Host {
         done({ kind: 'refused', leader: this.member.raft.leader });
         return;
       }
-      // Refuse any earlier proposal that is still pending at this index. That proposal has not been committed so far: otherwise it would
-      // be in the leader's log, and the index would not have been free.
-      this.#refuse(result.index);
+      // An earlier proposal at this index gets no answer, so its outcome is unknown. A refusal would be wrong: another member may still
+      // have that entry, become leader and commit it.
       this.#pending.set(result.index, { term: result.term, done });
     });
     return true;

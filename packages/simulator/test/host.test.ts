@@ -1,0 +1,25 @@
+/** Tests the answers that a simulated member gives to the clients of a user's state machine. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { TestMember } from '@quorate/raft/testing';
+import { type Answer, Host, type HostOwner } from '../src/machine/host.js';
+
+function nothing(): void {}
+
+test('a proposal is not refused when a later one takes its index, because another leader may still commit it', () => {
+  const owner = {
+    scenario: { tickMs: 1, clockSkew: 0 },
+    tested: { machine: nothing },
+    random: { stream: () => ({ between: () => 1 }) },
+    schedule: { after: nothing },
+    flush: nothing,
+  };
+  let term = 1;
+  const member = { id: 1, up: true, raft: { hasReady: () => false }, run: () => ({ accepted: true, index: 5, term }) };
+  const host = new Host(owner as unknown as HostOwner, member as unknown as TestMember);
+  const answers: Answer[] = [];
+  assert.ok(host.propose(Uint8Array.of(1), (answer) => answers.push(answer)));
+  term = 3;
+  assert.ok(host.propose(Uint8Array.of(2), (answer) => answers.push(answer)));
+  assert.deepEqual(answers, []);
+});
