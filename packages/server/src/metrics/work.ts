@@ -86,7 +86,7 @@ export const WORK_ROWS: readonly MetricRow<WorkMetrics>[] = [
   [
     'etcd_debugging_server_watch_send_loop_watch_stream_duration_seconds',
     'histogram',
-    'Sending the events of a command to watchers.',
+    'Sending the events of one batch of commands to watchers.',
     (w) => w.watchSeconds,
   ],
   [
