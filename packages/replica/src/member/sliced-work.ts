@@ -1,6 +1,8 @@
 /**
- * Runs the long tasks of all members in this process in short time slices. Together, the tasks get about a millisecond per event loop
- * iteration, so they cannot delay short requests for long. Scheduling is round-robin across clients, and across each client's tasks.
+ * Runs long tasks in short time slices, so that they do not hold up other requests. All members in this process share one scheduler.
+ *
+ * Each event loop iteration runs slices until its time budget (PASS_MS) is used up. Clients take turns, one slice at a time. If a client
+ * has several tasks, those tasks take turns too.
  */
 import { systemClock } from '../adapters/system.js';
 import { soon } from '../adapters/timers.js';

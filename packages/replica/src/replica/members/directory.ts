@@ -27,8 +27,8 @@ export interface DirectoryMember {
   /** host:port of the HTTP interface; '' until the member has published it. */
   readonly clientAddress: string;
   /**
-   * Instance id of the member's data folder. If the member was added with a command such as `member add`, this is empty until the
-   * member publishes the id.
+   * Instance id of the member's data folder. If the member id was preassigned (static cluster or `member add`), this is empty until the
+   * member publishes its instance id.
    */
   readonly instance: string;
   readonly promoteWhenCaughtUp: boolean;

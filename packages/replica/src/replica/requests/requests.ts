@@ -167,7 +167,7 @@ export class Requests {
   #delayed: Delayed[] = [];
   /**
    * The outcomes of applied entries, by log index. After a lost reply, this member may apply a forwarded command before learning the
-   * command's index. So this cache exists only during recovery from lost replies.
+   * command's index. The outcome is then looked up here. This cache exists only during recovery from lost replies.
    */
   #outcomes: Map<number, Outcome> | undefined;
   #nextForwardId: number;
@@ -317,8 +317,8 @@ export class Requests {
   }
 
   /**
-   * Returns the ids of forwarded commands that the leader has not answered in time. After an id is returned, it is skipped for the next
-   * `questionTicks` ticks.
+   * Returns the ids of forwarded commands whose replies are presumed lost, because the leader did not answer in time or the connection
+   * broke. After an id is returned, it is skipped for the next `questionTicks` ticks.
    */
   takeLost(leader: MemberId, term: number, nowTick: number, questionTicks: number): readonly number[] {
     if (this.#forwarded.size === 0 || (this.#outcomes?.size ?? 0) > OUTCOMES_MAX) this.#outcomes = undefined;

@@ -1,13 +1,13 @@
 /**
  * This member's estimate of cluster time, the clock used for lease expiry (docs/decisions/0009-cluster-time.md).
  *
- * The leader stamps commands with the cluster time. The state machine's time advances only when it applies a stamped command. Between two
- * stamps, every member extrapolates the state machine's time with its own monotonic clock:
+ * The leader stamps some commands with the cluster time. The state machine's time advances only when it applies a stamped command. Between
+ * two stamps, every member extrapolates the state machine's time with its own monotonic clock:
  *
  *     now = the state's time after the last stamp applied here + the time since it was applied here
  *
- * A follower resets its estimate to each stamp that it applies, even if the estimate goes backwards. A leader does not do so for its own
- * stamps: a stamp is already old when it is applied, so each commit would set the clock back. A leader stamps nothing until it has
+ * A member resets its estimate at each stamp that it applies, even if the estimate goes backwards. A leader does not do so for stamps of
+ * its own term: a stamp is already old when it is applied, so each commit would set the clock back. A leader stamps nothing until it has
  * applied an entry of its own term, and therefore all entries of earlier terms.
  *
  * Safety: a lease lasts at least its TTL, counted from the moment its grant was proposed. For a stamped command X, let p(X) be the real

@@ -1,7 +1,8 @@
 /**
  * Measures how long this member has had no leader, and decides how long requests wait for one.
  *
- *     leader lost --(election timeout)--> waiting requests time out --(election timeout)--> requests already proposed time out
+ * After one election timeout without a leader, requests that have not been proposed yet fail. After a second election timeout, requests
+ * that were already proposed fail too.
  *
  * As in etcd, requests wait longer for the first leader after startup, because the other members may still be starting.
  */

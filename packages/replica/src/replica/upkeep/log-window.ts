@@ -32,8 +32,8 @@ export class LogWindow {
   }
 
   /**
-   * Returns the last log index that can be dropped from memory, or 0 if none can. Entries that lagging followers still need are kept, up
-   * to a memory limit (LOG_MEMORY_BYTES_MAX).
+   * Returns the last log index that can be dropped from memory, or 0 if none can. Lagging followers still need the entries after
+   * index `neededFrom`. Those entries are kept, up to a memory limit (LOG_MEMORY_BYTES_MAX).
    */
   compactTo(neededFrom: number): number {
     const stepsKept = LOG_MEMORY_BYTES / LOG_MEMORY_STEP_BYTES;

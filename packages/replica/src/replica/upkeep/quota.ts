@@ -11,8 +11,8 @@
  * writes in progress (uncommittedBytesMax in limits.ts).
  *
  * There are two limits: one for all memory, and one for the part on the JavaScript heap. A store with long keys reaches the heap limit
- * first. If the store already exceeds a limit when this member becomes the leader, that limit is raised. Otherwise, upgrading from a
- * release with a larger limit would stop all writes.
+ * first. If the store is near or above a limit when this member becomes the leader, that limit may be raised, up to a maximum. Otherwise,
+ * upgrading from a release with a larger limit would stop all writes.
  *
  * The alarm is cleared automatically when usage falls below a fraction of the quota (QUOTA_CLEAR) and the rejected write would fit.
  * Without this margin, the next put would raise the alarm again. An alarm that an operator raised while the store had room is not cleared.

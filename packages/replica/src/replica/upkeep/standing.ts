@@ -3,9 +3,9 @@
  * votes and acknowledged entries [B35]. founding.ts makes the corresponding checks before a member bootstraps.
  *
  * A peer's report that this member was removed [M7] may be wrong: a peer started with `--force-new-cluster` considers all other members
- * removed, although they keep running. So this member trusts such reports in only two cases. Either it cannot form a quorum without the
- * reporting peers, or it has had no leader for a long time (REMOVAL_PATIENCE_ELECTIONS). The second case covers a member that was removed
- * while offline, which may reach only one peer that knows of the removal.
+ * removed, although they keep running. So this member trusts such reports at once only if it knows no voters, or if no quorum is possible
+ * without the reporting peers. Otherwise it trusts them after a long time without a leader (REMOVAL_PATIENCE_ELECTIONS). That rule covers
+ * a member that was removed while offline, which may reach only one peer that knows of the removal.
  *
  * Unknown members [M6]: if the member that created a cluster loses its data folder, it can bootstrap the cluster again with the same ids
  * (decision 0010). The new log reuses the old log's indexes and terms for different entries, so the two logs must never mix. A cluster's
