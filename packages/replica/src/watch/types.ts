@@ -23,13 +23,13 @@ export type WatchEvent = StoreEvent;
  */
 export interface WatchSink {
   /**
-   * Receives the events that pass the watcher's filter, in order and exactly once. A revision is never split across calls. After this
-   * call, every event up to `revision` has been delivered.
+   * Receives the next batch of events that pass the watcher's filter. Events arrive in order and exactly once, and the events of one
+   * revision arrive in the same batch. With this batch, the watcher has received all its events up to and including `revision`.
    *
-   * Never change the array. All watchers with the same events and filter receive the same array, one after another, so its encoding can be
-   * reused.
+   * Do not change the array, because it is shared. Watchers with the same events and filter get the same array, one after another. This
+   * lets their sinks encode the events only once.
    *
-   * Return false to pause the watcher until resume(). The events of this call still count as received.
+   * Return true to continue, or false to pause the watcher until resume() is called. This batch is not delivered again in either case.
    */
   events(events: readonly WatchEvent[], revision: number): boolean;
   /**
@@ -49,7 +49,7 @@ export interface WatchSink {
 export interface Watcher {
   /**
    * Whether the watcher has reached its start revision and receives events live. Only a synced watcher may be sent a progress
-   * notification. That notification must carry the lowest `revision` of the stream's watchers, not the store's revision.
+   * notification. A notification for a whole stream must carry the lowest `revision` of its watchers, not the store's revision.
    */
   readonly isSynced: boolean;
   /** Whether the watcher is catching up or paused. WatchSink.caughtUp() is called once it has caught up. */

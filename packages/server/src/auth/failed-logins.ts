@@ -1,6 +1,6 @@
 /**
  * Throttles failed logins. After repeated failures for one user from one address, that user must wait before trying again from that
- * address. The wait doubles with each further failure.
+ * address. The wait doubles with each further failure, up to WAIT_MS_MAX.
  *
  * After many failures from one address, every login from that address is also delayed. Those logins are not rejected, because other users
  * may share the address.

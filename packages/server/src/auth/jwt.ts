@@ -19,7 +19,7 @@ export interface JwtOptions {
   readonly method: string;
   /** PEM of the public key; for HS methods, the shared secret. */
   readonly publicKey: Uint8Array | undefined;
-  /** The private key in PEM format. Without a private key, this member can verify tokens but cannot issue them. */
+  /** The private key in PEM format. Without it, this member can verify tokens but cannot issue them, except with an HS method. */
   readonly privateKey: Uint8Array | undefined;
   readonly ttlMs: number;
 }

@@ -1,6 +1,6 @@
 /**
  * `quorate migrate`: copies a running etcd's data, follows its changes, and prints progress on standard error. The first SIGINT starts the
- * cut-over, after which clients must no longer write to the source. A second SIGINT aborts. Running the command again resumes the
+ * cut-over. From that signal on, clients must not write to the source. A second SIGINT aborts. Running the command again resumes the
  * migration.
  */
 import { appendFileSync } from 'node:fs';

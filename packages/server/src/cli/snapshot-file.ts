@@ -1,6 +1,6 @@
 /**
- * Reads and writes Quorate's backup files, which `quorate snapshot save` and `etcdctl snapshot save` both produce. A file contains the
- * member's state, padded with zeros to a multiple of 512 bytes. A SHA-256 checksum of the padded state follows.
+ * Reads and writes the backup files that `quorate snapshot save` or `etcdctl snapshot save` takes from a Quorate member. A file contains
+ * the member's state, padded with zeros to a multiple of 512 bytes. A SHA-256 checksum of the padded state follows.
  */
 import { createHash } from 'node:crypto';
 import { createReadStream, type Stats } from 'node:fs';

@@ -8,7 +8,7 @@ function isFault(error: unknown): boolean {
   if (!(error instanceof Error)) return true;
   const isOwn = [TypeError, RangeError, ReferenceError, SyntaxError].some((kind) => error instanceof kind);
   if (isOwn || error.message.startsWith('assertion failed:')) return true;
-  // The code `stopped` means that the member halted itself. It does so only after an unexpected error, so treat this as a bug.
+  // A member that halts itself after an unexpected error reports the code `stopped`. So treat a fatal error with this code as a bug.
   if ('code' in error && error.code === 'stopped') return true;
   return error.cause !== undefined && isFault(error.cause);
 }

@@ -129,8 +129,8 @@ export class Candidacy {
   }
 
   /**
-   * Writes the key again. A cancelled call deletes the key only if it was the last writer, so this write protects the key from another
-   * call of the same session.
+   * Makes this call the key's last writer, and then wins. Another call of the same session has written the key during the wait. If that
+   * call were cancelled while it is still the last writer, it would delete the key and so release the lock.
    */
   #claim(place: Place): void {
     const { key, lease, createRevision } = place;

@@ -81,7 +81,7 @@ const MEMBER_ERRORS: Readonly<Record<Exclude<ErrorCode, StoreErrorCode | 'answer
   'not-enough-started': 'MemberNotEnoughStarted',
   unhealthy: 'Unhealthy',
   'bad-transferee': 'BadLeaderTransferee',
-  // This error has two causes: no running member can take over as leader, or a membership change conflicts with the current membership.
+  // For example, no running member can take over as leader, or a membership change conflicts with the current membership.
   'configuration-refused': 'Unhealthy',
   // Peer URLs are the only arguments of these services that can be invalid.
   'invalid-argument': 'MemberBadUrls',

@@ -1,7 +1,6 @@
 /**
  * Implements Election.Observe, which streams the current leader of an election. A new leader or a newly proclaimed value is sent as an
- * update.
- * While a slow client's send buffer is full, the client can miss short-lived leaders.
+ * update. While a slow client's send buffer is full, the client can miss short-lived leaders.
  */
 import type { LeaderRequest, LeaderResponse } from '@quorate/proto';
 import type { WatchEvent, Watcher, WatchOptions } from '@quorate/replica';

@@ -55,7 +55,7 @@ export class Renewals {
   readonly #owner: RenewalsOwner;
   /**
    * The last logged renewal of each lease. New renewals go into #latest, and older ones are in #former. Two maps make cleanup cheap:
-   * #former is dropped as a whole when all its renewals have expired.
+   * #former is dropped as a whole when the slack of all its renewals has run out.
    */
   #latest = new Map<LeaseId, Logged>();
   #former = new Map<LeaseId, Logged>();

@@ -5,9 +5,9 @@
  * resumes it from the store's history. A stalled client therefore costs only one cursor per watch and at most one queued message, which
  * references large values in the store instead of copying them.
  *
- * A progress response guarantees that no event at or below its revision will follow on this stream [E23] [B72]. The session therefore
- * sends one only when all watches have caught up, and queues it after their events. The response reports the lowest revision that the
- * watches have reached.
+ * A progress response for the whole stream guarantees that no event at or below its revision will follow [E23] [B72]. The session
+ * therefore sends one only when all watches have reached their start revision and caught up. The response is queued after their events,
+ * and reports the lowest revision that the watches have reached.
  */
 import { GRPC_CODES, type WatchCreateRequest, type WatchRequest, WatchResponse } from '@quorate/proto';
 import { etcdFailure } from './errors.js';

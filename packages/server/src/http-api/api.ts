@@ -92,8 +92,10 @@ export class HttpApi implements RequestHandler {
   }
 
   /**
-   * Starts serving requests through the opened member. The server also publishes the list of founders, the members that created the
-   * cluster. A founder whose bootstrap was interrupted needs that list to finish.
+   * Connects the API to a member that has been opened. From now on, that member handles key and cluster requests.
+   *
+   * `founders` lists the members that created the cluster. `GET /cluster/status` includes this list while there is no leader. If one of
+   * those members was interrupted while creating the cluster, it fetches the list to finish.
    */
   attach(member: Member, founders?: readonly unknown[]): void {
     this.#member = member;

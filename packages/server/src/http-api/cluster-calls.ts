@@ -1,8 +1,8 @@
 /**
  * Handlers for cluster management. Routes under `/cluster` return JSON, with errors as `{"error": code, "message": text}`.
  *
- * `POST /register-follower` is an exception: like the key API, it responds in plain text. It uses status 500 for every rejection. It
- * switches to the JSON format if the request has `Accept: application/json`, which Quorate members send.
+ * `POST /register-follower` is an exception: like the key API, it responds in plain text. It uses status 400 for a body that it cannot
+ * decode, and 500 for other rejections. It switches to JSON if the request has `Accept: application/json`, which Quorate members send.
  */
 import { isNestedTooDeep } from '@quorate/proto';
 import type { Cluster, JoinRequest, Kv, Member, MemberInfo } from '@quorate/replica';

@@ -4,7 +4,8 @@
  *
  * A web page can send requests to any server that the browser can reach, and some of these requests need no CORS preflight. The page's
  * owner can also point its host name at this server (DNS rebinding). So a request with an `Origin` header is served only if that origin is
- * on the allow list or names one of this server's own hosts.
+ * on the allow list or is this server itself. In the second case, the origin must match the `Host` header and name one of the server's
+ * own hosts.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { hostOf, isBrowser, type OwnHosts } from './own-hosts.js';

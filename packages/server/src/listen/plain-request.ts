@@ -16,8 +16,8 @@ const HEAD_BYTES_MAX = 4096;
 const HEAD_END = Buffer.from('\r\n\r\n', 'latin1');
 const REQUEST_LINE = /^(GET|POST|PUT|DELETE) (\/key[!-~]*) HTTP\/1\.1\r\n/;
 /**
- * Matches a header that the fast parser accepts. The pattern skips at most one space before the value. Skipping more could cause quadratic
- * backtracking.
+ * Matches a header that the fast parser accepts. The key API gets no headers on this path, so list only headers that it does not need.
+ * The pattern skips at most one space before the value. Skipping more could cause quadratic backtracking.
  */
 const FIELD =
   /(?:(host)|(content-length)|(connection)|content-type|user-agent|accept(?:-encoding|-language)?|cache-control|pragma|referer|sec-fetch-(?:mode|site|dest)): ?([ -~]*)(?:\r\n|$)/iy;
