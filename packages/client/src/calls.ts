@@ -91,7 +91,10 @@ export class Calls {
     );
   }
 
-  /** Opens a stream. The `openingMs` timeout applies only to opening it. Later errors are thrown when the caller reads from the stream. */
+  /**
+   * Opens a stream within `openingMs`. If `options.deadlineMs` is finite, the time that is left also limits the open stream.
+   * Later errors are thrown when the caller reads from the stream.
+   */
   async stream<Request, Response>(
     method: Method<Request, Response>,
     options: CallOptions = {},

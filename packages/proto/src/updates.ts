@@ -7,7 +7,7 @@ import { mergePatch, PATCH_DEPTH_MAX } from './json/merge-patch.js';
 /** `increment` adds whole numbers that are stored as text, `append` adds bytes at the end, and `merge` applies a JSON Merge Patch. */
 export type Computation = 'increment' | 'append' | 'merge';
 
-/** Why an update failed. Either the current value or the operand is malformed. */
+/** Why an update failed. The current value or the operand is not a valid number or not valid JSON, or the sum is out of range. */
 export type UpdateRefusal = 'not-a-number' | 'not-json';
 
 /** Error message for each UpdateRefusal. */

@@ -37,9 +37,9 @@ export const EMPTY_CONFIG: ConfigState = Object.freeze({
  * Applies one change. A change either takes a simple step, enters a joint configuration or leaves one. Every member computes the same
  * result.
  *
- * A change with the `auto` transition enters a joint configuration only if it adds or removes more than one voter; learners do not count.
- * This differs from etcd-io/raft, which enters one whenever the change has several steps. So here, removing a voter and adding a learner
- * is a simple change.
+ * A change with the `auto` transition enters a joint configuration only if more than one voter changes. Added and removed voters count
+ * together, and learners do not count. So removing a voter and adding a learner is a simple change. This differs from etcd-io/raft, which
+ * enters a joint configuration whenever the change has several steps.
  * @throws ConfigChangeError if the change does not fit `config`.
  */
 export function applyConfigChange(config: ConfigState, change: ConfigChange): ConfigState {

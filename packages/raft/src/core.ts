@@ -46,14 +46,14 @@ export class Core {
   /** Ticks since the start. */
   ticks = 0;
   /**
-   * Ticks since the election timer was reset. The timer is reset when a follower hears from the leader, when a candidate starts a
-   * campaign, and when a leader checks its quorum.
+   * Ticks since the election timer was reset. The timer is reset when this member hears from the leader, grants a vote, starts a campaign
+   * or changes its role or term. A leader resets the timer when it checks its quorum.
    */
   electionElapsed = 0;
   heartbeatElapsed = 0;
   /** Election timeout in ticks, redrawn from [electionTicks, 2 x electionTicks) on every role change and campaign (Raft paper 5.2). */
   electionTimeout = 0;
-  /** The time until which this member refuses to vote, to protect the leader's read lease. Leadership transfers are exempt. */
+  /** With lease reads, this member refuses to vote until now() reaches this time. Leadership transfers are exempt. */
   promisedUntil: number = Number.NEGATIVE_INFINITY;
   /** Votes received in the current campaign. */
   readonly votes: Map<MemberId, boolean> = new Map();

@@ -35,7 +35,7 @@ export function handleAppend(core: Core, message: AppendMessage): void {
   );
   refuseOtherHistory(core, message);
   // If the append starts below the commit index, just acknowledge the commit index. Committed entries may have been compacted here.
-  // They need no comparison anyway, because every leader has them [B20].
+  // That is safe, because they match the current leader's log [B20].
   if (previousIndex < log.commit) {
     accept(core, from, log.commit);
     return;

@@ -24,8 +24,8 @@ function heardFrom(core: Core, progress: Progress): void {
 }
 
 function rejected(core: Core, progress: Progress, message: AppendResponseMessage): void {
-  // Use the follower's hint to skip entries that cannot match. For example, if the hint is term 3 at index 10, the follower has no entry
-  // from a later term up to that index. The follower skips entries in the same way, so each round trip goes back by a whole term [B59].
+  // Up to `hintIndex`, the follower has no entry with a term above `hintTerm`. So skip local entries with a higher term: they cannot
+  // match. The follower skips entries in the same way, so each round trip goes back by a whole term [B59].
   const { hintIndex, hintTerm } = message;
   const hint = hintTerm > 0 ? core.log.lastPositionAtOrBelowTerm(hintIndex, hintTerm).index : hintIndex;
   // Ignore a stale rejection [B22].

@@ -182,8 +182,8 @@ export class RaftLog {
    * Finds the last position where this log could still match another log (Raft paper 5.3). The arguments describe an entry of the other
    * log. The result is the last local entry that has neither a higher index nor a higher term.
    *
-   * Leader and follower both call this method, so a mismatch costs one round trip per term instead of one per entry. If the position is
-   * already compacted, the result has term 0. The logs agree at such a position, because compacted entries are committed.
+   * Leader and follower both call this method, so a mismatch costs one round trip per term instead of one per entry. If the position lies
+   * before compactedIndex, the result has term 0. The logs agree at such a position, because compacted entries are committed.
    */
   lastPositionAtOrBelowTerm(index: number, term: number): LogPosition {
     let low = this.compactedIndex;
@@ -318,7 +318,7 @@ export class RaftLog {
     this.compactedIndex = target;
   }
 
-  /** Bytes of data in the entries (after, to]. */
+  /** Returns the total data size, in bytes, of the entries from index `after + 1` through index `to`. */
   bytesBetween(after: number, to: number): number {
     let bytes = 0;
     for (let index = after + 1; index <= to; index++) bytes += this.#dataBytes(index);

@@ -154,8 +154,8 @@ export class Raft {
   }
 
   /**
-   * Starts an election immediately, beginning with a pre-vote. Returns false and does nothing if this member cannot lead now, or if the
-   * current leader's lease may still be valid.
+   * Starts an election immediately, beginning with a pre-vote. Returns false and does nothing if this member cannot lead now. With lease
+   * reads, it also returns false while this member must honour the leader's lease, unless the cluster has only one voter.
    */
   campaign(): boolean {
     const { core } = this;

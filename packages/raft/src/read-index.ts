@@ -12,7 +12,7 @@
  *   confirm a newer read [B7].
  * - In a joint configuration, a read needs a majority of both the old and the new voters, just as a commit does [B14].
  *
- * A read request from a follower counts as a heartbeat response, because it proves that the follower had not voted in a later term.
+ * A follower's request counts as its own confirmation of that read: when it sent the request, it had not voted in a later term.
  * If the leader and that follower are a quorum, as in a cluster of three, the leader answers at once.
  * The read then takes one round trip instead of two.
  *

@@ -1,8 +1,8 @@
 /**
  * The leader's messages to followers (appends, snapshots, heartbeats) and the commit rule (Raft paper 5.3, 5.4.2).
  *
- * A proposal only sets the flag appendsDue. The append messages are built later, when ready() is called, so a thousand proposals can share
- * one message per follower.
+ * A proposal adds its entry to the log and sets the flag appendsDue, but sends nothing. The append messages are built when ready() is
+ * called, so a thousand proposals can share one message per follower.
  */
 import type { Core } from './core.js';
 import type { Progress } from './progress.js';

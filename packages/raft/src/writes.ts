@@ -1,7 +1,7 @@
 /**
  * Tracks log writes in flight, oldest first.
  *
- * Each write records the last log index that it will make durable. When the log is truncated, that index is lowered to the truncation
+ * Each write records the last log index that it will make durable. When the log is truncated, that index is capped at the truncation
  * point for every write in flight. So a completed write never marks replaced entries as durable.
  *
  * It would not be enough to check whether a completed write's index and term still match the log (an ABA problem). Suppose entries 3 and 4

@@ -90,7 +90,7 @@ export interface CallFailure {
   readonly grpcCode: number;
   readonly message: string;
   /**
-   * How far the request got. `unsent`: it reached no server. `sent`: it may have reached a server. `answered`: a server responded with
+   * How far the request got. `unsent`: no server accepted it. `sent`: a server may have accepted it. `answered`: a server responded with
    * this error.
    */
   readonly stage: 'unsent' | 'sent' | 'answered';

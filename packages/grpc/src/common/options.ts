@@ -26,9 +26,8 @@ export interface GrpcServerOptions {
   /** High-water mark of a call's send queue. send() returns false above this size, and onDrain fires at half this size. Default 64 KiB. */
   readonly callQueueBytesHigh?: number;
   /**
-   * Limit on the response bytes that a connection has queued for its client. Above the limit, the server defers large responses. Default 4
-   * MiB.
-   * The limit is eight times higher for streaming calls, as long as less than half of `serverQueueBytesMax` is in use.
+   * Limit on the response bytes that a connection has queued for its client. Default 4 MiB. Above the limit, the server defers large
+   * responses. The limit is eight times higher for streaming calls, as long as at most half of `serverQueueBytesMax` is in use.
    */
   readonly queueBytesMax?: number;
   /**

@@ -42,7 +42,7 @@ export interface UnaryCall extends Call {
   replyPart(part: Uint8Array): void;
   readonly isFull: boolean;
   readonly bytesQueued: number;
-  /** Registers a one-time callback, which runs when the send queue has drained or the call is cancelled. */
+  /** Registers a one-time callback. Use it when `isFull` is true. It runs when the full queue has drained or the call is cancelled. */
   onDrain(fn: () => void): void;
   end(code: GrpcStatus): void;
   /**

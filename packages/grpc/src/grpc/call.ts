@@ -1,7 +1,7 @@
 /**
  * One gRPC call. A single object holds the HTTP/2 stream's state and provides the handler's API, which saves an allocation per request.
  *
- * This file implements receiving. A message that arrives within one socket read is delivered without copying; other messages are
+ * This file implements receiving. A message within one DATA frame is normally delivered as a view of that frame. Other messages are
  * reassembled in an Inbox. The Sender class implements sending, and manages the fields in the "Sending" section below.
  */
 import { gunzipSync } from 'node:zlib';

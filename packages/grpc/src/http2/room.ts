@@ -59,7 +59,10 @@ export class Room {
     return true;
   }
 
-  /** Whether a stream should wait before sending a large message. If so, the stream's handler is resumed when there is room. */
+  /**
+   * Returns true if a streaming call must wait before it sends a large message, because its own queue or the connection's backlog is
+   * too long. In that case this method also marks the call as waiting, so that its onDrain callback runs once there is room.
+   */
   isFull(call: ServerCall): boolean {
     if (this.isLong(call)) return true;
     if (this.readyBytes <= this.#streamsBytesMax) return false;

@@ -7,7 +7,7 @@ export interface FieldDescriptor {
   readonly type: string;
   /** Whether the field is decoded as an exact bigint, as ids are. Other 64-bit fields are decoded as numbers and rounded beyond 2^53. */
   readonly bigint?: true;
-  /** If set, values up to 2^53 are decoded as numbers and larger values as bigints. The field's TypeScript type is still `number`. */
+  /** If set, safe integers are decoded as numbers and all other values as bigints. The field's TypeScript type is still `number`. */
   readonly exact?: true;
   readonly repeated?: true;
   /** Whether JSON output includes the field even when its value is 0. */

@@ -169,7 +169,7 @@ export function textOf(value: Uint8Array): string {
 
 /**
  * Validates the options and returns a copy. `owner` is the function name for error messages. An option that is set to undefined stays in
- * the copy. Undefined normally means "use the default", but selection.ts rejects undefined fields in key selections.
+ * the copy. Undefined means "use the default", except in key selections, where it can be an error (selection.ts).
  */
 export function optionsOf<Options extends object>(owner: string, given: unknown, table: Table<Options>): Options {
   const taken: Record<string, unknown> = {};
