@@ -18,8 +18,9 @@ export async function transformedTwice(
   const suspects = [...copiedAndChanged(old, JSON.parse(json), output, [])];
   if (suspects.length === 0) return undefined;
   try {
-    // Rule out two harmless cases. A field with a random value differs when the same input is parsed again. A derived or normalized field
-    // does not change when the output is parsed again.
+    // Report a field only if it passes two checks:
+    // - Parsing the same input again gives the same value. This excludes random values.
+    // - Parsing the output changes the value again. This excludes transforms that are safe to repeat, such as trimming a string.
     const [again, further] = [await parse(json), await parse(JSON.stringify(output))];
     return suspects.find((path) => at(again, path) === at(output, path) && at(further, path) !== at(output, path));
   } catch {

@@ -30,7 +30,7 @@ export interface RateLimitResult {
 
 /** Key prefix, so that a rate limit does not collide with a lock of the same name. */
 const PREFIX = 'quorate/limits/';
-/** Maximum number of occupied slots fetched by a call's first read. */
+/** A call first lists at most this many occupied slots and only counts the rest. It lists all of them only if necessary. */
 const LISTED_MAX = 64;
 /** If at most this fraction of the slots is occupied, trying a random slot is cheaper than listing all slots. */
 const SPARSE = 0.75;
@@ -44,7 +44,7 @@ export async function rateLimit(store: BasicStore, name: string, options: RateLi
   const left = budget(store.clock, limits);
   const prefix = `${PREFIX}${nameOf('name', name)}/`;
   const slotOf = ({ key }: KeyValue): number => Number(textOf(key).slice(prefix.length));
-  // Ignore keys that belong to a nested rate limit, such as `a/b` when this one is `a`. Their slot number parses as NaN. Also ignore slots
+  // Ignore keys that belong to a nested rate limit, such as `a/1` when this one is `a`. Their slot number parses as NaN. Also ignore slots
   // left over from a time when the limit was higher.
   const isSlot = (found: KeyValue): boolean => slotOf(found) < count;
   // This range covers the keys that have a digit after the prefix, because ':' follows '9' in ASCII.

@@ -45,8 +45,8 @@ const FIRST_PAGE_KEYS = 32;
 /** Intended size of a page in bytes. */
 const PAGE_BYTES = 1024 * 1024;
 /**
- * A write with a `once` id stores one of these outcomes next to the id. A retry can then report whether the original write created or
- * deleted the key.
+ * If a write with a `once` id creates or deletes a key, it saves one of these texts in its marker key. A retry can then report the
+ * original outcome.
  */
 const CREATED = 'created';
 const DELETED = 'deleted';

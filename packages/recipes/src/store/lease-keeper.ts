@@ -1,9 +1,8 @@
 /**
  * Keeps this process's leases alive by renewing each after a third of its TTL.
  *
- * If renewals fail, the lease's signal is aborted shortly before the store can expire the lease: just under one TTL after the last
- * successful renewal was sent. A timer alone would fire late after a process pause, so reading the signal's `aborted` property also checks
- * for expiry.
+ * A lease's signal is aborted just under one TTL after the grant or the last successful renewal was sent. This is before the store can
+ * expire the lease. A timer alone would fire late after a process pause, so reading `signal.aborted` also checks for expiry.
  */
 import type { Clock } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';

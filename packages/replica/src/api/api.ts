@@ -83,8 +83,8 @@ export interface RangeResult {
 }
 
 /**
- * Limits that one write must respect: key size, value size and number of keys. They are checked when the write is applied, so that all
- * members reach the same result.
+ * Limits that one write must respect: key size, value size and the total number of keys in the store. They are checked when the write is
+ * applied, so that all members reach the same result.
  */
 export interface Limits {
   readonly keyBytesMax: number;
@@ -307,7 +307,7 @@ export interface StateSnapshot {
 export interface PutWaiter {
   /** The put was applied at this revision. */
   put(revision: number): void;
-  /** Receives a failure, or a response that holds more than a revision. In these cases put() is not called. */
+  /** Receives the result whenever put() is not called: a failure, or the full response, which may be that of a successful put. */
   done(result: Result<StoreResponse>): void;
 }
 
@@ -331,8 +331,9 @@ export interface MemberDoor {
   /** The current state of this member. */
   store(): StoreReader;
   /**
-   * Returns the users, roles and permissions, so that the caller can check access itself. The other methods of MemberDoor check
-   * permissions only for commands that have an `author`.
+   * Returns the users, roles and permissions. A server needs them to check its clients' access, because `member.door` has full rights.
+   *
+   * Commands sent through directDoor() are the exception. While authentication is enabled, they need an `author` who has permission.
    */
   rights(): StoreRights;
   /**
@@ -402,7 +403,7 @@ export interface MemberMetrics {
   /** Compactions applied since the start, both manual and automatic. */
   readonly compactions: number;
   readonly leasesGranted: number;
-  /** Number of lease renewals. Includes those that this member served without a log entry and those that it committed as the leader. */
+  /** Number of lease renewals that this member served without a log entry, plus those that it committed as the leader. */
   readonly leasesRenewed: number;
   readonly leasesRevoked: number;
   readonly leasesExpired: number;
@@ -413,9 +414,7 @@ export interface MemberMetrics {
   readonly watchersPending: number;
   readonly watchEventsDelivered: number;
   readonly walBytesWritten: number;
-  /**
-   * Number of times that the main thread wrote to the log synchronously. It does so if the disk is fast and no other request is waiting.
-   */
+  /** Number of times that the main thread wrote to the log synchronously. The `awaitDisk` option says when it does so. */
   readonly walWritesAwaited: number;
   readonly snapshotsTaken: number;
   /** Seconds per sync of the log. */

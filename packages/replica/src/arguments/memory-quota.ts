@@ -1,5 +1,5 @@
 /**
- * Derives the store's default quota from the available memory and from the JavaScript heap limit.
+ * Derives the store's default quota from the total memory of the machine or container, and from the JavaScript heap limit.
  *
  * Some of the machine's or container's memory is reserved for the program, the in-memory log and connections (RESERVE_BYTES). The store
  * gets only half of the rest (SHARE), for two reasons: a member keeps its old state while receiving a snapshot, and overwritten values

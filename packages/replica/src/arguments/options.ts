@@ -74,7 +74,7 @@ export interface Tuning {
    * about half of the JavaScript heap.
    *
    * A negative value disables both limits. The value 0 selects the default: (memory of the machine or container - 256 MiB) / 2, but at
-   * most 2 GiB.
+   * least 32 MiB and at most 2 GiB.
    */
   readonly quotaBytes: number;
   /**
@@ -126,7 +126,7 @@ export interface OpenOptions extends Partial<Tuning> {
    */
   readonly tls?: TlsOptions;
   /**
-   * Users and roles that the cluster must have. Once there is a quorum, open() adds the missing users, roles and grants. It also updates
+   * Users and roles that the cluster must have. open() waits for a quorum, then adds the missing users, roles and grants. It also updates
    * changed passwords and enables authentication. It never removes anything.
    */
   readonly auth?: AuthOptions;

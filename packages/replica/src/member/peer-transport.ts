@@ -7,7 +7,7 @@ import type { Tracer } from '../seams/index.js';
 
 export interface PeerTransport {
   readonly transport: Transport;
-  /** Stops watching the TLS certificate and key files for changes. */
+  /** Stops watching the TLS files for changes, and the certificates for expiry. */
   readonly close: () => void;
 }
 
