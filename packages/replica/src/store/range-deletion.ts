@@ -108,8 +108,8 @@ export class RangeDeletion implements Mark, LazyDeletion {
   /** Returns a replacement for `node` in which all keys are marked as deleted. */
   #marked(node: Node, edition: number): Node {
     if (node.live === 0) return node;
-    // The node may still carry the mark of an older lazy deletion, which removed a lease's keys. The older tombstones must be written
-    // first, and opened() does that.
+    // The node may still carry the mark of an older lazy deletion, which removed a lease's keys. Open the node first, so that the
+    // older deletion reaches each leaf before this one does.
     const { keys, children, versions } = opened(node);
     return new Node(edition, 0, keys, children, versions, this);
   }
@@ -176,8 +176,8 @@ export class RangeDeletion implements Mark, LazyDeletion {
  * Returns the keys of a lease that are still live. A lazy range deletion may have deleted some keys without detaching them from the lease
  * yet. All keys must lie within `span`. The function opens no marked nodes, so it stays cheap even after a million keys were deleted.
  *
- * Pending deletions of other leases' keys (scattered-deletion.ts) can be ignored. They never delete this lease's keys, and they are
- * completed before a range deletion changes the same subtree.
+ * Pending deletions of other leases' keys (scattered-deletion.ts) can be ignored. They never delete this lease's keys, and a range
+ * deletion opens each node before it changes or marks that node.
  */
 export function stillLive(root: Node, keys: readonly Key[], span: KeyRange): readonly Key[] {
   // Boundaries of the key ranges that contain no live keys: start, end, start, end, and so on.

@@ -41,8 +41,8 @@ function neverKept(): never {
 }
 
 /**
- * Maximum number of steps in one batch of a range read. A step visits one key or sorts one result. Together with the byte limit below,
- * this keeps a batch to about a millisecond.
+ * Maximum number of steps in one batch of a range read. A step visits one key, or sorts or returns one result. SLICE_BYTES limits the
+ * bytes of keys and values in a batch. Together, the two limits keep a batch to about a millisecond.
  */
 export const SLICE_STEPS = 1000;
 /** A range read that takes at most this many steps costs no more than an ordinary request. */

@@ -87,7 +87,7 @@ export class ScatteredDeletion implements LazyDeletion {
     });
   }
 
-  /** Writes a tombstone into the leaf for the key at index `at`. */
+  /** Writes the tombstone of `#keys[at]` into that key's leaf. */
   #bury(leaf: Node, at: number): void {
     const key = this.#keys[at] as Key;
     const index = lowerBound(leaf.keys, key);
@@ -98,15 +98,15 @@ export class ScatteredDeletion implements LazyDeletion {
     this.#tombstones[at] = tombstone;
   }
 
-  /** Returns the tombstone of the key at index `at`. A missing tombstone is created as a side effect of looking up the key in the tree. */
+  /** Returns the tombstone of `#keys[at]`. A missing tombstone is created as a side effect of looking up the key in the tree. */
   #tombstoneAt(at: number): Version {
     if (this.#tombstones[at] === NO_VERSION) this.#keyspace.tree.find(this.#keys[at] as Key);
     return this.#tombstones[at] as Version;
   }
 
   /**
-   * Continues the lazy deletion on the marked nodes in #unvisited. Searching for these nodes from the root would be much slower, because
-   * the search would also carry out later deletions.
+   * Writes more tombstones by opening the nodes that this deletion has marked. It takes those nodes from #unvisited. A search from the
+   * root would be much slower, because it would also open the marks of every later deletion on its way.
    */
   expand(keysMax: number): boolean {
     const nodes = this.#unvisited;

@@ -114,7 +114,7 @@ export class Selection {
   }
 
   /**
-   * Whether the first result sorts before the second. Ties are broken by key order. etcd guarantees this tie-break only for up to 12
+   * Whether the first result sorts before the second. Ties are broken by key order. etcd does the same when there are at most 12
    * results.
    */
   #isBefore(slot: number, other: number): boolean {

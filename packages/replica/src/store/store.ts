@@ -76,10 +76,7 @@ import { NO_EVENTS, refusal, Writer } from './writer.js';
 export interface StoreOptions {
   /** Size of each slab (a memory block for values), in bytes; default 1 MiB. It affects only memory layout. */
   readonly slabBytes?: number;
-  /**
-   * Maximum number of operations in a transaction [E10]; default TXN_OPERATIONS_MAX. Only tests set this option, because all members must
-   * use the same limit.
-   */
+  /** Maximum operations in a transaction [E10]; default TXN_OPERATIONS_MAX. Only tests set it: all members need the same limit. */
   readonly txnOperationsMax?: number;
   /**
    * Memory limit for the results that the store buffers for slow range reads; default 256 MiB. Above the limit, the store stops
@@ -113,7 +110,7 @@ const SLOW_READERS_BYTES_MAX = 256 * 1024 * 1024;
 
 /** The revision of an empty store. */
 const FIRST_REVISION = 1;
-/** Highest value to which the revision can be raised artificially. It leaves room for more writes than any store will see. */
+/** Highest revision that a `raise-revision` command may name. It leaves room for more writes than any store will see. */
 export const REVISION_MAX: number = 2 ** 52;
 
 export class Store {
@@ -335,9 +332,7 @@ export class Store {
 
   /**
    * Applies a put request that has no options, straight from its encoded bytes. This is faster than decoding it for apply(), which helps
-   * followers and log replay.
-   * Returns true on success; the caller finds the new revision in `this.revision`. Otherwise nothing has changed, and the caller must use
-   * apply().
+   * followers and log replay. On success, `this.revision` is the put's revision. If it returns false, nothing has changed: use apply().
    */
   applyPlainPut(bytes: Uint8Array, start: number, end: number): boolean {
     const put = this.#plainPut;
@@ -585,7 +580,7 @@ export class Store {
   sweep(keysMax: number): boolean {
     this.#deletions.expand(keysMax);
     // Compacted history cannot be freed while a range read from before the compaction still needs it. So buffer the remaining results of
-    // each such read. If memory is short, abort the read instead.
+    // each such read. If the buffered results and the history both exceed the memory limit, abort the read instead.
     for (const [walk, { compactRevision }] of this.#walks) {
       if (compactRevision >= this.#compactRevision) continue;
       const hasMemory = this.#aheadMemory.bytes <= this.#slowReadersBytesMax;

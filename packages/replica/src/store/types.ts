@@ -49,8 +49,8 @@ export interface PutUpdate {
    */
   readonly computation: Computation | undefined;
   /**
-   * The key's TTL in milliseconds, or 0 for none. The store implements the TTL as a new lease, whose id comes from the operation's
-   * `lease` field. If `computation` is set and the key already exists, the TTL is ignored and the key keeps its deadline.
+   * The key's TTL in milliseconds, or 0 for none. The store grants a lease with the id in the operation's `lease` field, or renews
+   * the key's own TTL lease. If `computation` is set and the key already exists, the TTL is ignored and the key keeps its deadline.
    */
   readonly ttlMs: number;
 }
@@ -187,7 +187,7 @@ export interface LeaseRevokeOperation {
 }
 
 /**
- * Expires the listed leases. A lease survives if its deadline is after `timeMs`, which means that it was renewed in the meantime. Each
+ * Expires the listed leases. A lease survives if its deadline is after `timeMs`, for example because it was just renewed. Each
  * lease's keys are deleted in a separate revision. An empty list only advances cluster time.
  */
 export interface LeaseExpireOperation {

@@ -18,10 +18,10 @@
  *
  * - Keyspace.restore() undoes a transaction and frees the versions that it created. No other code can hold their handles: no view is
  *   frozen and no sweep runs during a command, and responses and events contain bytes rather than handles.
- * - The sweep frees versions that no reader can reach. It frees a tombstone when no frozen view refers to it.
+ * - The sweep frees versions that no reader can reach. A tombstone must also wait until no frozen view refers to it.
  *
- * Most code keeps a handle only during one call. Frozen views and a paused sweep keep handles for longer, so those rows are not freed
- * meanwhile. The change index may hold stale handles, but never dereferences those: see isCurrentAt().
+ * Code may keep a handle beyond one call only if the row is not freed meanwhile. This holds for the versions that a frozen view can see,
+ * and for the position of a paused sweep. The change index may hold stale handles, but never dereferences those: see isCurrentAt().
  */
 import type { Slab, Slabs } from './slabs.js';
 

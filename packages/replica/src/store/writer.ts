@@ -333,7 +333,7 @@ export class Writer {
 
   /**
    * Returns a lease that makes the key expire after its TTL. If the key already has its own TTL lease and shares it with no other key,
-   * that lease is renewed. Granting a new one would leave an empty lease behind.
+   * that lease is renewed. Otherwise the key gets the lease that the operation names.
    */
   #lasting({ key, lease }: PutOperation, present: LeaseId, ttlMs: number): LeaseId {
     const { leases } = this.#keyspace;

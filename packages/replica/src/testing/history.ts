@@ -7,7 +7,7 @@ export type OperationKind = 'create' | 'put' | 'delete' | 'read';
 
 /**
  * The outcome of a request:
- * - `acknowledged`: the member executed it. This includes no-ops, such as creating a key that exists or deleting one that does not.
+ * - `acknowledged`: it was executed as the answer says. This includes no-ops: creating a key that exists, or deleting a missing key.
  * - `refused`: it was not applied.
  * - `unknown`: it may have been applied, or may still be applied later.
  */

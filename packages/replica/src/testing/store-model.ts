@@ -342,10 +342,7 @@ export class StoreModel {
     return { kind: 'range', revision, keyValues, more: cut.length < chosen.length, count: all.length };
   }
 
-  /**
-   * Checks the revision of a read inside a transaction. A negative revision counts as compacted. As an exception, -1 is accepted until the
-   * first compaction.
-   */
+  /** Checks the revision of a read in a transaction. A negative revision counts as compacted, except -1 before the first compaction. */
   checkNestedRevision(operation: RangeOperation): void {
     if (operation.revision < (this.compactRevision === 0 ? -1 : 0)) {
       throw new Refusal('compacted');
@@ -522,7 +519,7 @@ class Run {
     const hasLease = this.#model.leases.has(operation.lease);
     const lacksLease = update === undefined && operation.lease !== 0n && !hasLease;
     const lacksKey = (operation.ignoreValue || operation.ignoreLease) && !this.#model.latest.has(operation.key);
-    // If both the key and the lease are missing, a standalone put fails on the lease, and a put in a transaction fails on the key.
+    // If both the key and the lease are missing, the error is 'key-not-found' inside a transaction and 'lease-not-found' outside one.
     if (lacksKey && (depth > 0 || !lacksLease)) {
       throw new Refusal('key-not-found');
     }

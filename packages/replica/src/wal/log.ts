@@ -92,8 +92,8 @@ export interface WalState {
   readonly hardState: HardState;
   readonly marks: LogMarks;
   /**
-   * Bytes to write at `offset` to repair the last segment. They consist of a copy of the log's tail, which may not be durable yet,
-   * followed by zeros that erase any torn write.
+   * A write that repairs the last segment at startup. It writes the end of the log again, because that part may never have been synced.
+   * It then overwrites the remains of any torn write with zeros.
    */
   readonly rewrite: { readonly offset: number; readonly bytes: Uint8Array };
   /** Path of a segment that was created but never used. */

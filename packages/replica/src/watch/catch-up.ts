@@ -121,7 +121,7 @@ export class CatchUp {
     this.enterSet(set);
   }
 
-  /** Adds a set of lagging watchers as a cohort. The set may be new, or may hold the watchers that were up to date until now. */
+  /** Makes a set of lagging watchers a new cohort. The hub also calls this when all of its synced watchers fall behind at once. */
   enterSet(set: WatcherSet): void {
     this.#cohorts.push({ number: this.#nextNumber++, set, reading: undefined });
   }
@@ -179,10 +179,10 @@ export class CatchUp {
   }
 
   /**
-   * Finds a cohort to join that is at `position` or slightly behind. If a cohort is still delivering events, its position is taken to be
-   * just past those events.
+   * Finds a cohort to join that is at `position` or near enough behind it. If a cohort is still delivering events, its position counts
+   * as just past those events.
    *
-   * The allowed gap is half the distance to the last published revision, but at least `cohortRevisions`.
+   * The gap must be less than `cohortRevisions`, or less than half the distance from `position` to the last published revision.
    *
    * The second argument is the cohort that wants to merge. A single watcher passes undefined.
    */
