@@ -48,8 +48,8 @@ export interface HttpServerOptions {
   /** Serves an HTTP/2 connection. `head` is the data read so far. If this option is unset, HTTP/2 is rejected as a malformed request. */
   readonly http2?: (socket: Socket, head: Buffer) => void;
   /**
-   * Called before the API handler. If this function returns true, it has taken over the request, and must also handle `Expect:
-   * 100-continue` itself.
+   * Called before the API handler. If this function returns true, it has taken over the request. It must then also handle
+   * `Expect: 100-continue` itself.
    */
   readonly gateway?: (incoming: IncomingMessage, outgoing: ServerResponse) => boolean;
   /** Called with the result of every request. The status is 0 if the client disconnected before the response. */
@@ -189,7 +189,7 @@ export class HttpServer implements ConnectionsOwner {
   }
 
   /**
-   * Stops listening, and resolves when every request is answered and every connection is closed. Connections stay open for up to
+   * Stops listening, and resolves when every request is answered and every connection is closed. Idle connections stay open for up to
    * `lingerMs`, and responses carry `connection: close` so that the clients close first. If the server closed first, a client might be
    * sending a request at that moment and would never learn its outcome.
    */

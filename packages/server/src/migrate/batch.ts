@@ -22,9 +22,7 @@ export interface Change {
   readonly bytes: number;
   /** Revision in the source. */
   readonly revision: number;
-  /**
-   * Whether the order of revisions matters for this change. If so, it may share a batch only with changes from the same source revision.
-   */
+  /** Whether this change must keep its revision order. Two such changes share a batch only if they have the same source revision. */
   readonly isOrdered: boolean;
 }
 

@@ -2,7 +2,8 @@
  * Mirrors the source's leases to the target, preserving their ids.
  *
  * A mirrored lease starts with a full TTL and is renewed as needed, so it never expires before the original. It may expire later. If the
- * original has been renewed, the delay is at most one polling interval. Otherwise the delay is the original's age when it was copied.
+ * original is renewed after the copy, the delay can be one polling interval, plus up to a second because the source rounds TTLs.
+ * Otherwise the delay is the part of its TTL that the original had used up when it was copied.
  *
  * When a lease expires in the source, the migration replays the deletion of its keys. The target's lease is left to expire.
  */

@@ -38,8 +38,8 @@ export interface MigrationOptions {
   readonly source: Client;
   readonly target: Client;
   /**
-   * Allows migrating into a non-empty target, and limits how many of the target's keys may be deleted. With `true`, the limit is the
-   * number of keys in the source. Only keys that the source lacks are deleted. An empty source is always rejected.
+   * Allows migrating into a non-empty target. The target loses the keys that the source lacks. A number limits how many keys it may lose.
+   * With `true`, the limit is the number of keys in the source. An empty source is always rejected.
    */
   readonly replaceTarget: boolean | number;
   /** Called before any key of the target is deleted. */

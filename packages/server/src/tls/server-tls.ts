@@ -115,7 +115,7 @@ function optionsOf({ namesUsers: _namesUsers, plain: _plain, ...options }: Clien
   return options;
 }
 
-/** Creates self-signed certificates if the plan asks for them, and uses them in place of the configured ones. */
+/** Returns the TLS options of both ports. A port gets a self-signed certificate if the plan asks for one on that port. */
 async function withOwn(
   { clients, members, selfSigned: own }: TlsPlan,
   { dir, hosts }: ServerTlsOptions,

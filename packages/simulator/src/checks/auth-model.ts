@@ -50,7 +50,7 @@ export class AuthModel {
   #isEnabled = false;
   #authRevision = 1;
   #index = 0;
-  /** Counts how many commands the model has permitted, and how many it has refused. */
+  /** Counts the user commands that the model permitted or refused while authentication was enabled. */
   readonly counts = { permitted: 0, refused: 0 };
 
   constructor(platform: Platform) {

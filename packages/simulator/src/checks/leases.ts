@@ -2,9 +2,9 @@
  * Checks the timing of leases against the simulation's clock. A member's clock may run faster or slower than that clock, by at most
  * `clockSkew`. The rules, by name:
  *
- *   too early     a lease lasts at least one TTL from the time when its last renewal was requested
- *   cluster time  the timestamps of commands A and B differ by at most the time from A's request to B's commit
- *   standstill    when a paused leader resumes, it must not expire a lease whose renewal arrived in time during the pause [B71]
+ *   lease too early   a lease does not expire until one TTL after its last renewal was requested
+ *   cluster time      the timestamps of commands A and B differ by at most the time from A's request to B's commit
+ *   lease standstill  when a paused leader resumes, it must not expire a lease whose renewal arrived in time during the pause [B71]
  *
  * The model (oracle.ts) checks that a lease ends in one revision together with its keys. swarm/lease-finale.ts checks that every lease
  * eventually expires.

@@ -186,7 +186,7 @@ class Search {
   }
 
   /**
-   * Applies steps of unknown outcome to a configuration. Returns every resulting configuration whose value meets the `wanted` condition.
+   * Applies steps of unknown outcome to a configuration. Returns the resulting configurations whose value meets the `wanted` condition.
    */
   #provided(from: Configuration, wanted: Pick<Step, 'finds' | 'findsNot'>): readonly Configuration[] {
     const found: Configuration[] = [];
@@ -241,8 +241,9 @@ function hashOf({ value, known }: Configuration): number {
 }
 
 /**
- * Whether the first configuration subsumes the second. They must have the same value and the same known steps. The unknown steps of the
- * first must be a subset of those of the second.
+ * Whether `one` subsumes `other`, which means that the search can drop `other`. Both must have the same value and must have applied the
+ * same steps of known outcome. Also, `other` must have applied every step of unknown outcome that `one` has applied. Any step that is
+ * still available to `other` is then available to `one` too.
  */
 function canDoAll(one: Configuration, other: Configuration): boolean {
   if (one.value !== other.value || one.known.length !== other.known.length) return false;

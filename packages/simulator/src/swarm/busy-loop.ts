@@ -7,7 +7,7 @@ import { linksBetween } from './cuts.js';
 import type { Plan, Stage } from './stage.js';
 
 /**
- * The probability that a random follower is told to campaign, each time the scenario checks for a new leader. The follower can win only
+ * The probability that a random follower is told to campaign, each time the plan checks for a new leader. The follower can win only
  * after the other voters have stopped waiting for the old leader.
  */
 const CAMPAIGN_CHANCE = 0.5;

@@ -34,7 +34,7 @@ export class LeaseHolder {
     this.#nextId = client * IDS_EACH + 1;
   }
 
-  /** The leases that the client holds, plus the last two that it gave up. */
+  /** The leases that the client holds, plus the last two that it released or lost. Abandoned leases are not included. */
   get known(): readonly LeaseId[] {
     return [...this.#held.map(({ lease }) => lease), ...this.#former.slice(-2)];
   }

@@ -1,9 +1,12 @@
 /**
- * Fault plan in which a power loss tears a long log write. It needs five voters.
+ * Fault plan that cuts the power during a long log write, so that only part of the write reaches the disk. It detects a member that then
+ * forgets committed membership changes and gets elected by former voters. The plan needs five voters.
  *
- * The victim and a second voter are cut off. The leader demotes the second voter and then a third. The victim reconnects and persists the
- * missed entries in one write. This write spans several log frames and ends with the commit index. Power fails during this write. The
- * victim restarts and campaigns, but can reach only the two demoted members. The rest of the cluster keeps running.
+ * 1. Two followers, `victim` and `away`, are cut off from the leader.
+ * 2. The leader demotes `away` to a learner, and then another follower, `last`.
+ * 3. `victim` reconnects and saves both demotions in one long write. The write spans several log frames and ends with the commit index.
+ * 4. `victim` loses power during that write.
+ * 5. `victim` restarts and campaigns, but can reach only `away` and `last`. Their votes must not make it the leader.
  */
 import { encodeCommand, nodePlatform, putOf } from '@quorate/replica/internal';
 import type { Member } from '../world/member.js';

@@ -32,7 +32,7 @@ export class EventLog {
     return [this.#hashHigh, this.#hash].map((half) => (half >>> 0).toString(16).padStart(8, '0')).join('');
   }
 
-  /** Records an event and adds it to the hash. The `tell` callback formats the log line, and runs only if lines are kept. */
+  /** Records an event and adds it to the hash. `tell` formats the log line, which is not hashed. It runs only if lines are kept. */
   record(kind: EventKind, where: string, what: number, tell: () => string): void {
     const nowMs = this.#options.nowMs();
     this.#total += 1;

@@ -85,10 +85,7 @@ export class Member implements Resident {
   removed = false;
   /** The damage that the simulator has done to the disk, if any. A member with a damaged disk may refuse to start. */
   #damage: Damage | undefined;
-  /**
-   * True if the member refused to start with its data folder, or stopped because it was in a separate cluster (see #isStray). An operator
-   * then replaces the folder.
-   */
+  /** True if the member rejected its data folder, or stopped in a separate cluster (#isStray). An operator then replaces the folder. */
   refused = false;
   /** True if the member formed a separate cluster, by bootstrapping again [M6] or through `forceNewCluster`. Checks skip such a member. */
   #isStray = false;

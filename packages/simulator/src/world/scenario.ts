@@ -223,8 +223,8 @@ const SECOND_MS = 1_000;
 /** Share of runs that exercise the full store API. */
 const STORE_CHANCE = 0.35;
 /**
- * Minimum election timeout for runs with leases. A shorter timeout makes the run shorter too. Leases last whole seconds, so the run would
- * end before any lease expires.
+ * Minimum election timeout for runs with leases. A run usually lasts a few dozen election timeouts, and leases last whole seconds. With a
+ * shorter timeout, a run of the usual length would end before any lease expires.
  */
 const LEASE_ELECTION_MS_MIN = 100;
 const NO_STORE_WORK = {
