@@ -15,11 +15,11 @@ test('each version of V8 gets the options that it knows', () => {
 });
 
 test('a flag given at the start of the process wins, however it is spelled', () => {
-  const given = ['--interrupt-budget=5', '--turbo-loop-peeling', '--max_inlined_bytecode_size=9'];
-  assert.deepEqual(earlyOptimization(NODE_20, given), ['--max-inlined-bytecode-size-cumulative=500']);
+  const given = ['--interrupt_budget=5'];
+  assert.deepEqual(earlyOptimization(NODE_20, given), ['--no-turbo-loop-peeling']);
   assert.deepEqual(earlyOptimization('13.6.233.17-node.54', ['--invocation-count-for-turbofan=5']), []);
-  const rare = ['-interrupt-budget=5', '--noturbo-loop-peeling', '-max_inlined_bytecode_size=9'];
-  assert.deepEqual(earlyOptimization(NODE_20, rare), ['--max-inlined-bytecode-size-cumulative=500']);
+  const rare = ['-interrupt-budget=5', '--noturbo-loop-peeling'];
+  assert.deepEqual(earlyOptimization(NODE_20, rare), []);
 });
 
 test('the running V8 knows the options', () => {

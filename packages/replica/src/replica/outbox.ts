@@ -16,6 +16,7 @@ import { type Rounds, SpareHeartbeats } from './upkeep/spare-heartbeats.js';
 export interface OutboxOwner extends Pick<ReplicaSeams, 'network' | 'platform'> {
   readonly rounds: Rounds;
   readonly turns: TurnMeter;
+  readonly isEncrypted: boolean;
   sendSnapshot(message: Extract<Message, { readonly type: 'install-snapshot' }>): void;
   /** Schedules a delayed call to sendPostponed(). */
   requestPostponed(): void;
@@ -41,10 +42,11 @@ export class Outbox {
     if (messages.length === 0) return;
     // Never delay the commit notice for a configuration change: the next change is blocked until all members have seen this one.
     const mayWait = committedEntries.length > 0 && committedEntries.every(({ type }) => type === 'normal');
+    const asksAll = this.#owner.turns.isQuiet && !this.#owner.isEncrypted;
     let sent = 0;
     for (const message of messages) {
       if (mayWait && message.type === 'append' && message.entries.length === 0) this.notices.postpone(message);
-      else if (message.type !== 'heartbeat' || !this.spares.postpone(message, nowTick, this.#owner.turns.isQuiet)) {
+      else if (message.type !== 'heartbeat' || !this.spares.postpone(message, nowTick, asksAll)) {
         this.send(message);
         sent += 1;
       }

@@ -134,6 +134,7 @@ export class Replica implements NetworkInput {
       ...seams,
       rounds: raft.core.reads,
       turns: this.turns,
+      isEncrypted: options.isPeerSecure === true,
       sendSnapshot: (message) => this.#snapshots.send(message),
       requestPostponed: () => owner.requestPostponed(),
     });

@@ -6,8 +6,8 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { ELECTION_MS, VirtualCluster } from './virtual-cluster.js';
 
-function quickCluster(size: number): VirtualCluster {
-  const cluster = new VirtualCluster(size);
+function quickCluster(size: number, isPeerSecure?: boolean): VirtualCluster {
+  const cluster = new VirtualCluster(size, { isPeerSecure });
   cluster.network.setLatency(0.05, 0.1);
   cluster.run(ELECTION_MS);
   return cluster;
@@ -25,9 +25,9 @@ function read(cluster: VirtualCluster, together = 2): number {
 }
 
 /** Runs the given number of read rounds. Returns how many frames each follower received. */
-function framesOf(t: TestContext, cluster: VirtualCluster, reads: number): number[] {
+function framesOf(t: TestContext, cluster: VirtualCluster, reads: number, together = 2): number[] {
   const spies = cluster.followers.map(({ replica }) => t.mock.method(replica ?? assert.fail(), 'frame'));
-  for (let left = reads; left > 0; left--) read(cluster);
+  for (let left = reads; left > 0; left--) read(cluster, together);
   return spies.map(({ mock }) => mock.callCount());
 }
 
@@ -61,6 +61,12 @@ test('a read that comes alone does not wait for a follower that stands still', (
     for (let left = 4; left > 0; left--) assert.equal(read(cluster, 1), 1);
     follower.release();
   }
+});
+
+test('with TLS between members, a read that comes alone asks one of two followers', (t) => {
+  const reads = 1_000;
+  const frames = framesOf(t, quickCluster(3, true), reads, 1).reduce((sum, count) => sum + count);
+  assert.ok(frames < 1.2 * reads, `${frames}`);
 });
 
 test('a leader without a quorum answers no read', () => {

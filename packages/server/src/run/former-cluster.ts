@@ -4,7 +4,7 @@
  * This can happen if a member loses its data folder, cannot reach its peers, and creates a new cluster. When the peers return, both
  * clusters would serve clients. The check looks for a peer that has a different cluster id but lists this member's name or address.
  *
- * A member that detects this conflict stops serving clients. Only single-member clusters run the check, so that an outsider cannot use a
+ * A member that detects this conflict reports that it is not ready. Only single-member clusters run the check, so that an outsider cannot use a
  * false report to take a larger, working cluster out of service.
  */
 import type { Member, MemberStatus } from '@quorate/replica';
@@ -17,7 +17,7 @@ export interface FormerClusterOptions {
   readonly addresses: readonly string[];
   readonly access: MemberAccess;
   readonly log: Log;
-  /** Called with the reason why this member should stop serving clients, or with undefined if there is no conflict. */
+  /** Called with the reason why this member is not ready, or with undefined if there is no conflict. */
   readonly claimed: (reason: string | undefined) => void;
 }
 

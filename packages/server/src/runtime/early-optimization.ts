@@ -12,10 +12,8 @@ import { isFlagGiven } from './v8-flags.js';
 const BY_BYTES: readonly string[] = [
   // Optimization threshold, in bytes of bytecode executed per function. V8's default is 67,584.
   '--interrupt-budget=8192',
-  // To reduce compile time, disable loop peeling and lower the inlining limits. V8's defaults are 460 bytes per callee and 920 in total.
+  // Loop peeling copies the body of each loop, which costs compile time and gains little here.
   '--no-turbo-loop-peeling',
-  '--max-inlined-bytecode-size=200',
-  '--max-inlined-bytecode-size-cumulative=500',
 ];
 /** In Node.js 22 and later, sets how often a function must be called before TurboFan compiles it. V8's default is 3,000 calls. */
 const BY_CALLS: readonly string[] = ['--invocation-count-for-turbofan=1000'];

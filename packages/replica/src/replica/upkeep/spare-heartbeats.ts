@@ -9,6 +9,7 @@
  *     waiting --(two calls of sendOld(), round still open)--> sent
  *
  * Under light load no heartbeat is a spare: there is enough CPU time, and asking every follower gets the earliest possible answer.
+ * Members that use TLS are an exception, because each of their messages costs much more.
  *
  * This is safe, because Raft tolerates late and lost messages. Two kinds of heartbeat are never delayed: the first after a tick, which
  * prevents elections, and any that carries a new commit index.
@@ -55,15 +56,15 @@ export class SpareHeartbeats {
     });
   }
 
-  /** Tries to postpone a heartbeat. Returns false if the caller must send it now. Nothing is postponed under light load (`isQuiet`). */
-  postpone(message: HeartbeatMessage, tick: number, isQuiet: boolean): boolean {
+  /** Tries to postpone a heartbeat. Returns false if the caller must send it now. Nothing is postponed if `asksAll` is true. */
+  postpone(message: HeartbeatMessage, tick: number, asksAll: boolean): boolean {
     const { to, commit, readContext } = message;
     const follower = this.#followers.get(to);
     if (follower === undefined) {
       this.#followers.set(to, { tick, commit, spare: undefined, oldRound: 0 });
       return false;
     }
-    const isNeeded = isQuiet || this.#quorum.length === 0 || this.#quorum.includes(to);
+    const isNeeded = asksAll || this.#quorum.length === 0 || this.#quorum.includes(to);
     const isSpare = !isNeeded && readContext > 0 && follower.tick === tick && follower.commit === commit;
     // The first read after each tick sends heartbeats to all members, to find out which ones currently respond fastest.
     if (readContext > 0) follower.tick = tick;
