@@ -8,15 +8,10 @@ export type FileCallback = (error?: Error | null) => void;
 /** Maximum number of buffers per writev() call: IOV_MAX on Linux and macOS. */
 const CHUNKS_MAX = 1024;
 /**
- * A file is filled with zeros in steps of this many bytes. Each step is synced separately and followed by an equally long pause, so that a
- * log sync waits for at most one step.
+ * Chunk size for filling a file with zeros. Each chunk is synced separately, so that a concurrent sync of the log waits for at most one
+ * chunk. After each chunk, the writer pauses for as long as the chunk took to write and sync.
  */
-const STEP_BYTES: number = 1024 * 1024;
-/**
- * Bytes per write of zeros. Recent Linux kernels cache each write as one unit (a folio), and visit all of its blocks whenever a part
- * changes. Larger writes here would therefore slow down every later write to the log.
- */
-const ZEROS_BYTES: number = 128 * 1024;
+const ZEROS_BYTES: number = 1024 * 1024;
 
 let zeros: Uint8Array | undefined;
 
@@ -58,25 +53,21 @@ export function fillWithZeros(fd: number, offset: number, end: number, finished:
     soon(finished, null);
     return;
   }
-  const stepEnd = Math.min(end, offset + STEP_BYTES);
+  zeros ??= new Uint8Array(ZEROS_BYTES);
+  const piece = zeros.subarray(0, Math.min(ZEROS_BYTES, end - offset));
   const begunMs = performance.now();
-  writeZeros(fd, offset, stepEnd, (error) => {
-    if (error || end <= STEP_BYTES) {
+  writeAll(fd, offset, [piece], (error) => {
+    if (error) {
       finished(error);
+      return;
+    }
+    if (end <= ZEROS_BYTES) {
+      finished(null);
       return;
     }
     fdatasync(fd, (syncError) => {
       if (syncError) finished(syncError);
-      else later(() => fillWithZeros(fd, stepEnd, end, finished), performance.now() - begunMs);
+      else later(() => fillWithZeros(fd, offset + piece.length, end, finished), performance.now() - begunMs);
     });
-  });
-}
-
-function writeZeros(fd: number, offset: number, end: number, finished: FileCallback): void {
-  zeros ??= new Uint8Array(ZEROS_BYTES);
-  const piece = zeros.subarray(0, Math.min(ZEROS_BYTES, end - offset));
-  writeAll(fd, offset, [piece], (error) => {
-    if (error || offset + piece.length === end) finished(error);
-    else writeZeros(fd, offset + piece.length, end, finished);
   });
 }
