@@ -5,6 +5,9 @@
  * before a hang can block that thread.
  */
 
+/** A disk is quick if its average write takes less than this, in milliseconds. */
+const QUICK_WRITE_MS = 0.4;
+
 /** Assumed write duration in milliseconds, until the first write has been measured. */
 const UNKNOWN_MS = 10;
 const WEIGHT: number = 1 / 16;
@@ -12,7 +15,7 @@ const WEIGHT: number = 1 / 16;
 export interface Pace {
   /** Adds the duration of one write. */
   add(milliseconds: number): void;
-  readonly averageMs: number;
+  readonly isQuick: boolean;
 }
 
 export class DiskPace implements Pace {
@@ -22,7 +25,7 @@ export class DiskPace implements Pace {
     this.#averageMs += (milliseconds - this.#averageMs) * WEIGHT;
   }
 
-  get averageMs(): number {
-    return this.#averageMs;
+  get isQuick(): boolean {
+    return this.#averageMs < QUICK_WRITE_MS;
   }
 }

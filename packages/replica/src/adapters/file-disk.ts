@@ -36,7 +36,7 @@ import { toDiskError } from './to-disk-error.js';
 /** Maximum number of open files. Above this limit, the oldest idle file is closed. */
 const OPEN_FILES_MAX = 32;
 /** Maximum size of a blocking write on the main thread. */
-const BRIEF_WRITE_BYTES_MAX: number = 64 * 1024;
+const BRIEF_WRITE_BYTES_MAX: number = 16 * 1024;
 
 interface OpenFile {
   readonly fd: number;
@@ -50,8 +50,8 @@ interface OpenFile {
 
 /** Decides when blocking writes on the main thread are allowed. */
 export interface DiskWaiting {
-  /** Called before each short write. The write may block if recent writes took less than the returned milliseconds on average. */
-  averageMsMax(): number;
+  /** Whether a blocking write is allowed now. Called before each short write. */
+  mayWait(): boolean;
   /** Reports how long the main thread has waited for a write. */
   waited(milliseconds: number): void;
 }
@@ -71,7 +71,7 @@ export class FileDisk implements Disk {
   /** Receives errors thrown by completion callbacks. By default they are rethrown as uncaught exceptions. */
   escaped: (error: unknown) => void = rethrow;
   #lock: Pick<FolderLock, 'isDoubtful' | 'confirm'> | undefined;
-  #waiting: DiskWaiting = { averageMsMax: () => 0, waited: () => {} };
+  #waiting: DiskWaiting = { mayWait: () => false, waited: () => {} };
   awaitedWrites = 0;
   /** The files that are currently open, oldest first. */
   readonly #files = new Map<string, OpenFile>();
@@ -327,7 +327,7 @@ export class FileDisk implements Disk {
       return;
     }
     const begunMs = performance.now();
-    if (this.#pace.averageMs >= this.#waiting.averageMsMax()) {
+    if (!this.#pace.isQuick || !this.#waiting.mayWait()) {
       writeAll(fd, offset, chunks, (error) => {
         this.#pace.add(performance.now() - begunMs);
         finished(error);

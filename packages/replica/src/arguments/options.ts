@@ -101,13 +101,13 @@ export interface Tuning {
   /** Size of each log segment file, in bytes. Default 64 MiB. */
   readonly segmentBytes: number;
   /**
-   * When the main thread does small log writes itself. This saves thread switches, but a hung disk then blocks the main thread.
-   *
-   * - `brief` (default): while the disk is fast and at most one request is in flight.
-   * - `follower`: also under load, while the member is a follower and gets no requests. Use it only if the process has no other work.
+   * Whether the main thread may wait for the disk.
+   * - `brief` (default): it does small log writes itself, as long as the disk is fast and at most one request is in flight.
    * - `never`: other threads do all writes.
+   *
+   * The default saves a thread switch, but lets a hung disk block the main thread.
    */
-  readonly awaitDisk: 'brief' | 'follower' | 'never';
+  readonly awaitDisk: 'brief' | 'never';
   /**
    * Caps the cluster version while this member is in the cluster. Set it during an upgrade to keep a rollback possible: after the cluster
    * version has risen, members cannot return to the older release. Default: the highest version that this release supports.
@@ -307,7 +307,7 @@ const OPEN: Shape<OpenOptions> = {
   snapshotLogBytesMin: optional(integer(1)),
   snapshotBytesPerSecondMax: optional(integer(64 * KiB)),
   segmentBytes: optional(segmentBytes),
-  awaitDisk: optional(oneOf('brief', 'follower', 'never')),
+  awaitDisk: optional(oneOf('brief', 'never')),
   clusterVersionMax: optional(integer(VERSIONS.lowest, VERSIONS.highest)),
   trace: optional(
     kind('an object with a function event', (value) => typeof (value as Trace | null)?.event === 'function'),

@@ -15,7 +15,6 @@ import type { Network, PeerAddress, Tracer } from '../seams/index.js';
 import type { OpenFolder } from '../start/open-folder.js';
 import { bySystem, type Command, encodeCommand, type Response, type Store, StoreCodecError } from '../store/index.js';
 import { VERSIONS } from '../wire/versions.js';
-import { DiskWaits } from './disk-waits.js';
 import { ReplicaDoor } from './door.js';
 import { FairShare } from './fair-share.js';
 import { StoreKv, type StoreOwner } from './key-value.js';
@@ -27,6 +26,12 @@ import { RoundTrips } from './round-trips.js';
 
 /** If the disk hangs, shutdown waits at least this long for it. */
 export const DISK_GRACE_MS = 2_000;
+/**
+ * The member counts as busy if it has served more than this many serializable reads since the last log write. A busy member must not block
+ * the main thread on a log write. Serializable reads need their own limit because they bypass the replica's loop, which measures all other
+ * load.
+ */
+const READS_BESIDE_WRITE_MAX = 4;
 
 export interface RunningOptions extends MemberSettings {
   readonly clusterId: number;
@@ -101,7 +106,7 @@ export class RunningMember implements Member, StoreOwner {
     this.cluster = new MemberCluster(replica, options);
     this.#peerFinder = new PeerFinder(this.#driver, options);
     this.#roundTrips = new RoundTrips(() => replica.peers, options.transport);
-    if (options.awaitDisk !== 'never') this.#awaitDisk(options.awaitDisk);
+    if (options.awaitDisk === 'brief') this.#awaitDisk();
   }
 
   /** Resolves once other members can reach this member. Rejects if the member stops first. */
@@ -229,22 +234,20 @@ export class RunningMember implements Member, StoreOwner {
     await new Promise<void>((resolve) => this.#driver.stop(resolve));
   }
 
-  #awaitDisk(mode: 'brief' | 'follower'): void {
-    const driver = this.#driver;
-    const { replica } = driver;
-    const waits = new DiskWaits(mode, {
-      clock: systemClock,
-      load: () => ({
-        isCalm: driver.isCalm,
-        isFollower: replica.raft.role !== 'leader',
-        serializableReads: replica.reads.serializableTotal,
-        requests: replica.requestsTotal,
-      }),
+  #awaitDisk(): void {
+    const { replica } = this.#driver;
+    let readsBefore = 0;
+    this.#folder.disk.allowWaiting({
+      mayWait: () => {
+        const { serializableTotal } = replica.reads;
+        const reads = serializableTotal - readsBefore;
+        readsBefore = serializableTotal;
+        return reads <= READS_BESIDE_WRITE_MAX && this.#driver.isCalm;
+      },
       waited: (milliseconds) => {
         replica.turns.diskMs += milliseconds;
       },
     });
-    this.#folder.disk.allowWaiting(waits);
   }
 }
 

@@ -88,8 +88,6 @@ export class Replica implements NetworkInput {
   readonly #departure: Departure;
   readonly #rest: Rest;
   #halted = false;
-  /** Number of commands and linearizable reads submitted here, plus the heartbeats that asked this member to confirm a read. */
-  requestsTotal = 0;
   readonly counters: ReplicaCounters = zeroCounters();
   /** Watchers of this member's store. */
   readonly watches: WatchHub;
@@ -219,7 +217,6 @@ export class Replica implements NetworkInput {
    * synchronously.
    */
   execute(data: Uint8Array, done: (result: Result<Response>) => void): void {
-    this.requestsTotal += 1;
     const refusal = this.#storeDuties.refusalOf(data);
     if (refusal === undefined) this.#router.submitCommand(data, { done }, false);
     else done(refusal);
@@ -231,7 +228,6 @@ export class Replica implements NetworkInput {
 
   /** Calls `done` once a read of the local state would be linearizable. */
   read(done: ReadDone): void {
-    this.requestsTotal += 1;
     const refusal = this.#refusal();
     if (refusal !== undefined) {
       done(refusal);
@@ -497,7 +493,6 @@ export class Replica implements NetworkInput {
         refuseNonsense(message.message);
         if (!this.#departure.ignores(message.message)) this.#raft.step(message.message);
         if (message.message.type === 'heartbeat-response') this.#outbox.spares.answered();
-        else if (message.message.type === 'heartbeat' && message.message.readContext > 0) this.requestsTotal += 1;
         break;
       case 'forward':
         this.#router.receive(from, message);

@@ -22,13 +22,13 @@ function temporaryFolder(): string {
 }
 
 /** A stub that always reports a fast disk, however busy the machine is. */
-const QUICK = { averageMs: 0.1, add: (): void => {} };
+const QUICK = { isQuick: true, add: (): void => {} };
 
 for (const mayWait of [false, true]) {
   diskContract(mayWait ? 'files, short writes awaited' : 'files', async () => {
     const root = temporaryFolder();
     const disk = new FileDisk(root, QUICK);
-    disk.allowWaiting({ averageMsMax: () => (mayWait ? 1 : 0), waited: () => {} });
+    disk.allowWaiting({ mayWait: () => mayWait, waited: () => {} });
     return {
       disk,
       close: async () => {
@@ -129,22 +129,22 @@ describe('file disk', () => {
     const root = temporaryFolder();
     try {
       let mayWait = true;
-      const pace = { averageMs: 0.1, added: 0, add: () => (pace.added += 1) };
+      const pace = { isQuick: true, added: 0, add: () => (pace.added += 1) };
       let waits = 0;
       const disk = new FileDisk(root, pace);
-      disk.allowWaiting({ averageMsMax: () => (mayWait ? 1 : 0), waited: () => (waits += 1) });
-      await succeed((done) => disk.create('f', 128 * 1024, done));
+      disk.allowWaiting({ mayWait: () => mayWait, waited: () => (waits += 1) });
+      await succeed((done) => disk.create('f', 64 * 1024, done));
       await succeed((done) => disk.sync('f', done));
       const write = (bytes: number): Promise<void> =>
         succeed((done) => disk.writeSynced('f', 0, [new Uint8Array(bytes).fill(bytes % 251)], done));
       await write(100);
       assert.deepEqual([waits, pace.added, disk.awaitedWrites], [1, 1, 1]);
       assert.equal(readFileSync(join(root, 'f'))[99], 100);
-      await write(96 * 1024);
+      await write(32 * 1024);
       mayWait = false;
       await write(200);
       mayWait = true;
-      pace.averageMs = 1;
+      pace.isQuick = false;
       await write(200);
       // Large writes are left out of the disk speed estimate.
       assert.deepEqual([waits, pace.added, disk.awaitedWrites], [1, 3, 1]);
@@ -159,7 +159,7 @@ describe('file disk', () => {
     const root = temporaryFolder();
     try {
       const disk = new FileDisk(root, QUICK);
-      disk.allowWaiting({ averageMsMax: () => 1, waited: () => {} });
+      disk.allowWaiting({ mayWait: () => true, waited: () => {} });
       await succeed((done) => disk.create('f', 4096, done));
       await succeed((done) => disk.sync('f', done));
       let hasReturned = false;
@@ -181,22 +181,21 @@ describe('file disk', () => {
 
   test('a disk counts as quick after some quick writes, and no longer after a slow one', () => {
     const pace = new DiskPace();
-    const isQuick = (): boolean => pace.averageMs < 0.4;
     const writesUntilQuick = (): number => {
       let writes = 0;
-      for (; !isQuick(); writes += 1) pace.add(0.1);
+      for (; !pace.isQuick; writes += 1) pace.add(0.1);
       return writes;
     };
     const atFirst = writesUntilQuick();
     assert.ok(atFirst > 16 && atFirst < 100, `${atFirst}`);
     for (let n = 0; n < 100; n += 1) pace.add(0.1);
     pace.add(2);
-    assert.equal(isQuick(), true);
+    assert.equal(pace.isQuick, true);
     pace.add(100);
     const afterStall = writesUntilQuick();
     assert.ok(afterStall > 16 && afterStall < 100, `${afterStall}`);
     for (let n = 0; n < 100; n += 1) pace.add(0.9);
-    assert.equal(isQuick(), false);
+    assert.equal(pace.isQuick, false);
   });
 
   test('created files take up their space on the disk', async () => {

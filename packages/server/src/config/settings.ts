@@ -60,7 +60,7 @@ export interface Config extends TlsConfig, AuthConfig {
   readonly electionTimeoutMs: number;
   readonly snapshotLogBytesMin: number;
   readonly segmentBytes: number;
-  readonly awaitDisk: 'brief' | 'follower' | 'never';
+  readonly awaitDisk: 'brief' | 'never';
   /** Cap on the cluster version. Default: the highest version that all members support. */
   readonly clusterVersionMax: number | undefined;
   /** Storage quota. The default depends on the available memory. */
@@ -199,9 +199,9 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   ),
   awaitDisk: setting(
     'QUORATE_AWAIT_DISK',
-    choice('brief', 'follower', 'never'),
-    'when the main thread writes to a fast disk itself, which saves time but stops the process if the disk hangs. brief: under light load; follower: also on a follower without requests; never',
-    { default: 'follower', option: 'awaitDisk' },
+    choice('brief', 'never'),
+    'brief: with little to do and a fast disk, the main thread writes to the log itself, which is faster, but a hanging disk stops the process; never: other threads write',
+    { default: 'brief', option: 'awaitDisk' },
   ),
   clusterVersionMax: setting(
     'QUORATE_CLUSTER_VERSION_MAX',
