@@ -68,7 +68,7 @@ export class FileDisk implements Disk {
   readonly #order = new PathOrder();
   readonly #removal = new GradualRemoval();
   readonly #pace: Pace;
-  /** Receives errors thrown by completion callbacks. By default they are rethrown as uncaught exceptions. */
+  /** Receives errors thrown by completion callbacks. By default they are rethrown, which ends the process. */
   escaped: (error: unknown) => void = rethrow;
   #lock: Pick<FolderLock, 'isDoubtful' | 'confirm'> | undefined;
   #waiting: DiskWaiting = { mayWait: () => false, waited: () => {} };

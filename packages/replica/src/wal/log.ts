@@ -27,8 +27,10 @@ import { inOrder, type Step } from './steps.js';
 
 export const SEGMENT_BYTES_MIN = 1024;
 export const SEGMENT_BYTES_DEFAULT: number = 64 * 1024 * 1024;
-/** Size of the first segment. Sizes then double up to `segmentBytes`, so a new member does not have to zero-fill 64 MiB. */
+/** Size of the first segment. It is small, so that a new member does not have to zero-fill 64 MiB. */
 export const FIRST_SEGMENT_BYTES: number = 4 * 1024 * 1024;
+/** Each segment is this many times as large as the previous one, up to `segmentBytes`. Faster growth would write more zeros early. */
+const SEGMENT_GROWTH = 1.25;
 /** Queued batches are combined into one write until the write reaches this size. */
 export const GATHERED_BYTES: number = 4 * 1024 * 1024;
 /** Maximum number of bytes that may remain unsynced. A write can skip the sync only if it changes nothing but the commit index. */
@@ -491,7 +493,8 @@ export class Wal {
     if (this.#preparer.state !== 'none' || this.#offset < this.#prepareAtBytes || this.#closing !== undefined) return;
     const step = Math.max(this.#capacityBytes / 4, 1);
     this.#prepareAtBytes = this.#offset + step;
-    this.#preparer.prepare(this.#segment().sequence + 1, Math.min(this.#options.segmentBytes, 2 * this.#capacityBytes));
+    const sizeBytes = Math.min(this.#options.segmentBytes, Math.ceil(SEGMENT_GROWTH * this.#capacityBytes));
+    this.#preparer.prepare(this.#segment().sequence + 1, sizeBytes);
   }
 
   #firstSegmentSteps(state: WalState): readonly Step[] {
