@@ -4,6 +4,13 @@
  * V8's defaults suit programs with a few hot loops. A server instead has hundreds of functions that each run once per event loop turn.
  * With a single client, it takes a long time until they have run often enough for V8 to optimize them. During that warm-up, the compiler
  * competes with requests for CPU. See docs/decisions/0011-garbage-collector.md.
+ *
+ * Tried on 2 cores, and dropped:
+ * - Optimizing after 2 KiB of bytecode instead of 8: puts gain, but reads lose a tenth, because V8 also compiles per-connection code.
+ * - Less inlining, or none: less compiling, but up to a third more CPU time afterwards.
+ * - No optimizing compiler: the first thousand puts are a quarter faster, but later ones take twice the CPU time.
+ * - Optimizing large functions first, --always-sparkplug, --no-lazy-feedback-allocation: no gain.
+ * - Other settings for inlining and code flushing in the simulator: no gain.
  */
 import { setFlagsFromString } from 'node:v8';
 import { isFlagGiven } from './v8-flags.js';

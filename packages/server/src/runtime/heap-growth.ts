@@ -5,6 +5,14 @@
  * the log are stored off-heap. A few megabytes of writes then trigger a useless full collection, several times a second, which delays
  * requests. So this module lets a small heap grow by GROWTH_BYTES between collections. Large heaps keep V8's default. See
  * docs/decisions/0011-garbage-collector.md.
+ *
+ * Tried on 2 cores, and dropped:
+ * - A young generation of 4 MiB, or of 16 MiB from the start, and collections in one thread: no gain for puts or for the start.
+ * - Other sizes of the young generation in the simulator: no gain.
+ * - --v8-pool-size=1 (one helper thread instead of four): better latency for a minute, but pauses of up to 295 ms over ten minutes.
+ * - Switching parallel or concurrent marking off at run time: crashes, or p99.9 twice as high.
+ * - A lower priority for the collector's threads: pauses of 50 to 80 ms.
+ * - SharedArrayBuffer for values: V8 does not count these buffers, so dead ones fill the memory.
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { memoryThere } from '@quorate/replica/internal';

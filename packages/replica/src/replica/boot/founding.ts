@@ -1,12 +1,21 @@
 /**
  * Decides whether a member with an empty data folder may bootstrap a static cluster, or join a running cluster that has added it. The
- * decision is based on the other members' views of the cluster (peer-view.ts). docs/decisions/0010-static-founding.md gives the full
- * argument.
+ * decision is based on the other members' views of the cluster (peer-view.ts). docs/decisions/0010-static-founding.md describes the
+ * remaining risk.
  *
  * Two clusters cannot arise: all founders compute the same ids and write the same entries. The danger is a lost data folder [B35]: a
  * member could bootstrap again under its old id, having forgotten its votes and the writes that it acknowledged. So a member bootstraps
  * only if a majority (counting itself) responds, and no peer reports that a member with this id has run before. Waiting for a majority
  * costs nothing, because electing a leader needs a majority anyway.
+ *
+ * In detail, a member bootstraps if both conditions hold:
+ * 1. No peer that responds belongs to another cluster, or knows this member's id as removed or started (`isStarted` in peer-view.ts).
+ * 2. All peers have responded, or a second has passed and a majority has responded.
+ *
+ * A wiped member that slips through learns from the log that another folder has its id, and stops. A sole founder has no peer to ask: it
+ * bootstraps again, and stops when a member of the old cluster reaches it (standing.ts).
+ *
+ * The founders' first entries must never change between releases [M5]. A test checks their bytes.
  */
 import { type MemberId, majorityOf } from '@quorate/raft';
 import type { KnownMember, PeerView } from '../members/peer-view.js';

@@ -6,8 +6,9 @@
  *
  *     now = the state's time after the last stamp applied here + the time since it was applied here
  *
- * A member resets its estimate at each stamp that it applies, even if the estimate goes backwards. A leader does not do so for stamps of
- * its own term: a stamp is already old when it is applied, so each commit would set the clock back. A leader stamps nothing until it has
+ * A member resets its estimate at each stamp that it applies, even if the estimate goes backwards. Otherwise a new leader whose estimate
+ * was ahead would end leases early. A leader does not reset its estimate for stamps of its own term: a stamp is already old when it is
+ * applied, so each commit would set the clock back, and idle leases would outlive their deadline. A leader stamps nothing until it has
  * applied an entry of its own term, and therefore all entries of earlier terms.
  *
  * Safety: a lease lasts at least its TTL, counted from the moment its grant was proposed. For a stamped command X, let p(X) be the real

@@ -3,7 +3,8 @@
  *
  * Raft sends each round of heartbeats to all members, but needs answers only from a quorum. If the last round reached a quorum without
  * some member's answer, the next heartbeat to that member is called a spare. The leader delays a spare briefly, and drops it if the other
- * members confirm the round in the meantime. In a cluster of three, this halves the number of messages per read.
+ * members confirm the round in the meantime. In a cluster of three, this halves the number of messages per read. The cost is that a
+ * follower that stalls delays one round of reads by 1 to 2 ms.
  *
  *     waiting --(two calls of sendOld(), round confirmed)--> dropped
  *     waiting --(two calls of sendOld(), round still open)--> sent
