@@ -3,6 +3,9 @@
  *
  * Each compiled test file runs in its own process, unless its folder is listed in `SHARED`. Arguments restrict the run to files whose path
  * contains one of the arguments, as in `node tools/dist/run-tests.js wal http`.
+ *
+ * Without `CI=true`, long random tests run a third of their rounds (`FEWER_ROUNDS=false` runs all), and most members start from
+ * precompiled code. In CI, property-based tests have a fixed seed; the simulator and the fuzzers also run fresh seeds.
  */
 import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { availableParallelism, cpus, tmpdir } from 'node:os';

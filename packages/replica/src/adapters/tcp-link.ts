@@ -15,6 +15,9 @@
  *
  * This timeout counts checks rather than milliseconds. A process that resumes after a pause can thus read the pending receipts
  * before it times out.
+ *
+ * After a refused handshake, the link dials again with the maximum backoff. tcp-network.ts reports the refusal, except for
+ * `other-member`: that peer merely counts as unreachable. A link dials at once when its peer dials in.
  */
 import type { Socket } from 'node:net';
 import type { Channel, PeerAddress } from '../seams/network.js';

@@ -8,6 +8,13 @@
  *     1   release 0.1.0
  *     2   release 0.2.0: hellos offer a range of versions, the cluster has a version, and revisions can be raised
  *     3   commands have an author, and there are users and roles
+ *
+ * To add a message, command or snapshot format that the previous release cannot read:
+ * 1. Raise `highest`, and keep supporting the previous version.
+ * 2. Send nothing newer over a connection that uses an older version.
+ * 3. Before proposing a new command, ask refusalOf() in cluster-version.ts.
+ *
+ * The simulator's plan `rolling-upgrade` runs three releases in one cluster.
  */
 export interface Versions {
   readonly lowest: number;

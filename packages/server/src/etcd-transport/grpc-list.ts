@@ -3,6 +3,8 @@
  *
  * Messages are length-prefixed, so encoding takes two passes: the first computes the size and the second writes the results. A response
  * that fits in one slice needs only one pass.
+ *
+ * A list of any length holds about 64 KiB of memory, and 30 bytes for each key if it is sorted (etcd/sorted-lists.ts).
  */
 import { GrpcStatus, type UnaryCall } from '@quorate/grpc';
 import { MessageTooLargeError, RangeResponse, TxnResponse } from '@quorate/proto';

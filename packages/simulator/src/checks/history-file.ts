@@ -11,6 +11,7 @@
  *     existed    for a successful put or delete, instead of `found`: whether the key existed
  *     swapped    for a completed swap: whether the value was replaced
  *     revision   the store's revision in the response (optional); checked if present
+ *     client     the client that made the call (optional); shown in reports
  *     via        the member that was asked (optional); shown in reports
  *
  * invokedMs and endedMs must come from a clock shared by all clients. Other fields are ignored.

@@ -1,4 +1,9 @@
-/** Runs recipes on simulated clusters with leader changes. Each run tests one recipe, in a scenario generated from the seed. */
+/**
+ * Runs recipes on simulated clusters with leader changes. Each run tests one recipe, in a scenario generated from the seed.
+ *
+ * Three to five processes run the same program (crew.ts). After the faults have ended, every program must succeed once more. In a quarter
+ * of the runs the clocks differ by more than leases allow, and only the fences are checked.
+ */
 import { slicedWork } from '@quorate/replica/internal';
 import { type RunOptions, type RunResult, runInSteps } from '../swarm/run.js';
 import { SeededRandom } from '../world/random.js';

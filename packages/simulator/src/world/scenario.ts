@@ -3,6 +3,30 @@
  * because one kind can mask the bugs that another would expose (swarm testing: Groce et al., 2012).
  *
  * A scenario is plain data, so it can be printed, and individual settings can be overridden to find out which ones a failure depends on.
+ *
+ * The faults:
+ *
+ *   crash                loss of power or a killed process, at any time; a power loss keeps synced data and any subset of other sectors
+ *   crash-point          the same at one particular step: a write, a sent frame, a new role
+ *   pause, stop          a process is paused; a member is stopped gracefully
+ *   partition            frames are lost between two halves of the cluster
+ *   one-way-cut, flap    frames are lost in one direction; frames are lost now and then
+ *   slow-network         frames arrive later
+ *   late-frames          frames arrive a second time, much later
+ *   disk-hang            the disk does not answer
+ *   disk-error           the disk fails a sync
+ *   disk-full            the disk has no space
+ *   wipe, lost-log       a data folder is lost; its log is lost
+ *   lost-segment         a part of the log is lost
+ *   bit-rot              a bit on disk is damaged
+ *   add, remove          a member is added; a member is removed
+ *   promote              a learner becomes a voter
+ *   joint                several voters change at once
+ *   readdress            a member restarts under another address
+ *   transfer, campaign   leadership is handed over; a member starts an election
+ *
+ * To add a fault, put its name into FaultName and FAULT_NAMES, and its effect into #perform in swarm/nemesis.ts. For a sequence of faults,
+ * write a plan instead: a generator in swarm/plans.ts, with its name in PlanName.
  */
 import type { ReplicaLimits } from '@quorate/replica/internal';
 import type { Stream } from './random.js';

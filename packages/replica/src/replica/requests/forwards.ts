@@ -9,6 +9,22 @@
  *     applies it, answers its client
  *
  * The follower thus answers its client from its own state, and learns the outcome from the log even if the leader fails.
+ *
+ * The body of a `forward` is a u8 (FORWARD_KINDS) and the request. The leader answers each request once, and recognises one that arrives
+ * again. A reply with the status `ok` has this form:
+ *
+ *     kind         reason      body
+ *     0 answered   empty       the store's response
+ *     1 admin      empty       JSON with `index`, the index of the membership change's entry
+ *     2 followed   `placed`    index and term of the entry, both varint
+ *                  `applied`   index as a varint, then the store's response; a body too large for one frame is preceded by `part` replies
+ *
+ * `placed` travels on the channel `append`. The leader answers `applied` if the sender may not get the entry: a snapshot is on its way to
+ * the sender, or the configuration is about to change. A leader that does not know kind 2 answers as for kind 0.
+ *
+ * After a lost connection, the sender asks what became of its commands, with the JSON `{kind: "places", term, requestIds}`. For each
+ * command, the answer `places` has the index of its entry, 0 (not proposed yet), -1 (never arrived, and refused from now on) or null
+ * (unknown).
  */
 import type { Platform } from '../../seams/index.js';
 import { ByteReader, ByteWriter, type Forward, type ForwardReply } from '../../wire/index.js';
