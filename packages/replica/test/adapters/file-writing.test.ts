@@ -1,0 +1,36 @@
+/** Tests the filling of files with zeros, which runs several writes at once. */
+import assert from 'node:assert/strict';
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fillWithZeros } from '../../src/adapters/file-writing.js';
+
+const folder = mkdtempSync(join(tmpdir(), 'quorate-zeros-'));
+after(() => rmSync(folder, { recursive: true }));
+
+const KiB = 1024;
+
+test('every byte of the range is overwritten with zero, and no byte outside it', async () => {
+  const file = join(folder, 'filled');
+  for (const end of [7, 8, 64 * KiB + 6, 64 * KiB + 7, 64 * KiB + 8, 1024 * KiB + 7, 2200 * KiB + 1]) {
+    writeFileSync(file, Buffer.alloc(end + 100, 0xff));
+    const fd = openSync(file, 'r+');
+    assert.ifError(await new Promise((resolve) => fillWithZeros(fd, 7, end, resolve)));
+    closeSync(fd);
+    assert.ok(readFileSync(file).equals(Buffer.alloc(end + 100, 0xff).fill(0, 7, end)), `up to ${end}`);
+  }
+});
+
+test('if all writes fail, the caller gets the error once', async () => {
+  const file = join(folder, 'read-only');
+  writeFileSync(file, '');
+  const fd = openSync(file, 'r');
+  const errors: unknown[] = [];
+  await new Promise((resolve) => fillWithZeros(fd, 0, 2048 * KiB, (error) => resolve(errors.push(error))));
+  await sleep(20);
+  closeSync(fd);
+  assert.equal(errors.length, 1);
+  assert.ok(errors[0] instanceof Error);
+});
