@@ -13,8 +13,8 @@ export interface Transport {
   dial(address: string): Socket;
   /** Creates a server without starting to listen. */
   server(onSocket: (socket: Socket) => void, connectionsMax: number): Server;
-  /** Number of round trips needed to establish an outbound connection. */
-  readonly connectRoundTrips: number;
+  /** Whether outbound connections begin with a TLS handshake. */
+  readonly isSecure: boolean;
   /** Closes accepted connections that have not been passed to `onSocket` yet. */
   closeGreeting(): void;
 }
@@ -66,7 +66,7 @@ export function socketServer(onSocket: (socket: Socket) => void, connectionsMax:
 export const plainTransport: Transport = {
   dial: dialSocket,
   server: socketServer,
-  connectRoundTrips: 1,
+  isSecure: false,
   closeGreeting: () => {},
 };
 

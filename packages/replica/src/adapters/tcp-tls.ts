@@ -28,8 +28,7 @@ export interface TlsTransportEvents {
 }
 
 export class TlsTransport implements Transport {
-  /** Connecting takes two round trips: one for TCP and one for TLS 1.3. */
-  readonly connectRoundTrips = 2;
+  readonly isSecure = true;
   readonly #credentials: TlsCredentials;
   readonly #events: TlsTransportEvents;
   readonly #acceptors: TlsAcceptor[] = [];

@@ -14,6 +14,8 @@ import { doubling, Histogram } from './histogram.js';
 
 /** Milliseconds between probes. etcd uses the same interval. */
 const INTERVAL_MS = 4_000;
+/** Milliseconds between probes over TLS. Each handshake stops the main threads of both members for several milliseconds. */
+const SECURE_INTERVAL_MS = 30_000;
 const TIMEOUT_MS = 3_000;
 const BOUNDS_SECONDS = doubling(0.0001, 16);
 
@@ -29,11 +31,11 @@ export class RoundTrips {
     this.#transport = transport;
   }
 
-  /** Measures every INTERVAL_MS until close(). */
+  /** Measures now, and then periodically until close(). */
   measure(): void {
     if (this.#stop.signal.aborted) return;
     for (const peer of this.#peers()) void this.#ask(peer);
-    this.#timer = later(() => this.measure(), INTERVAL_MS).unref();
+    this.#timer = later(() => this.measure(), this.#transport.isSecure ? SECURE_INTERVAL_MS : INTERVAL_MS).unref();
   }
 
   close(): void {
@@ -53,7 +55,8 @@ export class RoundTrips {
       // Record nothing for a failed probe. Other metrics already show unreachable members.
       return;
     }
-    const roundTrips = this.#transport.connectRoundTrips + 1;
+    // TCP's handshake, the TLS 1.3 handshake and the query take one round trip each.
+    const roundTrips = this.#transport.isSecure ? 3 : 2;
     this.#histogram(id).observe((systemClock.nowMs() - begunMs) / 1000 / roundTrips);
   }
 
