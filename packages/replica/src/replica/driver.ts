@@ -3,8 +3,9 @@
  *
  *   an input (frame, request, completion, tick) -> requestTurn() -> turn(), once for all inputs that have arrived
  *
- * Turns. A turn waits until the event loop has read everything that has arrived, and serves all of it together. While at most
- * one request is in progress, the turn runs at once (docs/decisions/0004-one-request-at-a-time.md).
+ * Turns. A turn waits until the event loop has read everything that has arrived, and serves all of it together. If inputs keep
+ * arriving, the turn waits for a few more rounds of the event loop, because each turn costs messages and a disk write. While at most one
+ * request is in progress, the turn runs at once (docs/decisions/0004-one-request-at-a-time.md).
  *
  * Time. The driver reads the clock to count the ticks that are due. The timer only wakes the driver, so a slightly late timer loses no
  * ticks. An idle member batches its ticks (upkeep/rest.ts), and runs the overdue ticks before it handles a frame. A long pause (a busy
@@ -38,6 +39,10 @@ import type { Tenure } from './tenure/tenure.js';
 
 /** Maximum number of back-to-back turns before yielding to the event loop for sockets and timers. */
 const TURNS_AT_ONCE_MAX = 8;
+/** A turn waits for more inputs during at most this many extra rounds of the event loop. */
+const GATHER_ROUNDS_MAX = 8;
+/** No extra round begins once the turn has waited this many milliseconds. */
+const GATHER_MS_MAX = 1;
 
 export interface DriverSeams extends ReplicaSeams {
   readonly loop: EventLoop;
@@ -76,6 +81,10 @@ export class Driver implements NetworkInput {
   #together = 0;
   #turnRequested = false;
   #turnsAtOnce = 0;
+  #requestedMs = 0;
+  #gatherRounds = 0;
+  /** Whether the pending turn has been requested again in this round of the event loop. */
+  #hasNewInputs = false;
   #postponedRequested = false;
   #isOver = false;
 
@@ -152,6 +161,7 @@ export class Driver implements NetworkInput {
 
   /** Schedules one turn, however often it is called before that turn runs. */
   requestTurn(): void {
+    this.#hasNewInputs = this.#turnRequested;
     if (this.#turnRequested || this.#isOver) return;
     this.#turnRequested = true;
     // The replica requests its first turn within its constructor, when `replica` is still undefined.
@@ -162,8 +172,21 @@ export class Driver implements NetworkInput {
       return;
     }
     this.#turnsAtOnce = 0;
-    this.#loop.soon(this.#turn);
+    this.#gatherRounds = 0;
+    this.#requestedMs = this.#clock.nowMs();
+    this.#loop.soon(this.#gather);
   }
+
+  readonly #gather = (): void => {
+    const mayWait = this.#hasNewInputs && this.#gatherRounds < GATHER_ROUNDS_MAX;
+    if (mayWait && this.#clock.nowMs() - this.#requestedMs < GATHER_MS_MAX) {
+      this.#hasNewInputs = false;
+      this.#gatherRounds += 1;
+      this.#loop.soon(this.#gather);
+    } else {
+      this.#turn();
+    }
+  };
 
   readonly #turn = (): void => {
     if (this.#isOver) return;

@@ -2,11 +2,54 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { EscapedError, type HaltReason } from '../../src/replica/driver.js';
+import { putOf } from '../../src/store/index.js';
 import { ELECTION_MS, TICK_MS, VirtualCluster, type VirtualMember } from './virtual-cluster.js';
 
 function ticksOf({ replica }: VirtualMember): number {
   return replica?.raft.core.ticks ?? 0;
 }
+
+/**
+ * Returns after how many rounds of the event loop a turn runs. The first round brings `first` writes, and each of the next `further`
+ * rounds brings one more.
+ */
+function roundsUntilTurn(first: number, further: number, roundMs: number): number {
+  const cluster = new VirtualCluster(1);
+  const member = cluster.theLeader;
+  const replica = member.replica ?? assert.fail();
+  const write = (): unknown => member.execute(putOf('key', Buffer.from('value')));
+  // A turn with several entries ends the calm state, in which turns never wait.
+  const answers = [write(), write()] as { result?: unknown }[];
+  cluster.until(() => answers.every(({ result }) => result !== undefined));
+  member.turnDelayMs = roundMs;
+  const { turns } = member;
+  let rounds: number | undefined;
+  const turn = replica.turn.bind(replica);
+  replica.turn = () => {
+    rounds ??= member.turns - turns;
+    turn();
+  };
+  for (let n = 0; n < first; n++) write();
+  for (let round = 1; round <= further; round++) cluster.after((round + 0.5) * roundMs, write);
+  cluster.until(() => rounds !== undefined);
+  return rounds ?? 0;
+}
+
+describe('a turn under load', () => {
+  it('does not wait after a single input', () => {
+    assert.equal(roundsUntilTurn(1, 0, 0.01), 1);
+  });
+
+  it('waits until a round of the event loop brings no input', () => {
+    assert.equal(roundsUntilTurn(2, 0, 0.01), 2);
+    assert.equal(roundsUntilTurn(2, 3, 0.01), 5);
+  });
+
+  it('waits for at most eight more rounds, and begins none after a millisecond', () => {
+    assert.equal(roundsUntilTurn(2, 50, 0.01), 9);
+    assert.equal(roundsUntilTurn(2, 50, 0.4), 3);
+  });
+});
 
 describe('ticks', () => {
   it('come once after a long pause, and go on from there', () => {
