@@ -4,14 +4,15 @@
  * Frames are copied into blocks from a pool shared by all connections. At the end of the event-loop turn, flush() writes the blocks to
  * the socket together.
  *
- * Blocks go back to the pool in the write callback, unless the write consists of a single unencrypted block. Such a block goes back
- * immediately if the write completes synchronously, and is otherwise left to the garbage collector.
+ * Blocks go back to the pool once the socket has written them. An unencrypted socket usually does so at once. Its writes get no callback,
+ * because a callback costs a process.nextTick(), and the first one makes V8 discard the optimized code of all socket writes.
  */
 import type { Socket } from 'node:net';
 
 /** Large enough for two maximum-size DATA frames plus some small frames. */
 const BLOCK_BYTES = 33_792;
 const BLOCKS_POOLED_MAX = 64;
+const NO_BYTES = Buffer.alloc(0);
 
 /** Flush early once this many bytes are buffered, so that `isBlocked` detects backpressure in time. */
 const TURN_BYTES_MAX = 262_144;
@@ -35,6 +36,12 @@ export interface OutputOwner {
   scheduleFlush(): void;
 }
 
+/** A block, and the number of its bytes that hold frames. */
+interface Filled {
+  readonly block: Buffer;
+  readonly bytes: number;
+}
+
 export class Output {
   /** Write position in the buffer returned by reserve(). */
   offset = 0;
@@ -45,7 +52,7 @@ export class Output {
   readonly #owner: OutputOwner;
   readonly #highWaterBytes: number;
   #block: Buffer | undefined;
-  #full: { readonly block: Buffer; readonly bytes: number }[] = [];
+  #full: Filled[] = [];
   #fullBytes = 0;
 
   constructor(socket: Socket, owner: OutputOwner, highWaterBytes: number) {
@@ -103,27 +110,31 @@ export class Output {
     this.#full = [];
     this.bytesWritten += this.#fullBytes;
     this.#fullBytes = 0;
-    if (!this.#socket.writable) return;
-    const last = blocks.pop();
-    if (last === undefined) return;
-    if (blocks.length === 0 && this.#isEncrypted) {
-      this.#socket.write(last.block.subarray(0, last.bytes), (error) => {
-        if (!error) this.#owner.pool.give(last.block);
-      });
-      return;
+    const socket = this.#socket;
+    if (!socket.writable) return;
+    const last = blocks[blocks.length - 1] as Filled;
+    const isCorked = blocks.length > 1;
+    if (isCorked) socket.cork();
+    for (const filled of blocks) {
+      const written = this.#isEncrypted && filled === last ? this.#recycleLater(blocks) : undefined;
+      socket.write(filled.block.subarray(0, filled.bytes), written);
     }
-    if (blocks.length === 0) {
-      this.#socket.write(last.block.subarray(0, last.bytes));
-      if (this.#socket.writableLength === 0) this.#owner.pool.give(last.block);
-      return;
-    }
-    this.#socket.cork();
-    for (const { block, bytes } of blocks) this.#socket.write(block.subarray(0, bytes));
-    this.#socket.write(last.block.subarray(0, last.bytes), (error) => {
-      if (error) return;
-      for (const { block } of blocks) this.#owner.pool.give(block);
-      this.#owner.pool.give(last.block);
-    });
-    this.#socket.uncork();
+    if (isCorked) socket.uncork();
+    // A socket that has failed is no longer writable.
+    if (this.#isEncrypted || !socket.writable) return;
+    if (socket.writableLength === 0) this.#recycle(blocks);
+    // An empty write reports when the earlier writes have ended. A single block is not worth it, and is left to the garbage collector.
+    else if (isCorked) socket.write(NO_BYTES, this.#recycleLater(blocks));
+  }
+
+  /** Returns a callback for socket.write(). */
+  #recycleLater(blocks: readonly Filled[]): (error: Error | null | undefined) => void {
+    return (error) => {
+      if (!error) this.#recycle(blocks);
+    };
+  }
+
+  #recycle(blocks: readonly Filled[]): void {
+    for (const { block } of blocks) this.#owner.pool.give(block);
   }
 }
