@@ -15,10 +15,10 @@ test('each version of V8 gets the options that it knows', () => {
 });
 
 test('a flag given at the start of the process wins, however it is spelled', () => {
-  const given = ['--interrupt_budget=5'];
+  const given = ['--interrupt_budget=5', '--max_inlined_bytecode_size_cumulative=5'];
   assert.deepEqual(earlyOptimization(NODE_20, given), ['--no-turbo-loop-peeling']);
   assert.deepEqual(earlyOptimization('13.6.233.17-node.54', ['--invocation-count-for-turbofan=5']), []);
-  const rare = ['-interrupt-budget=5', '--noturbo-loop-peeling'];
+  const rare = ['-interrupt-budget=5', '--noturbo-loop-peeling', '--max-inlined-bytecode-size-cumulative=5'];
   assert.deepEqual(earlyOptimization(NODE_20, rare), []);
 });
 

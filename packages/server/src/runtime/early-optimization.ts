@@ -7,7 +7,7 @@
  *
  * Tried on 2 cores, and dropped:
  * - Optimizing after 2 KiB of bytecode instead of 8: puts gain, but reads lose a tenth, because V8 also compiles per-connection code.
- * - Less inlining, or none: less compiling, but up to a third more CPU time afterwards.
+ * - Still less inlining, or none: less compiling, but up to a third more CPU time afterwards.
  * - No optimizing compiler: the first thousand puts are a quarter faster, but later ones take twice the CPU time.
  * - Optimizing large functions first, --always-sparkplug, --no-lazy-feedback-allocation: no gain.
  * - Other settings for inlining and code flushing in the simulator: no gain.
@@ -21,6 +21,8 @@ const BY_BYTES: readonly string[] = [
   '--interrupt-budget=8192',
   // Loop peeling copies the body of each loop, which costs compile time and gains little here.
   '--no-turbo-loop-peeling',
+  // Bytes of bytecode inlined into one function. V8's default of 920 takes a quarter more compile time.
+  '--max-inlined-bytecode-size-cumulative=500',
 ];
 /** In Node.js 22 and later, sets how often a function must be called before TurboFan compiles it. V8's default is 3,000 calls. */
 const BY_CALLS: readonly string[] = ['--invocation-count-for-turbofan=1000'];
