@@ -77,6 +77,9 @@ export class RecordReader {
   slabBytes: Uint8Array = NO_BYTES;
   #leaseOffset = -1;
   #position = 0;
+  /** The slab that copyValue() last read, and its buffer. The getter `buffer` calls into C++, which takes as long as the copy. */
+  #copiedSlab: Uint8Array = NO_BYTES;
+  #copiedBuffer: ArrayBufferLike = NO_BYTES.buffer;
 
   constructor(versions: Versions) {
     this.versions = versions;
@@ -142,6 +145,16 @@ export class RecordReader {
   value(version: Version): Uint8Array {
     this.read(version);
     return this.#value();
+  }
+
+  /** Copies the value of the record that was read last. */
+  copyValue(into: Uint8Array, offset: number): void {
+    const { slabBytes } = this;
+    if (slabBytes !== this.#copiedSlab) {
+      this.#copiedSlab = slabBytes;
+      this.#copiedBuffer = slabBytes.buffer;
+    }
+    into.set(new Uint8Array(this.#copiedBuffer, slabBytes.byteOffset + this.valueOffset, this.valueLength), offset);
   }
 
   #value(): Uint8Array {

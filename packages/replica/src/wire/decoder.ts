@@ -184,10 +184,11 @@ function readEntries(
     lengths.push(length);
   }
   const block = copyBytes(platform, reader.view(dataBytes));
+  const { buffer } = block;
   let offset = block.byteOffset;
   for (let position = 0; position < count; position += 1) {
     const length = lengths[position] as number;
-    (entries[position] as { data: Uint8Array }).data = new Uint8Array(block.buffer, offset, length);
+    (entries[position] as { data: Uint8Array }).data = new Uint8Array(buffer, offset, length);
     offset += length;
   }
   return entries;

@@ -19,7 +19,7 @@ import {
 } from '@quorate/replica/internal';
 import { encodingFailed } from '../etcd/errors.js';
 import { type List, TOO_SLOW } from '../etcd/service.js';
-import { keyValueBytes, writeKeyValue } from './key-value-writer.js';
+import { keyValueBytes, keyValueBytesMax, writeKeyValue } from './key-value-writer.js';
 
 const PART_BYTES = 64 * 1024;
 /**
@@ -69,11 +69,13 @@ export class GrpcList {
     const stepsMax = slicedWork.mayBegin() ? SLICE_STEPS : FEW_STEPS;
     for (const end = walk.work + stepsMax; walk.work < end && !walk.isDone; ) {
       if (!walk.step()) continue;
-      const bytes = keyValueBytes(walk);
-      this.#resultBytes[0] = (this.#resultBytes[0] ?? 0) + bytes;
-      if (at + bytes > SHORT_BYTES_MAX) return false;
+      if (at + keyValueBytesMax(walk) > SHORT_BYTES_MAX) {
+        this.#resultBytes[0] = at - head.length + keyValueBytes(walk);
+        return false;
+      }
       at = writeKeyValue(shared, at, walk);
     }
+    this.#resultBytes[0] = at - head.length;
     if (!walk.isDone) return false;
     const tail = RangeResponse.encode({ more: walk.more, count: walk.count });
     if (at + tail.length > SHORT_BYTES_MAX) return false;

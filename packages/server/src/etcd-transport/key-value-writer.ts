@@ -11,11 +11,18 @@ const MOD_REVISION = 0x18;
 const VERSION = 0x20;
 const VALUE = 0x2a;
 const LEASE = 0x30;
+/** Each of the seven fields above has a tag of one byte and a varint of at most ten. */
+const FRAMING_BYTES_MAX = 7 * 11;
 
 /** Encoded size of the range iterator's current key-value pair, including its tag and length. */
 export function keyValueBytes(walk: RangeWalk): number {
   const body = bodyBytes(walk);
   return 1 + varintBytes(body) + body;
+}
+
+/** An upper bound of keyValueBytes() that is quicker to compute. */
+export function keyValueBytesMax({ key, record, operation }: RangeWalk): number {
+  return FRAMING_BYTES_MAX + key.length + (operation.keysOnly ? 0 : record.valueLength);
 }
 
 function bodyBytes({ key, record, operation }: RangeWalk): number {
@@ -42,11 +49,11 @@ export function writeKeyValue(into: Uint8Array, offset: number, walk: RangeWalk)
   at = writeVarint(into, at, record.modRevision);
   into[at++] = VERSION;
   at = writeVarint(into, at, record.version);
-  const { valueLength, valueOffset, slabBytes } = record;
+  const { valueLength } = record;
   if (valueLength > 0 && !operation.keysOnly) {
     into[at++] = VALUE;
     at = writeVarint(into, at, valueLength);
-    into.set(new Uint8Array(slabBytes.buffer, slabBytes.byteOffset + valueOffset, valueLength), at);
+    record.copyValue(into, at);
     at += valueLength;
   }
   if (!record.hasLease) return at;
