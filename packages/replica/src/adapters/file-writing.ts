@@ -12,11 +12,6 @@ const CHUNKS_MAX = 1024;
  * chunk. After each chunk, the writer pauses for as long as the chunk took to write and sync.
  */
 const ZEROS_BYTES: number = 1024 * 1024;
-/**
- * Bytes of zeros per system call. Linux caches a file in units (folios) as large as the write that created them, and each synced write
- * of the log visits its whole unit. Units of 64 KiB instead of 1 MiB save a third of such a write's processor time.
- */
-const ZEROS_PER_WRITE: number = 64 * 1024;
 
 let zeros: Uint8Array | undefined;
 
@@ -52,28 +47,16 @@ function dropBytes(chunks: readonly Uint8Array[], count: number): readonly Uint8
   return [];
 }
 
-/** Starts all writes at once. One after another, each would wait for a busy event loop, and the log would outrun its next segment. */
-function writeZeros(fd: number, offset: number, end: number, finished: FileCallback): void {
-  zeros ??= new Uint8Array(ZEROS_PER_WRITE);
-  let unfinished = Math.ceil((end - offset) / ZEROS_PER_WRITE);
-  let failure: Error | null | undefined;
-  const written: FileCallback = (error) => {
-    failure ??= error;
-    unfinished -= 1;
-    if (unfinished === 0) finished(failure);
-  };
-  for (let at = offset; at < end; at += ZEROS_PER_WRITE) writeAll(fd, at, [zeros.subarray(0, end - at)], written);
-}
-
 /** Reserves space by writing zeros. ftruncate() would make a sparse file, which is slower to write to (docs/decisions/0004). */
 export function fillWithZeros(fd: number, offset: number, end: number, finished: FileCallback): void {
   if (offset >= end) {
     soon(finished, null);
     return;
   }
-  const chunkEnd = Math.min(offset + ZEROS_BYTES, end);
+  zeros ??= new Uint8Array(ZEROS_BYTES);
+  const piece = zeros.subarray(0, Math.min(ZEROS_BYTES, end - offset));
   const begunMs = performance.now();
-  writeZeros(fd, offset, chunkEnd, (error) => {
+  writeAll(fd, offset, [piece], (error) => {
     if (error) {
       finished(error);
       return;
@@ -84,7 +67,7 @@ export function fillWithZeros(fd: number, offset: number, end: number, finished:
     }
     fdatasync(fd, (syncError) => {
       if (syncError) finished(syncError);
-      else later(() => fillWithZeros(fd, chunkEnd, end, finished), performance.now() - begunMs);
+      else later(() => fillWithZeros(fd, offset + piece.length, end, finished), performance.now() - begunMs);
     });
   });
 }

@@ -23,8 +23,8 @@ import { keyValueBytes, keyValueBytesMax, writeKeyValue } from './key-value-writ
 
 const PART_BYTES = 64 * 1024;
 /**
- * Maximum size of a response that is encoded in a single pass. All such responses use the `shared` buffer below, which is safe because
- * gRPC copies each response.
+ * Maximum size of a response that is encoded in a single pass. All such responses use the `shared` buffer below. gRPC copies the response
+ * in reply(), and no other list may begin before that call.
  */
 const SHORT_BYTES_MAX = 256 * 1024;
 const shared = nodePlatform.allocate(SHORT_BYTES_MAX);
@@ -80,9 +80,9 @@ export class GrpcList {
     const tail = RangeResponse.encode({ more: walk.more, count: walk.count });
     if (at + tail.length > SHORT_BYTES_MAX) return false;
     shared.set(tail, at);
-    this.#release();
     this.#ended(GrpcStatus.ok);
     this.#call.reply(shared.subarray(0, at + tail.length));
+    this.#release();
     return true;
   }
 
@@ -194,6 +194,7 @@ export class GrpcList {
     return true;
   }
 
+  /** May begin a list that has been waiting for memory (etcd/sorted-lists.ts). That list overwrites `shared`. */
   #release(): void {
     for (const walk of this.#list.walks) walk.release();
     this.#list.ended();

@@ -114,3 +114,17 @@ test('a list returns keys of any bytes and length unchanged, in one pass and in 
     );
   }
 });
+
+test('a range is whole at every size around the largest response that is encoded in one pass', async (t) => {
+  const server = await runEtcd(t);
+  const { kv } = server.member;
+  const first = Buffer.alloc(256 * 1024 - 1_000, 'a');
+  await kv.put('k1', first);
+  for (let length = 780; length <= 1_010; length += 5) {
+    const second = Buffer.alloc(length, 'b');
+    await kv.put('k2', second);
+    const { kvs, count } = await call(server, KV.Range, { key: bytes('k'), rangeEnd: bytes('l') });
+    assert.equal(count, 2);
+    assert.ok(kvs.length === 2 && Buffer.concat(kvs.map(({ value }) => value)).equals(Buffer.concat([first, second])));
+  }
+});

@@ -1,0 +1,28 @@
+/** Tests that range responses stay apart, although they are encoded in one shared buffer. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { UnaryCall } from '@quorate/grpc';
+import { RangeResponse } from '@quorate/proto';
+import { directDoor } from '@quorate/replica';
+import { rangeOf, type Store } from '@quorate/replica/internal';
+import { GrpcList } from '../../src/etcd-transport/grpc-list.js';
+import { runEtcd, text } from './support.js';
+
+test('a list that begins because another one ends does not overwrite that one’s response', async (t) => {
+  const { member } = await runEtcd(t);
+  await member.kv.put('a', 'first');
+  await member.kv.put('b', 'other');
+  const store = directDoor(member.door).store() as Store;
+  const header = { clusterId: 0n, memberId: 0n, raftTerm: 0, revision: store.revision };
+  const answers: Record<string, string[]> = {};
+  const list = (key: string, ended: () => void): void => {
+    const walk = store.walkRange(rangeOf(key, `${key}~`));
+    assert.ok(!('kind' in walk));
+    const reply = (message: Uint8Array): void => {
+      answers[key] = RangeResponse.decode(message).kvs.map(({ value }) => text(value));
+    };
+    new GrpcList({ reply } as UnaryCall, { header, walks: [walk], ended }, () => {}).begin();
+  };
+  list('a', () => list('b', () => {}));
+  assert.deepEqual(answers, { a: ['first'], b: ['other'] });
+});
