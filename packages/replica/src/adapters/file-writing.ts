@@ -9,9 +9,16 @@ export type FileCallback = (error?: Error | null) => void;
 const CHUNKS_MAX = 1024;
 /**
  * Chunk size for filling a file with zeros. Each chunk is synced separately, so that a concurrent sync of the log waits for at most one
- * chunk. After each chunk, the writer pauses for as long as the chunk took to write and sync.
+ * chunk. After each chunk, the writer pauses for as long as the sync took.
  */
 const ZEROS_BYTES: number = 1024 * 1024;
+/**
+ * Smallest write of zeros. Linux caches a file in units (folios) as large as the write that created them, and each synced write of the
+ * log visits its whole unit. Units of 64 KiB instead of 1 MiB save a third of such a write's processor time.
+ */
+const PIECE_BYTES: number = 64 * 1024;
+/** If a write of zeros takes several times this many milliseconds, the next write is that many times larger. */
+const PIECE_MS = 0.75;
 
 let zeros: Uint8Array | undefined;
 
@@ -47,16 +54,32 @@ function dropBytes(chunks: readonly Uint8Array[], count: number): readonly Uint8
   return [];
 }
 
+/**
+ * Writes one piece at a time, so that the log always finds a free thread in the pool. Each piece waits for the event loop. The pieces grow
+ * when that loop is busy, because the log would otherwise outrun its next segment.
+ */
+function writeZeros(fd: number, offset: number, end: number, pieceBytes: number, finished: FileCallback): void {
+  zeros ??= new Uint8Array(ZEROS_BYTES);
+  const pieceEnd = Math.min(offset + pieceBytes, end);
+  const begunMs = performance.now();
+  writeAll(fd, offset, [zeros.subarray(0, pieceEnd - offset)], (error) => {
+    if (error || pieceEnd === end) {
+      finished(error);
+      return;
+    }
+    const times = Math.max(1, Math.round((performance.now() - begunMs) / PIECE_MS));
+    writeZeros(fd, pieceEnd, end, times * PIECE_BYTES, finished);
+  });
+}
+
 /** Reserves space by writing zeros. ftruncate() would make a sparse file, which is slower to write to (docs/decisions/0004). */
 export function fillWithZeros(fd: number, offset: number, end: number, finished: FileCallback): void {
   if (offset >= end) {
     soon(finished, null);
     return;
   }
-  zeros ??= new Uint8Array(ZEROS_BYTES);
-  const piece = zeros.subarray(0, Math.min(ZEROS_BYTES, end - offset));
-  const begunMs = performance.now();
-  writeAll(fd, offset, [piece], (error) => {
+  const chunkEnd = Math.min(offset + ZEROS_BYTES, end);
+  writeZeros(fd, offset, chunkEnd, PIECE_BYTES, (error) => {
     if (error) {
       finished(error);
       return;
@@ -65,9 +88,10 @@ export function fillWithZeros(fd: number, offset: number, end: number, finished:
       finished(null);
       return;
     }
+    const begunMs = performance.now();
     fdatasync(fd, (syncError) => {
       if (syncError) finished(syncError);
-      else later(() => fillWithZeros(fd, offset + piece.length, end, finished), performance.now() - begunMs);
+      else later(() => fillWithZeros(fd, chunkEnd, end, finished), performance.now() - begunMs);
     });
   });
 }

@@ -1,4 +1,4 @@
-/** Tests the filling of files with zeros, which runs several writes at once. */
+/** Tests the filling of files with zeros, which takes several writes. */
 import assert from 'node:assert/strict';
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -23,7 +23,7 @@ test('every byte of the range is overwritten with zero, and no byte outside it',
   }
 });
 
-test('if all writes fail, the caller gets the error once', async () => {
+test('if a write fails, the caller gets the error once', async () => {
   const file = join(folder, 'read-only');
   writeFileSync(file, '');
   const fd = openSync(file, 'r');
