@@ -55,6 +55,7 @@ export class Output {
   #full: Filled[] = [];
   #fullBytes = 0;
 
+  /** `socket` must be a real TCP, Unix or TLS socket. Another stream could keep a block after reporting that the block was written. */
   constructor(socket: Socket, owner: OutputOwner, highWaterBytes: number) {
     this.#socket = socket;
     this.#isEncrypted = 'encrypted' in socket;
