@@ -121,7 +121,7 @@ export class Output {
       socket.write(filled.block.subarray(0, filled.bytes), written);
     }
     if (isCorked) socket.uncork();
-    // A socket that has failed is no longer writable.
+    // A failed write makes the socket unwritable, and its blocks are left to the garbage collector.
     if (this.#isEncrypted || !socket.writable) return;
     if (socket.writableLength === 0) this.#recycle(blocks);
     // An empty write reports when the earlier writes have ended. A single block is not worth it, and is left to the garbage collector.

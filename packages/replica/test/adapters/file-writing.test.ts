@@ -1,10 +1,9 @@
 /** Tests the filling of files with zeros, which takes several writes. */
 import assert from 'node:assert/strict';
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { close, closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { fillWithZeros } from '../../src/adapters/file-writing.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'quorate-zeros-'));
@@ -29,8 +28,8 @@ test('if a write fails, the caller gets the error once', async () => {
   const fd = openSync(file, 'r');
   const errors: unknown[] = [];
   await new Promise((resolve) => fillWithZeros(fd, 0, 2048 * KiB, (error) => resolve(errors.push(error))));
-  await sleep(20);
-  closeSync(fd);
+  // close() queues in the thread pool behind any further write, which would report a second error.
+  await new Promise((resolve) => close(fd, resolve));
   assert.equal(errors.length, 1);
   assert.ok(errors[0] instanceof Error);
 });
