@@ -531,6 +531,7 @@ export class Replica implements NetworkInput {
       drained();
       return;
     }
+    this.#leaderless.endStartup();
     this.#departure.begin(this.#nowTick, drained);
     this.#owner.requestTurn();
   }

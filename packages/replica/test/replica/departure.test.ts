@@ -57,6 +57,20 @@ describe('a departure', () => {
     cluster.until(() => cluster.leader === staying);
   });
 
+  it('does not wait long for a first leader to confirm a read', () => {
+    const cluster = new VirtualCluster(3);
+    const member = cluster.theLeader;
+    for (const each of cluster.members) each.kill();
+    member.start();
+    cluster.until(() => member.replica !== undefined);
+    const outcomes: string[] = [];
+    member.replica?.read((result) => outcomes.push(result.ok ? 'ok' : result.code));
+    const departure = depart(member);
+    const tookMs = cluster.until(() => departure.isOver);
+    assert.ok(tookMs < 2 * ELECTION_MS, `${tookMs} ms`);
+    assert.deepEqual(outcomes, ['no-leader']);
+  });
+
   it('the stop of a member whose peers are gone ends while it still leads', () => {
     const cluster = new VirtualCluster(3);
     const leader = cluster.theLeader;

@@ -34,6 +34,11 @@ export class Leaderless {
   /** Call when a leader is known again. */
   ended(): void {
     this.#ticks = 0;
+    this.endStartup();
+  }
+
+  /** Ends the longer wait for the first leader. A stopping member calls this, because its waiting requests delay the stop. */
+  endStartup(): void {
     this.#patienceTicks = this.#electionTicks;
   }
 
