@@ -16,72 +16,66 @@ const CHUNK_WORK = 64;
 
 /** Collects the changes of a fixed number (CHUNK_CHANGES) of consecutive revisions. Changes arrive in key order. */
 class RevisionSpan {
-  readonly chunk: Chunk;
-  changes = 0;
+  /** The first change of each revision, in the revision's slot. */
+  readonly #firsts: Chunk;
   /** Number of revisions with at least one change. */
-  revisions = 0;
-  /** For revisions with more than one change: maps the revision's slot to its changes, in key order. */
-  readonly several: Map<number, Change[]> = new Map();
+  #revisions = 0;
+  /**
+   * All further changes, in key order. They are kept in flat arrays: an object for each would need more heap than the quota leaves free,
+   * and a full store could not be loaded.
+   */
+  readonly #furtherKeys: Key[] = [];
+  readonly #furtherVersions: Version[] = [];
 
   constructor(firstRevision: number) {
-    this.chunk = new Chunk(firstRevision);
+    this.#firsts = new Chunk(firstRevision);
   }
 
-  push(key: Key, version: Version, revision: number, record: RecordReader): void {
-    const { chunk } = this;
-    const slot = revision - chunk.firstRevision;
-    const present = chunk.version(slot);
-    this.changes++;
-    if (present === NO_VERSION) {
-      chunk.set(slot, key, version, revision);
-      if (slot >= chunk.length) chunk.length = slot + 1;
-      this.revisions++;
-      return;
-    }
-    const several = this.several.get(slot);
-    if (several === undefined) {
-      this.several.set(slot, [changeOf(chunk.keys[slot] as Key, present, record), changeOf(key, version, record)]);
+  /** Number of changes that share their revision with an earlier one. */
+  get further(): number {
+    return this.#furtherKeys.length;
+  }
+
+  push(key: Key, version: Version, revision: number): void {
+    const firsts = this.#firsts;
+    const slot = revision - firsts.firstRevision;
+    if (firsts.version(slot) === NO_VERSION) {
+      firsts.set(slot, key, version, revision);
+      if (slot >= firsts.length) firsts.length = slot + 1;
+      this.#revisions++;
     } else {
-      several.push(changeOf(key, version, record));
+      this.#furtherKeys.push(key);
+      this.#furtherVersions.push(version);
     }
   }
 
-  /** Returns all changes in order. If every revision has exactly one change, the chunk is already sorted. */
-  inOrder(): Chunk {
-    const { chunk, several } = this;
-    if (several.size === 0 && this.revisions === chunk.length) return chunk;
-    const ordered = new Chunk(chunk.firstRevision, Math.max(CHUNK_CHANGES, this.changes));
-    for (let slot = 0; slot < chunk.length; slot++) {
-      const version = chunk.version(slot);
-      const revision = chunk.firstRevision + slot;
-      if (version === NO_VERSION) continue;
-      const changes = several.get(slot);
-      if (changes === undefined) {
-        ordered.push(chunk.keys[slot] as Key, version, revision);
-      } else {
-        // The sort is stable, so the changes of one operation stay in key order.
-        changes.sort((left, right) => left.order - right.order);
-        for (const change of changes) ordered.push(change.key, change.version, revision);
-      }
-    }
+  /** Returns all changes in order. If every revision has exactly one change, they are already sorted. */
+  inOrder(record: RecordReader): Chunk {
+    const firsts = this.#firsts;
+    if (this.further === 0 && this.#revisions === firsts.length) return firsts;
+    const keys = this.#furtherKeys;
+    const versions = this.#furtherVersions;
+    const furtherCount = keys.length;
+    // Append the first changes to the same arrays, so that an index can name any change. `bySlot` lists the changes of each revision.
+    const bySlot = Array.from({ length: firsts.length }, (_, slot): number[] => {
+      if (firsts.version(slot) === NO_VERSION) return [];
+      versions.push(firsts.version(slot));
+      return [keys.push(firsts.keys[slot] as Key) - 1];
+    });
+    const orders = new Uint32Array(versions.length);
+    versions.forEach((version, index) => {
+      record.read(version);
+      orders[index] = record.order;
+      if (index < furtherCount) bySlot[record.modRevision - firsts.firstRevision]?.push(index);
+    });
+    const ordered = new Chunk(firsts.firstRevision, Math.max(CHUNK_CHANGES, keys.length));
+    bySlot.forEach((indexes, slot) => {
+      // The sort is stable, so the changes of one operation stay in key order.
+      indexes.sort((left, right) => (orders[left] as number) - (orders[right] as number));
+      for (const at of indexes) ordered.push(keys[at] as Key, versions[at] as Version, firsts.firstRevision + slot);
+    });
     return ordered;
   }
-}
-
-interface Change {
-  readonly key: Key;
-  readonly version: Version;
-  /** Index of the operation in its transaction. */
-  readonly order: number;
-}
-
-/**
- * Builds a Change. Its `order` field is read right away, while the record is in the CPU cache. Records are laid out by key, so reading
- * them later by revision would cause cache misses.
- */
-function changeOf(key: Key, version: Version, record: RecordReader): Change {
-  record.read(version);
-  return { key, version, order: record.order };
 }
 
 export class RevisionIndexBuilder {
@@ -111,8 +105,8 @@ export class RevisionIndexBuilder {
     for (let work = 0; work < SLICE_CHANGES; work += CHUNK_WORK) {
       const span = this.#unordered.pop();
       if (span === undefined) return false;
-      this.#ordered.push(span.inOrder());
-      work += span.several.size;
+      work += span.further;
+      this.#ordered.push(span.inOrder(this.#keyspace.record));
     }
     return true;
   }
@@ -125,7 +119,7 @@ export class RevisionIndexBuilder {
   /** Takes the next batch of keys and groups their changes by revision. */
   #place(): void {
     const cursor = this.#cursor;
-    const { versions, record } = this.#keyspace;
+    const { versions } = this.#keyspace;
     let work = 0;
     for (let { key } = cursor; key !== undefined; key = cursor.key) {
       if (work >= SLICE_CHANGES) return;
@@ -140,7 +134,7 @@ export class RevisionIndexBuilder {
           this.#spans.set(number, span);
           work += CHUNK_WORK;
         }
-        span.push(key, version, revision, record);
+        span.push(key, version, revision);
       }
       cursor.next();
     }
