@@ -13,9 +13,11 @@ const KEY_BYTES = 20_000;
 /** Number of keys to write. They do not all fit into the heap. */
 const KEYS = 2_500;
 
+const urlOf = (file: string): string => JSON.stringify(new URL(`../src/${file}.js`, import.meta.url).href);
+
 /** A script that writes long keys until a write fails. It prints the key counts before and after, the error code and the alarm state. */
 const FILLER = `
-  import { open } from ${JSON.stringify(new URL('../src/index.js', import.meta.url).href)};
+  import { open } from ${urlOf('index')};
   const member = await open({ dir: process.argv[1] });
   const before = member.cluster.status().keys;
   let code;
@@ -35,11 +37,14 @@ interface Filled {
   readonly alarms: number;
 }
 
-async function fill(dir: string): Promise<Filled> {
+/** Runs the script with a small heap, and returns the JSON that it prints. */
+async function inSmallHeap(script: string, ...args: string[]): Promise<unknown> {
   const limit = `--max-old-space-size=${HEAP_MIB}`;
-  const run = promisify(execFile)(process.execPath, [limit, '--input-type=module', '-e', FILLER, dir]);
-  return JSON.parse((await run).stdout) as Filled;
+  const run = promisify(execFile)(process.execPath, [limit, '--input-type=module', '-e', script, ...args]);
+  return JSON.parse((await run).stdout);
 }
+
+const fill = (dir: string): Promise<Filled> => inSmallHeap(FILLER, dir) as Promise<Filled>;
 
 test('long keys activate the alarm before the heap is full', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-little-memory-'));
@@ -49,4 +54,48 @@ test('long keys activate the alarm before the heap is full', async (t) => {
   assert.ok(first.keys > 300 && first.keys * KEY_BYTES < HEAP_MIB * 1024 * 1024, `${first.keys} keys`);
   const again = await fill(dir);
   assert.deepEqual(again, { before: first.keys, keys: first.keys, code: 'no-space', alarms: 1 });
+});
+
+/** A script that writes and deletes more keys than the heap can hold, and never takes a snapshot. It prints the revision. */
+const CHURNER = `
+  import { open } from ${urlOf('index')};
+  const member = await open({ dir: process.argv[1], snapshotLogBytesMin: 2 ** 30 });
+  for (let from = 0; from < Number(process.argv[2]); from += 50) {
+    const keys = Array.from({ length: 50 }, (_, n) => String(from + n).padStart(${KEY_BYTES}, 'k'));
+    await Promise.all(keys.map((key) => member.kv.put(key, '')));
+    const operation = { kind: 'delete', key: 'k', rangeEnd: 'l', returnPrevious: false };
+    await member.kv.compact((await member.kv.execute({ operation })).revision);
+  }
+  const { revision } = member.cluster.status();
+  await member.close();
+  console.log(revision);
+`;
+
+test('a member restarts although the deleted keys in its log would fill the heap', async (t) => {
+  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-little-memory-'));
+  t.after(() => rmSync(dir, { recursive: true, force: true }));
+  const revision = 1 + KEYS + KEYS / 50;
+  assert.equal(await inSmallHeap(CHURNER, dir, String(KEYS)), revision);
+  assert.equal(await inSmallHeap(CHURNER, dir, '0'), revision);
+});
+
+const TRANSACTIONS = 110_000;
+
+/** A script that fills a store with transactions of two puts, and loads its snapshot. It keeps both stores, as a follower does. */
+const LOADER = `
+  import { nodePlatform } from ${urlOf('adapters/platform')};
+  import { putOf, Store } from ${urlOf('store/index')};
+  const store = new Store(nodePlatform);
+  for (let n = 0; n < ${TRANSACTIONS}; n++) {
+    const success = [putOf('b' + n, new Uint8Array(1)), putOf('a' + n, new Uint8Array(1))];
+    store.apply({ operation: { kind: 'txn', compares: [], success, failure: [] } });
+  }
+  const loader = Store.loader(nodePlatform);
+  const chunks = store.freeze().chunks();
+  for (let chunk; (chunk = chunks.next(65_536)); ) loader.push(chunk);
+  console.log(JSON.stringify([loader.finish().revision, store.revision]));
+`;
+
+test('loading the history of many transactions needs little more heap than holding it', async () => {
+  assert.deepEqual(await inSmallHeap(LOADER), [1 + TRANSACTIONS, 1 + TRANSACTIONS]);
 });

@@ -6,12 +6,13 @@
  */
 import type { Entry, InitialState } from '@quorate/raft';
 import type { Disk, Platform, Tracer } from '../../seams/index.js';
+import type { Store } from '../../store/index.js';
 import type { EntryRun } from '../../wal/entry-run.js';
 import type { LogPosition } from '../../wal/log.js';
 import { recoverWal } from '../../wal/recovery.js';
 import { listSnapshots, readSnapshot, removeSnapshots, type SnapshotFile } from '../../wal/snapshot-file.js';
 import type { Wal, WalOptions } from '../../wal/wal.js';
-import { LOG_MEMORY_BYTES } from '../common/limits.js';
+import { LOG_MEMORY_BYTES, SWEEP_KEYS_PER_TICK } from '../common/limits.js';
 import { StateMachine } from '../state/state-machine.js';
 
 /** The contents of the data folder. */
@@ -36,11 +37,13 @@ export function* recover(seams: RecoverySeams, options: WalOptions): Generator<v
   const { index, term } = state.position;
   const recent = new RecentEntries({ index, term });
   const reader = recoverWal(seams.disk, seams.platform, options, { index, term });
+  const garbage = new ReplayGarbage(state.store);
   let step = reader.next();
   while (step.done !== true) {
     state.replay(step.value);
     recent.push(step.value);
     yield;
+    yield* garbage.sweepIfDue();
     step = reader.next(recent.before.index);
   }
   const recovered = step.value;
@@ -80,6 +83,39 @@ function* loadSnapshot(
     loader.push(step.value);
     yield;
   }
+}
+
+/** During replay, a sweep is due when the store's memory has grown by this factor, and by at least SWEEP_GROWTH_BYTES_MIN. */
+const SWEEP_GROWTH = 1.25;
+const SWEEP_GROWTH_BYTES_MIN = 2 * 1024 * 1024;
+
+/**
+ * Frees compacted history during replay. A running member does that at each tick. Without it, every key and value in the log would stay in
+ * memory, and a member that ran well could fail to restart. Each sweep visits all keys, so sweeps are spaced in proportion to the store.
+ */
+class ReplayGarbage {
+  readonly #store: Store;
+  /** The store's memory estimates after the last sweep. */
+  #bytes: number;
+  #heapBytes: number;
+
+  constructor(store: Store) {
+    this.#store = store;
+    this.#bytes = store.bytes;
+    this.#heapBytes = store.heapBytes;
+  }
+
+  *sweepIfDue(): Generator<void, void> {
+    const store = this.#store;
+    if (!hasGrown(this.#bytes, store.bytes) && !hasGrown(this.#heapBytes, store.heapBytes)) return;
+    while (store.sweep(SWEEP_KEYS_PER_TICK)) yield;
+    this.#bytes = store.bytes;
+    this.#heapBytes = store.heapBytes;
+  }
+}
+
+function hasGrown(beforeBytes: number, nowBytes: number): boolean {
+  return nowBytes > Math.max(SWEEP_GROWTH * beforeBytes, beforeBytes + SWEEP_GROWTH_BYTES_MIN);
 }
 
 /** Buffers the most recently applied entries, keeping just enough to cover LOG_MEMORY_BYTES. */
