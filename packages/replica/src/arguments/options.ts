@@ -96,7 +96,7 @@ export interface Tuning {
   readonly historyBytesMax: number;
   /** Minimum growth of the log between snapshots, in bytes. Default 32 MiB. */
   readonly snapshotLogBytesMin: number;
-  /** Rate limit for sending snapshots to other members, in bytes per second. Default 128 MiB. */
+  /** Rate limit for sending snapshots to other members, in bytes per second. Default 256 MiB. */
   readonly snapshotBytesPerSecondMax: number;
   /** Size of each log segment file, in bytes. Default 64 MiB. */
   readonly segmentBytes: number;
@@ -187,7 +187,7 @@ const DEFAULTS: Omit<Tuning, 'historyBytesMax'> = {
   historyRetentionMs: 3_600_000,
   historyRetentionRevisions: 1_000,
   snapshotLogBytesMin: SNAPSHOT_LOG_BYTES_MIN,
-  snapshotBytesPerSecondMax: 128 * MiB,
+  snapshotBytesPerSecondMax: 256 * MiB,
   segmentBytes: SEGMENT_BYTES_DEFAULT,
   awaitDisk: 'brief',
   clusterVersionMax: VERSIONS.highest,

@@ -1,7 +1,7 @@
 /** Builds a store from a snapshot stream (snapshot.ts) that arrives in chunks of any size. */
 import type { Platform } from '../seams/platform.js';
 import type { LoadedRights } from './auth/rights.js';
-import { view } from './bytes.js';
+import { Copier } from './copier.js';
 import { KEY_OVERHEAD_BYTES, Keyspace, VERSION_OVERHEAD_BYTES } from './keyspace.js';
 import { RECORD_MORE } from './record.js';
 import { RevisionIndexBuilder } from './revision-index-builder.js';
@@ -86,6 +86,7 @@ export class StoreLoader<Store> {
 /** Loads the items of a snapshot stream into a keyspace. */
 class Content implements StateSink {
   readonly #keyspace: Keyspace;
+  readonly #copier: Copier = new Copier();
   readonly tree: TreeBuilder = Tree.builder();
   state: StateHeader = EMPTY;
   rights: LoadedRights | undefined;
@@ -138,7 +139,7 @@ class Content implements StateSink {
     const { slabs } = this.#keyspace;
     const slab = slabs.reserve(end - start);
     const offset = slab.usedBytes;
-    slab.bytes.set(view(source, start, end), offset);
+    this.#copier.copy(source, start, end - start, slab.bytes, offset);
     slab.bytes[offset] = (source[start] ?? 0) & ~RECORD_MORE;
     slabs.commit(slab, offset + end - start);
     return this.#keyspace.versions.add(modRevision, slab, offset, NO_VERSION);

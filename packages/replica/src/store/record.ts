@@ -18,6 +18,7 @@ import {
   writeVarint,
 } from '../codec/integers.js';
 import { view } from './bytes.js';
+import { Copier } from './copier.js';
 import { type Key, type KeyValue, type LeaseId, NO_LEASE } from './types.js';
 import { isTombstone, type Version, type Versions } from './versions.js';
 
@@ -77,9 +78,7 @@ export class RecordReader {
   slabBytes: Uint8Array = NO_BYTES;
   #leaseOffset = -1;
   #position = 0;
-  /** The slab that copyValue() last read, and its buffer. The getter `buffer` calls into C++, which takes as long as the copy. */
-  #copiedSlab: Uint8Array = NO_BYTES;
-  #copiedBuffer: ArrayBufferLike = NO_BYTES.buffer;
+  readonly #copier: Copier = new Copier();
 
   constructor(versions: Versions) {
     this.versions = versions;
@@ -149,12 +148,12 @@ export class RecordReader {
 
   /** Copies the value of the record that was read last. */
   copyValue(into: Uint8Array, offset: number): void {
-    const { slabBytes } = this;
-    if (slabBytes !== this.#copiedSlab) {
-      this.#copiedSlab = slabBytes;
-      this.#copiedBuffer = slabBytes.buffer;
-    }
-    into.set(new Uint8Array(this.#copiedBuffer, slabBytes.byteOffset + this.valueOffset, this.valueLength), offset);
+    this.#copier.copy(this.slabBytes, this.valueOffset, this.valueLength, into, offset);
+  }
+
+  /** Copies the whole record that was read last. */
+  copyRecord(into: Uint8Array, offset: number): void {
+    this.#copier.copy(this.slabBytes, this.recordOffset, this.recordBytes, into, offset);
   }
 
   #value(): Uint8Array {

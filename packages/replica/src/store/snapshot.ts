@@ -135,9 +135,7 @@ class EntryStream {
       into[position++] = RECORD_TOMBSTONE | more | (order === 0 ? 0 : RECORD_ORDER);
       position = order === 0 ? position : writeVarint(into, position, order);
     } else {
-      const { bytes } = versions.slab(version);
-      const start = versions.offset(version);
-      into.set(view(bytes, start, start + recordBytes), position);
+      this.#record.copyRecord(into, position);
       into[position] = (into[position] ?? 0) | more;
       position += recordBytes;
     }

@@ -88,6 +88,7 @@ class Pair {
   run(deliver: (message: PeerMessage) => boolean = () => true): void {
     for (;;) {
       this.scheduler.drain();
+      while (this.sender.hasChunk) this.sender.pump();
       while (this.turnRequested) {
         this.turnRequested = false;
         this.receiver.turn();
@@ -208,6 +209,17 @@ describe('a snapshot that is being sent', () => {
     assert.deepEqual(pair.outcomes, [`${RECEIVER} failed`]);
   });
 
+  it('fills its window over several turns, so that requests are served in between', () => {
+    const pair = new Pair();
+    pair.sender.start(RECEIVER, 3, pair.state.freeze());
+    const chunksPerTurn: number[] = [];
+    while (pair.sender.hasChunk) {
+      pair.sender.pump();
+      chunksPerTurn.push(pair.toReceiver.splice(0).filter(({ kind }) => kind === 'snapshot-chunk').length);
+    }
+    assert.deepEqual(chunksPerTurn, [2, 2, 2, 2, 2, 2, 2, 2]);
+  });
+
   it('stays within its bytes per tick', () => {
     const pair = new Pair(CHUNK_BYTES);
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
@@ -322,13 +334,17 @@ describe('a snapshot that is being sent', () => {
       send: (to, message) => void sent.push([to, message]),
       finished: (to, outcome) => void outcomes.push(`${to} ${outcome}`),
     });
+    const tickAndTurn = (): void => {
+      sender.tick();
+      sender.pump();
+    };
     const state = machine();
     sender.start(silent, 1, state.freeze());
-    for (let tick = 0; tick < GIVE_UP_TICKS / 2; tick++) sender.tick();
+    for (let tick = 0; tick < GIVE_UP_TICKS / 2; tick++) tickAndTurn();
     sender.start(RECEIVER, 1, state.freeze());
     let isFinished = false;
     for (let tick = 0; tick < 60 * GIVE_UP_TICKS && !isFinished; tick++) {
-      sender.tick();
+      tickAndTurn();
       for (const [to, message] of sent.splice(0)) {
         if (to !== RECEIVER || message.kind !== 'snapshot-chunk') continue;
         isFinished = message.last;
@@ -338,7 +354,7 @@ describe('a snapshot that is being sent', () => {
       }
     }
     assert.ok(isFinished);
-    for (let tick = 0; tick < GIVE_UP_TICKS; tick++) sender.tick();
+    for (let tick = 0; tick < GIVE_UP_TICKS; tick++) tickAndTurn();
     assert.deepEqual(outcomes.toSorted(), [`${RECEIVER} finished`, `${silent} failed`]);
   });
 

@@ -25,8 +25,10 @@ export const LOG_MEMORY_BYTES: number = 16 * MiB;
 export const LOG_MEMORY_BYTES_MAX: number = 128 * MiB;
 /** Granularity at which the size of the in-memory log is tracked. */
 export const LOG_MEMORY_STEP_BYTES: number = 1 * MiB;
-/** Maximum number of unacknowledged snapshot chunks per transfer. */
-export const SNAPSHOT_WINDOW_CHUNKS: number = 8;
+/** Maximum number of unacknowledged snapshot chunks per transfer. The window is large enough to keep a receiver busy during a sync. */
+export const SNAPSHOT_WINDOW_CHUNKS: number = 16;
+/** Maximum number of snapshot chunks to send in one turn. A chunk takes about a millisecond. */
+export const SNAPSHOT_CHUNKS_PER_TURN_MAX: number = 2;
 /** Bytes of a snapshot serialised per turn. */
 export const SNAPSHOT_SLICE_BYTES: number = 256 * KiB;
 /**

@@ -14,6 +14,12 @@ import type { PeerMessage, SnapshotBegin, SnapshotChunk } from '../../wire/index
 import { StateMachine, type StateMachineLoader } from '../state/state-machine.js';
 import type { WorkListener } from '../state/work-meter.js';
 
+/**
+ * Each received byte lets the loader preallocate this many bytes, up to the sender's estimate. Early allocation saves garbage collections
+ * (Slabs.expect()), but allocating everything at once would stall the member.
+ */
+const PREALLOCATION_FACTOR = 64;
+
 export interface SnapshotReceiverOptions {
   readonly disk: Disk;
   readonly platform: Platform;
@@ -49,6 +55,8 @@ interface Transfer {
   receivedBytes: number;
   /** Bytes that the disk has confirmed. */
   writtenBytes: number;
+  /** Bytes that the loader has been asked to preallocate. */
+  expectedBytes: number;
   /** The last chunk has arrived. */
   isWhole: boolean;
   /** Ticks since the snapshot's sender was last known to be the leader. */
@@ -128,6 +136,7 @@ export class SnapshotReceiver {
       writer: new SnapshotWriter(disk, platform, ids, begin.metadata),
       receivedBytes: 0,
       writtenBytes: 0,
+      expectedBytes: 0,
       isWhole: false,
       leaderlessTicks: 0,
       begunMs: clock.nowMs(),
@@ -157,6 +166,9 @@ export class SnapshotReceiver {
     transfer.receivedBytes += bytes.length;
     transfer.isWhole = chunk.last;
     try {
+      const expectedBytes = Math.min(transfer.begin.totalBytesEstimate, PREALLOCATION_FACTOR * transfer.receivedBytes);
+      transfer.loader.expect(expectedBytes - transfer.expectedBytes);
+      transfer.expectedBytes = expectedBytes;
       transfer.loader.push(bytes);
       // Check for truncation before finalising the file, because a finalised file would be loaded at the next start.
       if (chunk.last) transfer.loader.checkComplete();

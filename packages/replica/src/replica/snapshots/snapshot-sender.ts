@@ -9,7 +9,7 @@
 import type { MemberId } from '@quorate/raft';
 import type { Tracer } from '../../seams/index.js';
 import type { PeerMessage, SnapshotAck } from '../../wire/messages.js';
-import { SNAPSHOT_WINDOW_CHUNKS } from '../common/limits.js';
+import { SNAPSHOT_CHUNKS_PER_TURN_MAX, SNAPSHOT_WINDOW_CHUNKS } from '../common/limits.js';
 import type { FrozenState, StateChunks } from '../state/state-machine.js';
 
 export interface SnapshotSenderOptions {
@@ -76,6 +76,12 @@ export class SnapshotSender {
     return this.#transfers.size;
   }
 
+  /** Whether pump() has work to do. The owner must then request a turn. */
+  get hasChunk(): boolean {
+    if (this.#transfers.size === 0 || this.#budgetBytes <= 0) return false;
+    return [...this.#transfers.values()].some(hasChunk);
+  }
+
   /** Starts a transfer, cancelling any earlier transfer to the same member. Releases the state when the transfer ends. */
   start(to: MemberId, term: number, state: FrozenState): void {
     this.#drop(to);
@@ -95,7 +101,6 @@ export class SnapshotSender {
     });
     this.#options.trace.event('snapshot-send', { to, index: state.metadata.index, term });
     this.#begin(to);
-    this.pump();
   }
 
   acknowledge(from: MemberId, ack: SnapshotAck): void {
@@ -113,7 +118,6 @@ export class SnapshotSender {
       transfer.unacknowledged.shift();
       transfer.sent = Math.max(0, transfer.sent - 1);
     }
-    this.pump();
   }
 
   tick(): void {
@@ -130,7 +134,6 @@ export class SnapshotSender {
         transfer.sent = 0;
       }
     }
-    this.pump();
   }
 
   /** Cancels transfers to removed members, so that no bandwidth is wasted on them. */
@@ -143,11 +146,17 @@ export class SnapshotSender {
     for (const to of this.#transfers.keys()) this.#drop(to);
   }
 
-  /** Sends chunks round-robin across transfers, as far as their windows and the rate limit allow. Returns the bytes sent. */
+  /** Sends a turn's chunks, round-robin across transfers, as far as their windows and the rate limit allow. Returns the bytes sent. */
   pump(): number {
     let bytes = 0;
+    let chunks = 0;
     for (const [to, transfer] of this.#transfers) {
-      if (this.#budgetBytes <= 0) break;
+      if (this.#budgetBytes <= 0 || chunks === SNAPSHOT_CHUNKS_PER_TURN_MAX) break;
+      if (!hasChunk(transfer)) continue;
+      chunks += 1;
+      // Move the transfer to the end of the map, so that the other transfers come first.
+      this.#transfers.delete(to);
+      this.#transfers.set(to, transfer);
       const chunk = transfer.unacknowledged[transfer.sent] ?? this.#produce(transfer);
       if (chunk === undefined) continue;
       transfer.sent += 1;
@@ -156,9 +165,6 @@ export class SnapshotSender {
       this.#budgetBytes -= chunk.bytes.length;
       bytes += chunk.bytes.length;
       this.#options.send(to, { kind: 'snapshot-chunk', transferId: transfer.id, ...chunk });
-      // Move the transfer to the end of the map, so that this loop visits it again after the others.
-      this.#transfers.delete(to);
-      this.#transfers.set(to, transfer);
     }
     return bytes;
   }
@@ -177,8 +183,8 @@ export class SnapshotSender {
   }
 
   #produce(transfer: Transfer): Chunk | undefined {
-    if (transfer.unacknowledged.length >= SNAPSHOT_WINDOW_CHUNKS || transfer.ahead === undefined) return undefined;
     const bytes = transfer.ahead;
+    if (bytes === undefined) return undefined;
     transfer.ahead = transfer.source.next(this.#options.chunkBytes);
     if (bytes.length === 0) return undefined;
     const chunk: Chunk = { offset: transfer.produced, bytes, last: transfer.ahead === undefined };
@@ -197,4 +203,9 @@ export class SnapshotSender {
     this.#transfers.get(to)?.state.release();
     this.#transfers.delete(to);
   }
+}
+
+/** Whether the transfer has a chunk to send again, or has both more data and room in its window. */
+function hasChunk({ unacknowledged, sent, ahead }: Transfer): boolean {
+  return sent < unacknowledged.length || (ahead !== undefined && unacknowledged.length < SNAPSHOT_WINDOW_CHUNKS);
 }

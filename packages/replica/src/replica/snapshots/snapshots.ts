@@ -127,9 +127,9 @@ export class Snapshots {
     return this.#sender.floorIndex;
   }
 
-  /** Whether the local snapshot in progress may have work for the next turn. */
+  /** Whether a snapshot that is being taken or sent may have work for the next turn. */
   get hasSlice(): boolean {
-    return this.#taker.hasSlice;
+    return this.#taker.hasSlice || this.#sender.hasChunk;
   }
 
   /**
@@ -179,7 +179,9 @@ export class Snapshots {
       arrived.done('rejected');
     }
     this.#receiver.turn();
-    return this.#sender.pump() + this.#taker.step(this.#owner.raft.persistedIndex);
+    const sentBytes = this.#sender.pump();
+    if (this.#sender.hasChunk) this.#owner.requestTurn();
+    return sentBytes + this.#taker.step(this.#owner.raft.persistedIndex);
   }
 
   /** Returns the snapshot that Raft has accepted. The caller replaces its state and then calls installed(). */
