@@ -194,7 +194,6 @@ export class GrpcList {
     return true;
   }
 
-  /** May begin a list that has been waiting for memory (etcd/sorted-lists.ts). That list overwrites `shared`. */
   #release(): void {
     for (const walk of this.#list.walks) walk.release();
     this.#list.ended();

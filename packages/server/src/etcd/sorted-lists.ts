@@ -5,7 +5,7 @@
  */
 
 import type { ServedStore } from '@quorate/replica';
-import type { Operation } from '@quorate/replica/internal';
+import { type Operation, slicedWork } from '@quorate/replica/internal';
 
 /** A request that sorts at most this number of results bypasses the queue. */
 const SHORT_KEYS_MAX = 10_000;
@@ -38,19 +38,25 @@ export class SortedLists {
         if (hasEnded) return;
         hasEnded = true;
         this.#keys -= keys;
-        this.#serve();
+        // Begin the next list later: the list that has just ended may still be using buffers that all lists share.
+        if (this.#waiting.length > 0) slicedWork.add(this.#beginNext, this);
       });
     };
-    this.#waiting.push({ keys, begin });
-    this.#serve();
+    if (this.#waiting.length === 0 && this.#hasRoom(keys)) begin();
+    else this.#waiting.push({ keys, begin });
   }
 
-  #serve(): void {
-    for (let [next] = this.#waiting; next !== undefined; [next] = this.#waiting) {
-      if (this.#keys > 0 && this.#keys + next.keys > KEYS_MAX) return;
-      this.#waiting.shift();
-      next.begin();
-    }
+  /** Begins the first waiting list if there is room for its keys. Returns whether a list has begun. */
+  readonly #beginNext = (): boolean => {
+    const [next] = this.#waiting;
+    if (next === undefined || !this.#hasRoom(next.keys)) return false;
+    this.#waiting.shift();
+    next.begin();
+    return true;
+  };
+
+  #hasRoom(keys: number): boolean {
+    return this.#keys === 0 || this.#keys + keys <= KEYS_MAX;
   }
 }
 

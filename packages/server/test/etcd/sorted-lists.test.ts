@@ -1,7 +1,8 @@
 /** Tests that large range requests with sorting share one memory budget. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { rangeOf, type Store } from '@quorate/replica/internal';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { rangeOf, type Store, slicedWork } from '@quorate/replica/internal';
 import { SortedLists } from '../../src/etcd/sorted-lists.js';
 
 const MILLION = 1_000_000;
@@ -9,7 +10,11 @@ const MILLION = 1_000_000;
 /** A fake store that reports `count` keys for every range. */
 const storeWith = (count: number): Store => ({ range: () => ({ kind: 'range', count }) }) as unknown as Store;
 
-test('long sorted lists wait for memory in their order, and others do not wait', () => {
+async function slicesDone(): Promise<void> {
+  while (!slicedWork.isIdle) await nextTurn();
+}
+
+test('long sorted lists wait for memory in their order, and others do not wait', async () => {
   const lists = new SortedLists();
   const begun: string[] = [];
   const ends: (() => void)[] = [];
@@ -30,7 +35,10 @@ test('long sorted lists wait for memory in their order, and others do not wait',
   const [first] = ends.splice(0);
   first?.();
   first?.();
+  assert.deepEqual(begun, [], 'no list begins inside the call that ends another');
+  await slicesDone();
   assert.deepEqual(begun.splice(0), ['second']);
   ends.pop()?.();
+  await slicesDone();
   assert.deepEqual(begun, ['third', 'fourth']);
 });
