@@ -4,7 +4,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { StatusRequest, StatusResponse } from '@quorate/proto';
+import { RangeRequest, RangeResponse, StatusRequest, StatusResponse } from '@quorate/proto';
 import { framed } from './h2load.js';
 import { headerBlock, LoadConnection } from './load-connection.js';
 import type { System, SystemMember } from './systems.js';
@@ -30,6 +30,16 @@ const LEADER_TIMEOUT_MS = 60_000;
 export async function statusOf(origin: string): Promise<StatusResponse | undefined> {
   const reply = await callOnce(origin, STATUS, StatusRequest.encode({}));
   return reply && StatusResponse.decode(reply);
+}
+
+/** Whether the member's local copy of the key has at least this `version`. */
+export async function serves(member: SystemMember, key: Uint8Array, version = 1): Promise<boolean> {
+  const reply = await callOnce(
+    member.origin,
+    '/etcdserverpb.KV/Range',
+    RangeRequest.encode({ key, serializable: true }),
+  );
+  return reply !== undefined && (RangeResponse.decode(reply).kvs[0]?.version ?? 0) >= version;
 }
 
 /** Makes one call over a new connection. Returns the response message, or undefined if the call is refused or unanswered. */

@@ -18,8 +18,18 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { MemberAddRequest, MemberRemoveRequest, PutRequest, RangeRequest, RangeResponse } from '@quorate/proto';
-import { callOnce, leaderMember, machine, POLL_MS, requireTools, statusOf, untilDone, versionOf } from './cluster.js';
+import { MemberAddRequest, MemberRemoveRequest, PutRequest } from '@quorate/proto';
+import {
+  callOnce,
+  leaderMember,
+  machine,
+  POLL_MS,
+  requireTools,
+  serves,
+  statusOf,
+  untilDone,
+  versionOf,
+} from './cluster.js';
 import { median } from './report.js';
 import { fillStore, spreadKey } from './rows.js';
 import { SYSTEMS, System, type SystemMember, type SystemName } from './systems.js';
@@ -65,16 +75,6 @@ async function poll(condition: () => Promise<boolean>): Promise<number> {
 async function put(member: SystemMember): Promise<boolean> {
   const message = PutRequest.encode({ key: new TextEncoder().encode('probe'), value: new Uint8Array(8) });
   return (await callOnce(member.origin, '/etcdserverpb.KV/Put', message)) !== undefined;
-}
-
-/** Whether the member's local copy of the key has at least this `version`. */
-async function serves(member: SystemMember, key: Uint8Array, version = 1): Promise<boolean> {
-  const reply = await callOnce(
-    member.origin,
-    '/etcdserverpb.KV/Range',
-    RangeRequest.encode({ key, serializable: true }),
-  );
-  return reply !== undefined && (RangeResponse.decode(reply).kvs[0]?.version ?? 0) >= version;
 }
 
 async function failover(system: System): Promise<number> {

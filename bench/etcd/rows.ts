@@ -20,8 +20,8 @@ const LEASE_GRANT = '/etcdserverpb.Lease/LeaseGrant';
 const LEASE_KEEP_ALIVE = '/etcdserverpb.Lease/LeaseKeepAlive';
 
 export const SPREAD_KEYS = 100_000;
-const KEY_BYTES = 32;
-const VALUE = new Uint8Array(256).fill(0x76);
+export const KEY_BYTES = 32;
+export const VALUE: Uint8Array = new Uint8Array(256).fill(0x76);
 const FIXED_KEY = utf8('a-fixed-key');
 
 export interface Effort {

@@ -23,8 +23,8 @@ const STATE_FLAG = '--initial-cluster-state=';
 const MEMBERS = 3;
 const STOP_TIMEOUT_MS = 10_000;
 const LOG_LINES_SHOWN = 12;
-/** Storage quota, large enough for a million 288-byte key-value pairs, their history, and the burst of writes. */
-const QUOTA_BYTES = 8 * 1024 ** 3;
+/** Storage quota, large enough for 8 GB of keys and values (large-data.ts). */
+const QUOTA_BYTES = 16 * 1024 ** 3;
 
 /** CPU time and memory use of one process, read from /proc. */
 export interface Usage {
@@ -74,6 +74,10 @@ export class SystemMember {
 
   get peerUrl(): string {
     return `${this.#access.scheme}://127.0.0.1:${this.peerPort}`;
+  }
+
+  get isRunning(): boolean {
+    return this.#process?.exitCode === null && this.#process.signalCode === null;
   }
 
   get pid(): number {
@@ -158,6 +162,8 @@ export interface SystemOptions {
   readonly tls?: boolean;
   /** Folder of the built Quorate checkout to run. Default: this checkout. */
   readonly clone?: string | undefined;
+  /** Number of members. Default: 3. */
+  readonly size?: number;
 }
 
 export class System {
@@ -173,14 +179,15 @@ export class System {
     this.#access = access;
   }
 
-  /** Prepares three members without starting them. */
-  static async create(name: SystemName, { preload, tls = false, clone = ROOT }: SystemOptions = {}): Promise<System> {
+  /** Prepares the members without starting them. */
+  static async create(name: SystemName, options: SystemOptions = {}): Promise<System> {
+    const { preload, tls = false, clone = ROOT, size = MEMBERS } = options;
     const folder = mkdtempSync(path.join(os.tmpdir(), `bench-${name}-`));
-    const ports = await freePorts(2 * MEMBERS);
+    const ports = await freePorts(2 * size);
     const access: Access = { scheme: tls ? 'https' : 'http', token: '' };
     const { scheme } = access;
     const security = tls ? tlsFlags(folder) : {};
-    const peers = Array.from({ length: MEMBERS }, (_, i) => `m${i + 1}=${scheme}://127.0.0.1:${ports[2 * i + 1]}`).join(
+    const peers = Array.from({ length: size }, (_, i) => `m${i + 1}=${scheme}://127.0.0.1:${ports[2 * i + 1]}`).join(
       ',',
     );
     const quorate =
@@ -188,7 +195,7 @@ export class System {
         ? [path.join(clone, QUORATE_ETCD)]
         : [PRELOAD_FLAG, preload, path.join(clone, QUORATE_ETCD_MODULES)];
     const program = name === 'etcd' ? ['etcd'] : [process.execPath, ...quorate];
-    const members = Array.from({ length: MEMBERS }, (_, i) => {
+    const members = Array.from({ length: size }, (_, i) => {
       const [client = 0, peer = 0] = ports.slice(2 * i);
       const data = path.join(folder, `m${i + 1}`);
       const clientUrl = `${scheme}://127.0.0.1:${client}`;

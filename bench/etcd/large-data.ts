@@ -1,0 +1,94 @@
+/**
+ * Measures how one Quorate member copes with a large store: its memory, a restart, a backup and a restore. Prints a table.
+ *
+ *     node bench/dist/etcd/large-data.js [--gigabytes 1]
+ *
+ * A gigabyte is 10^9 bytes of keys and values: 3.5 million keys. The machine needs twice that much memory, and four times that much disk.
+ * Above 7 GB, raise the heap limit with NODE_OPTIONS=--max-old-space-size=8000. For a new member that catches up, see lifecycle.ts.
+ */
+import { execFile } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { parseArgs, promisify } from 'node:util';
+import { TxnRequest } from '@quorate/proto';
+import { leaderMember, machine, POLL_MS, serves } from './cluster.js';
+import { framed } from './h2load.js';
+import { headerBlock, LoadConnection } from './load-connection.js';
+import { KEY_BYTES, spreadKey, VALUE } from './rows.js';
+import { System, type SystemMember } from './systems.js';
+
+const QUORATE = fileURLToPath(new URL('../../../packages/server/dist/programs/quorate.js', import.meta.url));
+/** The store is filled with transactions, which is several times faster than single puts. Each must fit one HTTP/2 frame. */
+const PUTS_PER_TRANSACTION = 50;
+const TRANSACTIONS_AT_ONCE = 16;
+
+const { values } = parseArgs({ options: { gigabytes: { type: 'string', default: '1' } } });
+const gigabytes = Number(values.gigabytes);
+if (!(gigabytes > 0)) throw new Error('--gigabytes needs a positive number');
+const keys = PUTS_PER_TRANSACTION * Math.ceil((gigabytes * 1e9) / (KEY_BYTES + VALUE.length) / PUTS_PER_TRANSACTION);
+
+async function fill(origin: string): Promise<void> {
+  const block = headerBlock(origin, '/etcdserverpb.KV/Txn');
+  const connection = await LoadConnection.open(origin);
+  let next = 0;
+  const send = async (): Promise<void> => {
+    while (next < keys) {
+      const first = next;
+      next += PUTS_PER_TRANSACTION;
+      const success = Array.from({ length: PUTS_PER_TRANSACTION }, (_, at) => ({
+        requestPut: { key: spreadKey(first + at), value: VALUE },
+      }));
+      const message = framed(TxnRequest.encode({ success }));
+      const isAnswered = await new Promise<boolean>((resolve) => connection.call(block, message, resolve));
+      if (!isAnswered) throw new Error(`a transaction was refused after ${next} keys`);
+    }
+  };
+  await Promise.all(Array.from({ length: TRANSACTIONS_AT_ONCE }, send));
+  connection.close();
+}
+
+/** Starts the member, and waits until it serves the last key. */
+async function startUp(member: SystemMember): Promise<void> {
+  member.start();
+  while (!(await serves(member, spreadKey(keys - 1)))) {
+    if (!member.isRunning) throw new Error(`the member has exited:\n${member.logEnd()}`);
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+  }
+}
+
+async function snapshot(...args: string[]): Promise<void> {
+  await promisify(execFile)(process.execPath, [QUORATE, 'snapshot', ...args]);
+}
+
+async function printTime(step: string, work: () => Promise<void>): Promise<void> {
+  const begunMs = performance.now();
+  await work();
+  console.log(`| ${step}, s per GB | ${((performance.now() - begunMs) / 1000 / gigabytes).toFixed(1)} |`);
+}
+
+function printMemory(when: string, member: SystemMember): void {
+  console.log(`| memory ${when}, GB per GB | ${(member.usage().residentBytes / 1e9 / gigabytes).toFixed(2)} |`);
+}
+
+const system = await System.create('quorate', { size: 1 });
+try {
+  const member = system.members[0] as SystemMember;
+  const backup = `${member.folder}.backup`;
+  console.log(`${machine()}, Node.js ${process.version}\n\n| | ${gigabytes} GB |\n|---|---|`);
+  system.start();
+  await leaderMember(system);
+  await printTime('fill', () => fill(member.origin));
+  printMemory('when filled', member);
+  await member.stop('SIGKILL');
+  await printTime('restart after kill -9', () => startUp(member));
+  printMemory('after the restart', member);
+  await leaderMember(system);
+  await printTime('save a backup', () => snapshot('save', backup, '--endpoint', member.origin));
+  await member.stop('SIGKILL');
+  member.wipe();
+  const cluster = ['--name', member.name, '--initial-cluster', `${member.name}=${member.peerUrl}`];
+  await printTime('restore', () => snapshot('restore', backup, '--data-dir', member.folder, ...cluster));
+  await printTime('first start after the restore', () => startUp(member));
+  printMemory('after that start', member);
+} finally {
+  await system.destroy();
+}
