@@ -25,7 +25,7 @@ function wrong(line: string, env: Env = {}): string {
 function plan(line: string, env: Env = {}, hasData = false): Plan {
   const read = readArguments(line.split(' ').filter(Boolean), env);
   assert.ok(read.kind === 'values', JSON.stringify(read));
-  return planServer(read.values, () => hasData);
+  return planServer(read.values, () => hasData, env);
 }
 
 function planned(line: string, env: Env = {}): Extract<Plan, { ok: true }> {
@@ -323,4 +323,12 @@ it('refuses quotes that docker keeps from an env file, except for a member that 
   assert.match(errors, /--data-dir is "\\"\/data\\"", and "\/data" seems to be meant/);
   assert.match(errors, /--name is "a\\r"/);
   assert.ok(plan('', env, true).ok);
+});
+
+describe('QUORATE_AWAIT_DISK', () => {
+  it('is read, because etcd has no flag for the setting', () => {
+    assert.equal(planned('').config.awaitDisk, 'brief');
+    assert.equal(planned('', { QUORATE_AWAIT_DISK: 'never' }).config.awaitDisk, 'never');
+    assert.match(refused('', { QUORATE_AWAIT_DISK: 'often' }), /QUORATE_AWAIT_DISK=often: allowed is .*brief.*never/);
+  });
 });

@@ -33,7 +33,7 @@ export async function runEtcdCommand(
     io.out(`etcd Version: ${ETCD_VERSION}\nQuorate Version: ${QUORATE_VERSION}\nNode Version: ${process.version}\n`);
     return EXIT.ok;
   }
-  const plan = planServer(read.values, (dir) => existsSync(path.join(dir, IDENTITY_FILE)));
+  const plan = planServer(read.values, (dir) => existsSync(path.join(dir, IDENTITY_FILE)), io.env);
   for (const warning of [...read.warnings, ...plan.warnings]) io.err(`quorate-etcd: warning: ${warning}\n`);
   const errors = plan.ok ? await doubtful(plan.doubt) : plan.errors;
   if (!plan.ok || errors.length > 0) {

@@ -29,6 +29,8 @@ export type Plan =
     }
   | { readonly ok: false; readonly errors: readonly string[]; readonly warnings: readonly string[] };
 
+type Environment = Readonly<Record<string, string | undefined>>;
+
 const BYTES_PER_ENTRY = 1024;
 const ELECTION_MAX_MS = 50_000;
 const HEARTBEAT_MIN_MS = 10;
@@ -46,7 +48,7 @@ const LOG_LEVELS: ReadonlyMap<string, LogLevel> = new Map([
 ]);
 
 /** Builds the server configuration from etcd's flags. Bootstrap and join flags are ignored if `hasData` finds existing member data. */
-export function planServer(values: FlagValues, hasData: (dir: string) => boolean): Plan {
+export function planServer(values: FlagValues, hasData: (dir: string) => boolean, env: Environment = {}): Plan {
   const reader = new Reader(values);
   judgeStandings(reader);
   const name = reader.text('name');
@@ -72,6 +74,7 @@ export function planServer(values: FlagValues, hasData: (dir: string) => boolean
   const limits = readLimits(reader);
   const origins = readOrigins(reader);
   const authToken = readTokens(reader);
+  const awaitDisk = readAwaitDisk(reader, env);
   const level = LOG_LEVELS.get(reader.text('log-level'));
   if (level === undefined) reader.errors.push(`unrecognized log level ${JSON.stringify(reader.text('log-level'))}`);
   const format = reader.text('log-format');
@@ -92,6 +95,7 @@ export function planServer(values: FlagValues, hasData: (dir: string) => boolean
     snapshotLogBytesMin: Math.max(1, reader.number('snapshot-count')) * BYTES_PER_ENTRY,
     origins,
     hosts: readHosts(reader),
+    awaitDisk,
     authToken,
     authTokenTtlMs: 1000 * reader.number('auth-token-ttl'),
     // Accept short passwords, as etcd does.
@@ -120,6 +124,15 @@ function readTokens(reader: Reader): string {
   const { kind } = settings.authToken;
   if (kind.parse(text) === undefined) reader.errors.push(`--auth-token=${text}: allowed is ${kind.allowed}`);
   return text;
+}
+
+/** Reads QUORATE_AWAIT_DISK, for which etcd has no flag. */
+function readAwaitDisk(reader: Reader, env: Environment): Config['awaitDisk'] {
+  const { name, kind } = settings.awaitDisk;
+  const text = env[name] ?? '';
+  const value = kind.parse(text);
+  if (text !== '' && value === undefined) reader.errors.push(`${name}=${printable(text)}: allowed is ${kind.allowed}`);
+  return value ?? keyApiDefaults().awaitDisk;
 }
 
 /** Parses --host-whitelist. Returns undefined if the flag is not set, so that the default value of QUORATE_HTTP_HOSTS applies. */
