@@ -12,6 +12,8 @@ import { CliFailure, EXIT } from './io.js';
 import type { SavedPosition } from './restore-plan.js';
 
 const DIGEST_BYTES = 32;
+/** Bytes per read or write. Each one waits for the thread pool, which takes longer than processing a small piece. */
+const TRANSFER_BYTES = 1024 * 1024;
 /** Offset and value of the magic number in an etcd database (bbolt's `meta` page, after the page header). */
 const BOLT_MARK_AT = 16;
 const BOLT_MARK = 0xed0cdaed;
@@ -45,7 +47,7 @@ export async function readPosition(file: string): Promise<SavedPosition> {
 }
 
 export function readFileStream(file: string): SavedState {
-  return createReadStream(file) as AsyncIterable<Buffer>;
+  return createReadStream(file, { highWaterMark: TRANSFER_BYTES }) as AsyncIterable<Buffer>;
 }
 
 /** Converts read and restore errors into CLI failures that include the file name. */
@@ -191,7 +193,7 @@ async function writeDurably(
   // Only the owner may read the file, because it contains every key.
   const handle = await open(file, 'wx', 0o600);
   try {
-    for await (const piece of pieces) {
+    for await (const piece of gathered(pieces)) {
       if (bytes === 0) refuseBolt(piece);
       await handle.writeFile(piece);
       bytes += piece.length;
@@ -208,6 +210,20 @@ async function writeDurably(
   } finally {
     await handle.close();
   }
+}
+
+/** Joins small pieces into pieces of about TRANSFER_BYTES. */
+async function* gathered(pieces: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  const waiting: Buffer[] = [];
+  let bytes = 0;
+  for await (const piece of pieces) {
+    waiting.push(piece);
+    bytes += piece.length;
+    if (bytes < TRANSFER_BYTES) continue;
+    yield Buffer.concat(waiting.splice(0));
+    bytes = 0;
+  }
+  if (bytes > 0) yield Buffer.concat(waiting);
 }
 
 /** Syncs the folder to make the file's directory entry durable. Some platforms neither support nor need this. */
