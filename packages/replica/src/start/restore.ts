@@ -161,6 +161,8 @@ class Target {
   readonly #plan: RestorePlan;
   #open: OpenTarget | undefined;
   #isNew = false;
+  /** The last write. The next piece is read and checked while the disk works on this one. */
+  #writing: Promise<void> = Promise.resolve();
 
   constructor(plan: RestorePlan) {
     this.#plan = plan;
@@ -168,10 +170,16 @@ class Target {
 
   async write({ full }: Output): Promise<void> {
     const { folder } = this.#open ?? (await this.#make());
-    for (const piece of full.splice(0)) await written((callback) => folder.write(piece, callback));
+    for (const piece of full.splice(0)) {
+      await this.#writing;
+      this.#writing = written((callback) => folder.write(piece, callback));
+      // The next write, or finish(), reports a failure.
+      this.#writing.catch(() => {});
+    }
   }
 
   async finish(): Promise<void> {
+    await this.#writing;
     await written((callback) => this.#open?.folder.finish(callback));
     await this.#close();
   }
@@ -179,6 +187,7 @@ class Target {
   /** Deletes everything written so far, so that a retry starts with an empty folder. */
   async abort(): Promise<void> {
     const { dir } = this.#plan;
+    await this.#writing.catch(() => {});
     await this.#close(async ({ lock }) => {
       // Delete nothing if another machine may have taken over the folder while this process was paused.
       if (lock.isDoubtful) return;
@@ -261,7 +270,7 @@ async function written(operation: Parameters<typeof done>[0]): Promise<void> {
   }
 }
 
-/** Splits the source into chunks of at most PIECE_BYTES, so that each can be written before the next is read. */
+/** Splits the source into chunks of at most PIECE_BYTES, so that little output waits to be written. */
 async function* piecesOf(source: SavedState): AsyncGenerator<Uint8Array> {
   for await (const piece of source instanceof Uint8Array ? [source] : source) {
     for (let at = 0; at < piece.length; at += PIECE_BYTES) yield piece.subarray(at, at + PIECE_BYTES);
