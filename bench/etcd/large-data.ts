@@ -17,7 +17,7 @@ import { KEY_BYTES, spreadKey, VALUE } from './rows.js';
 import { System, type SystemMember } from './systems.js';
 
 const QUORATE = fileURLToPath(new URL('../../../packages/server/dist/programs/quorate.js', import.meta.url));
-/** The store is filled with transactions, which is several times faster than single puts. Each must fit one HTTP/2 frame. */
+/** Transactions fill the store several times faster than single puts. A transaction must fit into one HTTP/2 frame. */
 const PUTS_PER_TRANSACTION = 50;
 const TRANSACTIONS_AT_ONCE = 16;
 

@@ -247,7 +247,7 @@ test('[C1] [C2] [C3] [C4] [C5] clusters stay safe with random faults, and agree 
     reads += run.cluster.readsAnswered;
     commits += Math.max(...run.cluster.up.map(({ raft }) => raft.commit));
   }
-  // Runs without progress would prove nothing.
+  // A run that makes no progress would prove nothing.
   assert.ok(commits / seeds.length > 10, `${commits} entries committed in ${seeds.length} runs`);
   assert.ok(chosen !== undefined || reads > RUNS, `${reads} reads answered`);
 });

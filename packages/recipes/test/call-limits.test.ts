@@ -1,4 +1,4 @@
-/** Tests call deadlines, expiring counters, repeated requests and closing a store. */
+/** Tests the deadlines of calls, counters that expire, repeated requests, and closing a store. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { op, StoreError } from '@quorate/recipes';

@@ -351,8 +351,8 @@ export class Writer {
   }
 
   /**
-   * Whether the given key is the only one attached to the lease. Keys that are only marked as deleted, even by this command, may still be
-   * attached. So this method first looks up each other key in the tree, which detaches the deleted ones.
+   * Whether the given key is the lease's only key. A large deletion only marks its keys, so deleted keys may still be attached. Looking up
+   * such a key in the tree detaches it, so this method looks up the lease's other keys first.
    */
   #isSole(key: Key, lease: LeaseId): boolean {
     const { leases, tree } = this.#keyspace;

@@ -179,10 +179,8 @@ export class CatchUp {
   }
 
   /**
-   * Finds a cohort to join that is at `position` or near enough behind it. If a cohort is still delivering events, its position counts
-   * as just past those events.
-   *
-   * The gap must be less than `cohortRevisions`, or less than half the distance from `position` to the last published revision.
+   * Finds a cohort to join that is at `position`, or a small gap behind. The gap must be less than `cohortRevisions`, or less than half the
+   * distance from `position` to the last published revision. Events that a cohort is still delivering count as delivered.
    *
    * The second argument is the cohort that wants to merge. A single watcher passes undefined.
    */

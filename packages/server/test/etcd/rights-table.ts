@@ -5,7 +5,7 @@
 import { type AnyMethod, type MessageInit, type Method, SERVICES } from '@quorate/proto';
 
 /**
- * The callers that differ in the token they send.
+ * One caller for each kind of token.
  *
  * - `nobody` sends no token.
  * - `stranger` sends a made-up token.

@@ -38,8 +38,8 @@ describe('a cluster of two releases', () => {
     const [one, two, three] = cluster.members as [ProcessMember, ProcessMember, ProcessMember];
     await underLoad(cluster, async (workload) => {
       for (const release of ['first', 'present'] as const) {
-        // Stop release 0.1.0 gracefully here. If it were killed, the new release would wait ten seconds before it takes over the data
-        // folder. The restart after this loop tests that case.
+        // Stop the old member gracefully. After a kill, the new release would wait ten seconds before it takes over the data folder. The
+        // restart after this loop tests the kill.
         await restart(two, release, workload, release === 'first' ? 'SIGKILL' : 'SIGTERM');
         assert.equal((await statusOf(three)).clusterVersion, 1);
       }

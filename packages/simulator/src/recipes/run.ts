@@ -43,8 +43,8 @@ const CREWS: Readonly<Record<RecipeName, (setting: Setting) => Crew>> = {
 export const RECIPE_NAMES = Object.keys(CREWS) as readonly RecipeName[];
 
 /**
- * Minimum election timeout in milliseconds. A shorter timeout means shorter ticks. A run lasts for many lease TTLs, so it would then need
- * too many ticks.
+ * Minimum election timeout in milliseconds. With a shorter timeout, ticks would be shorter, and a run of many lease TTLs would need too
+ * many ticks.
  */
 const ELECTION_MS_MIN = 100;
 const PLAN_CHANCE = 0.5;

@@ -13,7 +13,7 @@ import type { World } from '../world/world.js';
 export const MEMBERS_MAX = 9;
 /** Minimum number of voters required before a voter may be removed, demoted or wiped. */
 const VOTERS_MIN = 3;
-/** Minimum number of voters required to demote two at once. */
+/** Two voters are demoted at once only in a cluster with at least this many voters. */
 const VOTERS_MANY = 5;
 const NO_CONTEXT: Uint8Array = new Uint8Array(0);
 

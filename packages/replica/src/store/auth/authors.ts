@@ -119,8 +119,8 @@ export class Authors {
         throw new StoreCodecError('a block of authors is too short');
       }
       if (index > 0) authors.#begin();
-      // Recording starts with a user's change, so the oldest entry must name a user. The exception is a list of BLOCKS_MAX blocks, whose
-      // original first block may have been dropped.
+      // The first recorded change is always a user's, so the oldest entry must have a user name. A full list (BLOCKS_MAX blocks) is exempt,
+      // because its first block may have been dropped.
       authors.#take(block, revision + 1, blocks.length === BLOCKS_MAX);
     }
     return authors;
