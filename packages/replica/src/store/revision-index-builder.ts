@@ -1,6 +1,6 @@
 /**
- * Builds the change index for a newly loaded state. Changes are bucketed by revision during a tree walk, so only revisions with several
- * changes need sorting.
+ * Builds the change index for a newly loaded state. Changes are bucketed by revision during a tree walk, so only spans in which a revision
+ * has several changes need sorting.
  */
 import { Cursor } from './cursor.js';
 import type { Keyspace } from './keyspace.js';
@@ -11,70 +11,113 @@ import { NO_VERSION, type Version } from './versions.js';
 
 /** Number of changes processed per slice: about a millisecond of work. */
 const SLICE_CHANGES = 8 * 1024;
-/** Creating or sorting one index chunk counts as much work as processing this many changes. */
+/** Creating one index chunk counts as much work as processing this many changes. */
 const CHUNK_WORK = 64;
+
+/** Integers per listed change, and their offsets. The slot is the revision's offset within its span. */
+const CHANGE_INTS = 3;
+const VERSION = 0;
+const SLOT = 1;
+const ORDER = 2;
+const NO_INTS: Int32Array = new Int32Array(0);
 
 /** Collects the changes of a fixed number (CHUNK_CHANGES) of consecutive revisions. Changes arrive in key order. */
 class RevisionSpan {
-  /** The first change of each revision, in the revision's slot. */
-  readonly #firsts: Chunk;
-  /** Number of revisions with at least one change. */
-  #revisions = 0;
-  /**
-   * All further changes, in key order. They are kept in flat arrays: an object for each would need more heap than the quota leaves free,
-   * and a full store could not be loaded.
-   */
-  readonly #furtherKeys: Key[] = [];
-  readonly #furtherVersions: Version[] = [];
+  readonly #firstRevision: number;
+  readonly #record: RecordReader;
+  /** While no revision has two changes, this chunk holds each change in its revision's slot. After that, the changes are listed. */
+  #slots: Chunk | undefined;
+  /** The listed changes. An object for each change would need more heap than the quota leaves free, so a full store could not load. */
+  readonly #keys: Key[] = [];
+  #ints: Int32Array = NO_INTS;
+  #orderMax = 0;
+  changes = 0;
 
-  constructor(firstRevision: number) {
-    this.#firsts = new Chunk(firstRevision);
-  }
-
-  /** Number of changes that share their revision with an earlier one. */
-  get further(): number {
-    return this.#furtherKeys.length;
+  constructor(firstRevision: number, record: RecordReader) {
+    this.#firstRevision = firstRevision;
+    this.#record = record;
+    this.#slots = new Chunk(firstRevision);
   }
 
   push(key: Key, version: Version, revision: number): void {
-    const firsts = this.#firsts;
-    const slot = revision - firsts.firstRevision;
-    if (firsts.version(slot) === NO_VERSION) {
-      firsts.set(slot, key, version, revision);
-      if (slot >= firsts.length) firsts.length = slot + 1;
-      this.#revisions++;
-    } else {
-      this.#furtherKeys.push(key);
-      this.#furtherVersions.push(version);
+    const slots = this.#slots;
+    const slot = revision - this.#firstRevision;
+    this.changes++;
+    if (slots?.version(slot) === NO_VERSION) {
+      slots.set(slot, key, version, revision);
+      if (slot >= slots.length) slots.length = slot + 1;
+      return;
+    }
+    this.#listSlots();
+    this.#list(key, version, slot);
+  }
+
+  /** Returns all changes in order, and yields after each slice of work. If every revision has exactly one change, they are sorted already. */
+  *inOrder(): Generator<void, Chunk> {
+    if (this.#slots?.length === this.changes) return this.#slots;
+    this.#listSlots();
+    // Both sorts are stable, so the changes of one operation stay in key order.
+    const byOrder = yield* this.#sorted(undefined, ORDER, this.#orderMax + 1);
+    const sorted = yield* this.#sorted(byOrder, SLOT, CHUNK_CHANGES);
+    const chunk = new Chunk(this.#firstRevision, Math.max(CHUNK_CHANGES, this.changes));
+    yield* this.#inSlices((at) => {
+      const change = sorted[at] as number;
+      const revision = this.#firstRevision + this.#field(change, SLOT);
+      chunk.push(this.#keys[change] as Key, this.#field(change, VERSION) as Version, revision);
+    });
+    return chunk;
+  }
+
+  /** Counting sort by a field whose values are below `bound`. The input and the result are indexes into the list; undefined means all. */
+  *#sorted(changes: Uint32Array | undefined, field: number, bound: number): Generator<void, Uint32Array> {
+    const starts = new Uint32Array(bound + 1);
+    const sorted = new Uint32Array(this.changes);
+    yield* this.#inSlices((at) => void (starts[this.#field(at, field) + 1] as number)++);
+    for (let value = 1; value < bound; value++) (starts[value] as number) += starts[value - 1] as number;
+    yield* this.#inSlices((at) => {
+      const change = changes?.[at] ?? at;
+      sorted[(starts[this.#field(change, field)] as number)++] = change;
+    });
+    return sorted;
+  }
+
+  *#inSlices(visit: (at: number) => void): Generator<void, void> {
+    for (let from = 0; from < this.changes; from += SLICE_CHANGES) {
+      if (from > 0) yield;
+      const to = Math.min(this.changes, from + SLICE_CHANGES);
+      for (let at = from; at < to; at++) visit(at);
     }
   }
 
-  /** Returns all changes in order. If every revision has exactly one change, they are already sorted. */
-  inOrder(record: RecordReader): Chunk {
-    const firsts = this.#firsts;
-    if (this.further === 0 && this.#revisions === firsts.length) return firsts;
-    const keys = this.#furtherKeys;
-    const versions = this.#furtherVersions;
-    const furtherCount = keys.length;
-    // Append the first changes to the same arrays, so that an index can name any change. `bySlot` lists the changes of each revision.
-    const bySlot = Array.from({ length: firsts.length }, (_, slot): number[] => {
-      if (firsts.version(slot) === NO_VERSION) return [];
-      versions.push(firsts.version(slot));
-      return [keys.push(firsts.keys[slot] as Key) - 1];
-    });
-    const orders = new Uint32Array(versions.length);
-    versions.forEach((version, index) => {
-      record.read(version);
-      orders[index] = record.order;
-      if (index < furtherCount) bySlot[record.modRevision - firsts.firstRevision]?.push(index);
-    });
-    const ordered = new Chunk(firsts.firstRevision, Math.max(CHUNK_CHANGES, keys.length));
-    bySlot.forEach((indexes, slot) => {
-      // The sort is stable, so the changes of one operation stay in key order.
-      indexes.sort((left, right) => (orders[left] as number) - (orders[right] as number));
-      for (const at of indexes) ordered.push(keys[at] as Key, versions[at] as Version, firsts.firstRevision + slot);
-    });
-    return ordered;
+  #field(change: number, field: number): number {
+    return this.#ints[change * CHANGE_INTS + field] as number;
+  }
+
+  /** Moves the changes from their slots into the list. */
+  #listSlots(): void {
+    const slots = this.#slots;
+    if (slots === undefined) return;
+    this.#slots = undefined;
+    for (let slot = 0; slot < slots.length; slot++) {
+      if (slots.version(slot) !== NO_VERSION) this.#list(slots.keys[slot] as Key, slots.version(slot), slot);
+    }
+  }
+
+  #list(key: Key, version: Version, slot: number): void {
+    const at = this.#keys.length * CHANGE_INTS;
+    if (at === this.#ints.length) {
+      const grown = new Int32Array(Math.max(CHUNK_CHANGES * CHANGE_INTS, 2 * at));
+      grown.set(this.#ints);
+      this.#ints = grown;
+    }
+    // Read the record now: records are laid out by key, so reading them later by revision would miss the CPU cache.
+    this.#record.read(version);
+    const { order } = this.#record;
+    this.#keys.push(key);
+    this.#ints[at + VERSION] = version;
+    this.#ints[at + SLOT] = slot;
+    this.#ints[at + ORDER] = order;
+    this.#orderMax = Math.max(this.#orderMax, order);
   }
 }
 
@@ -85,8 +128,8 @@ export class RevisionIndexBuilder {
   readonly #cursor: Cursor;
   /** The RevisionSpans, keyed by span number. Span 0 starts at the compacted revision. */
   readonly #spans: Map<number, RevisionSpan> = new Map();
-  /** Spans that still need sorting, newest first. Undefined until all keys have been visited. */
-  #unordered: RevisionSpan[] | undefined;
+  /** Sorts the spans, a slice at a time. Undefined until all keys have been visited. */
+  #ordering: Generator<void, void> | undefined;
   readonly #ordered: Chunk[] = [];
 
   /** The keyspace must be fully loaded, and must not change until finish() is called. */
@@ -98,16 +141,8 @@ export class RevisionIndexBuilder {
 
   /** Builds the next part of the index. Returns true if work remains. */
   step(): boolean {
-    if (this.#unordered === undefined) {
-      this.#place();
-      return true;
-    }
-    for (let work = 0; work < SLICE_CHANGES; work += CHUNK_WORK) {
-      const span = this.#unordered.pop();
-      if (span === undefined) return false;
-      work += span.further;
-      this.#ordered.push(span.inOrder(this.#keyspace.record));
-    }
+    if (this.#ordering !== undefined) return this.#ordering.next().done !== true;
+    this.#place();
     return true;
   }
 
@@ -119,7 +154,7 @@ export class RevisionIndexBuilder {
   /** Takes the next batch of keys and groups their changes by revision. */
   #place(): void {
     const cursor = this.#cursor;
-    const { versions } = this.#keyspace;
+    const { versions, record } = this.#keyspace;
     let work = 0;
     for (let { key } = cursor; key !== undefined; key = cursor.key) {
       if (work >= SLICE_CHANGES) return;
@@ -130,7 +165,7 @@ export class RevisionIndexBuilder {
         const number = Math.floor((revision - this.#compactRevision) / CHUNK_CHANGES);
         let span = this.#spans.get(number);
         if (span === undefined) {
-          span = new RevisionSpan(this.#compactRevision + number * CHUNK_CHANGES);
+          span = new RevisionSpan(this.#compactRevision + number * CHUNK_CHANGES, record);
           this.#spans.set(number, span);
           work += CHUNK_WORK;
         }
@@ -138,8 +173,19 @@ export class RevisionIndexBuilder {
       }
       cursor.next();
     }
-    const latestFirst = [...this.#spans].toSorted(([left], [right]) => right - left);
-    this.#unordered = latestFirst.map(([, span]) => span);
-    this.#spans.clear();
+    this.#ordering = this.#order();
+  }
+
+  *#order(): Generator<void, void> {
+    let work = 0;
+    for (const number of [...this.#spans.keys()].toSorted((left, right) => left - right)) {
+      const span = this.#spans.get(number) as RevisionSpan;
+      this.#spans.delete(number);
+      this.#ordered.push(yield* span.inOrder());
+      work += span.changes;
+      if (work < SLICE_CHANGES) continue;
+      work = 0;
+      yield;
+    }
   }
 }

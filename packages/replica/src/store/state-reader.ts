@@ -59,6 +59,9 @@ export interface StateSink {
 /** The next item of the stream. */
 type Expectation = 'header' | 'lease' | 'key' | 'newest-version' | 'older-version' | 'nothing';
 
+/** No log entry has room for this many operations. The limit matters because sorting the change index needs a counter for each order. */
+const ORDER_MAX = 2 ** 24;
+
 const EMPTY: Uint8Array = new Uint8Array(0);
 
 export class StateReader {
@@ -328,6 +331,7 @@ export class StateReader {
     if (lease === NO_LEASE && (flags & RECORD_LEASE) !== 0) throw new StoreCodecError('a lease of 0 is not written');
     const order = (flags & RECORD_ORDER) === 0 ? 0 : reader.varint();
     if (order === 0 && (flags & RECORD_ORDER) !== 0) throw new StoreCodecError('an order of 0 is not written');
+    if (order > ORDER_MAX) throw new StoreCodecError(`an order of ${order}`);
     let age = 0;
     let number = 0;
     if (!isDelete) {
