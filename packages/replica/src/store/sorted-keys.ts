@@ -8,6 +8,7 @@ import { lowerBound } from './tree.js';
 import type { Key } from './types.js';
 
 export const BLOCK_KEYS_MAX = 128;
+const COPIED_KEYS_MAX = 16;
 
 export class SortedKeys {
   /** Blocks in ascending order, none of them empty. */
@@ -37,7 +38,9 @@ export class SortedKeys {
       this.#blocks = [[key]];
       return;
     }
-    block.splice(lowerBound(block, key), 0, key);
+    // Copy a short block instead of calling splice(), which would reserve room for 16 more items.
+    if (block.length < COPIED_KEYS_MAX) this.#blocks[at] = block.toSpliced(lowerBound(block, key), 0, key);
+    else block.splice(lowerBound(block, key), 0, key);
     if (block.length <= BLOCK_KEYS_MAX) return;
     const middle = BLOCK_KEYS_MAX >> 1;
     this.#blocks.splice(at, 1, block.slice(0, middle), block.slice(middle));

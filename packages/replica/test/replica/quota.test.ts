@@ -54,6 +54,11 @@ describe('the quota', () => {
     assert.equal(verdict(heap, filled(500, true)), 'full');
   });
 
+  it('does not raise the limit of the heap for a store that has only just reached it', () => {
+    const options = { quotaBytes: GiB, heapQuotaBytes: 500 * KiB, heapQuotaGrownBytes: MiB };
+    assert.equal(verdict(options, filled(500, true)), 'full');
+  });
+
   it('ends the alarm that one large write raised, once there is room for that write', () => {
     const store = filled(870, false);
     const options = { quotaBytes: Math.round(store.bytes / 0.87) };

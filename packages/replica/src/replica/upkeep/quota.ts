@@ -11,7 +11,7 @@
  * writes in progress (uncommittedBytesMax in limits.ts).
  *
  * There are two limits: one for all memory, and one for the part on the JavaScript heap. A store with long keys reaches the heap limit
- * first. If the store is near or above a limit when this member becomes the leader, that limit may be raised, up to a maximum. Otherwise,
+ * first. If the store is too large for a limit when this member becomes the leader, that limit may be raised, up to a maximum. Otherwise,
  * upgrading from a release with a larger limit would stop all writes.
  *
  * The alarm is cleared automatically when usage falls below a fraction of the quota (QUOTA_CLEAR) and the rejected write would fit.
@@ -99,7 +99,10 @@ export class Quota {
       heapQuotaGrownBytes,
     } = this.#options;
     this.#bytesMax = grown(store.bytes, quotaBytes, quotaGrownBytes);
-    this.#heapBytesMax = grown(store.heapBytes, heapQuotaBytes, heapQuotaGrownBytes);
+    // Raise the heap's limit only for a store that cannot have grown under that limit. Otherwise each election would raise the limit
+    // further, until a follower had no room to load a snapshot beside its old state.
+    const isOversized = store.heapBytes > heapQuotaBytes * QUOTA_GROWTH;
+    this.#heapBytesMax = isOversized ? grown(store.heapBytes, heapQuotaBytes, heapQuotaGrownBytes) : heapQuotaBytes;
   }
 }
 
