@@ -112,7 +112,7 @@ export class Core {
     const { hardState, applied, compacted, entries } = initial;
     this.options = options;
     this.id = options.id;
-    this.log = new RaftLog(compacted, entries, applied.index, hardState.commit);
+    this.log = new RaftLog(compacted, entries, applied.index, hardState.commit, options.entryBytesMin);
     assert(
       this.log.lastTerm <= hardState.term,
       () => `the log ends in term ${this.log.lastTerm} but the hard state is of term ${hardState.term}`,

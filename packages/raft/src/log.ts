@@ -59,8 +59,11 @@ export class RaftLog {
   /** The entries that are not applied yet. The first one is at array index `#head`. */
   #entries: Entry[];
   #head = 0;
+  /** See RaftConfig.entryBytesMin. */
+  readonly #entryBytesMin: number;
 
-  constructor(compacted: LogPosition, entries: readonly Entry[], applied: number, commit: number) {
+  constructor(compacted: LogPosition, entries: readonly Entry[], applied: number, commit: number, entryBytesMin = 0) {
+    this.#entryBytesMin = entryBytesMin;
     this.compactedIndex = compacted.index;
     this.compactedTerm = compacted.term;
     this.#packed = new PackedEntries(compacted.index);
@@ -107,6 +110,11 @@ export class RaftLog {
 
   #dataBytes(index: number): number {
     return index <= this.#packed.lastIndex ? this.#packed.dataBytes(index) : this.#unapplied(index).data.length;
+  }
+
+  /** The size with which an entry counts towards the limits on batches. */
+  #weight(index: number): number {
+    return Math.max(this.#dataBytes(index), this.#entryBytesMin);
   }
 
   #unapplied(index: number): Entry {
@@ -199,13 +207,13 @@ export class RaftLog {
     return { index: low, term: this.termAt(low) as number };
   }
 
-  /** Returns consecutive entries starting at `from`, up to `bytesMax` bytes of data. The first entry is included even if it is larger. */
+  /** Returns consecutive entries starting at `from`, up to a weight of `bytesMax`. The first entry is included even if it is larger. */
   slice(from: number, bytesMax: number, to: number = this.lastIndex): readonly Entry[] {
     if (from > to) return NO_ENTRIES;
-    let bytes = this.#dataBytes(from);
+    let bytes = this.#weight(from);
     let end = from;
     while (end < to) {
-      bytes += this.#dataBytes(end + 1);
+      bytes += this.#weight(end + 1);
       if (bytes > bytesMax) break;
       end++;
     }
@@ -322,6 +330,13 @@ export class RaftLog {
   bytesBetween(after: number, to: number): number {
     let bytes = 0;
     for (let index = after + 1; index <= to; index++) bytes += this.#dataBytes(index);
+    return bytes;
+  }
+
+  /** Like bytesBetween(), but each entry counts with its weight. */
+  weightBetween(after: number, to: number): number {
+    let bytes = 0;
+    for (let index = after + 1; index <= to; index++) bytes += this.#weight(index);
     return bytes;
   }
 

@@ -20,7 +20,19 @@ export function checkRaftConfig(config: RaftConfig): void {
     const value = config[name];
     refuseUnless(Number.isSafeInteger(value) && value > 0, `${name} is ${shown(value)}, must be a positive integer`);
   }
-  const { electionTicks, heartbeatTicks, appendBytesMax, inflightBytesMax, priority, reads } = config;
+  const {
+    electionTicks,
+    heartbeatTicks,
+    appendBytesMax,
+    inflightBytesMax,
+    priority,
+    reads,
+    entryBytesMin = 0,
+  } = config;
+  refuseUnless(
+    Number.isSafeInteger(entryBytesMin) && entryBytesMin >= 0,
+    `entryBytesMin is ${shown(entryBytesMin)}, must be 0 or a positive integer`,
+  );
   refuseUnless(
     electionTicks > heartbeatTicks,
     `electionTicks is ${electionTicks}, must be greater than heartbeatTicks, which is ${heartbeatTicks}`,

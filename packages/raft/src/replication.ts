@@ -87,7 +87,7 @@ export function sendAppend(core: Core, to: MemberId, progress: Progress): void {
   // If too many appends are in flight, send one without entries to detect whether earlier ones were lost.
   const withheld = progress.state === 'replicate' && progress.inflights.full();
   const entries = withheld ? [] : log.slice(progress.next, options.appendBytesMax);
-  const bytes = log.bytesBetween(previousIndex, previousIndex + entries.length);
+  const bytes = log.weightBetween(previousIndex, previousIndex + entries.length);
   core.send({
     type: 'append',
     from: core.id,

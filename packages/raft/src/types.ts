@@ -317,6 +317,11 @@ export interface RaftConfig {
   /** Maximum bytes of committed entries in one Ready, so that applying them does not delay other work. */
   readonly committedBytesPerReadyMax: number;
   /**
+   * Each entry counts as at least this many bytes towards appendBytesMax, inflightBytesMax and committedBytesPerReadyMax. Default 0. An
+   * Entry object takes about 200 bytes of heap, so without a minimum, a window full of tiny entries can exhaust the heap.
+   */
+  readonly entryBytesMin?: number;
+  /**
    * How the leader confirms reads. `safe` confirms each batch of reads with a quorum (ReadIndex). `lease` relies on the leader's lease
    * instead, which is correct only while all clocks advance at nearly the same rate.
    */

@@ -276,3 +276,21 @@ test('with lease reads, a new member answers heartbeats only after its term is d
     assert.equal(raft.ready().messages.length, 1);
   }
 });
+
+test('tiny entries count as entryBytesMin towards the limits on appends and on the window', () => {
+  const raft = new Raft(configOf({ entryBytesMin: 250, inflightBytesMax: 2_000 }), initialOf([1, 2]));
+  const sent = (): number[] => {
+    const ready = raft.ready();
+    raft.persisted(ready.id);
+    return ready.messages.flatMap((message) => (message.type === 'append' ? [message.entries.length] : []));
+  };
+  const fromPeer = { from: 2, to: 1, term: 2 };
+  raft.campaign();
+  raft.step({ ...fromPeer, type: 'pre-vote-response', granted: true });
+  sent();
+  raft.step({ ...fromPeer, type: 'vote-response', granted: true });
+  sent();
+  raft.step({ ...fromPeer, type: 'append-response', index: 2, rejected: false, hintIndex: 0, hintTerm: 0 });
+  for (let count = 0; count < 100; count++) raft.propose(new Uint8Array(1));
+  assert.deepEqual(sent(), [4, 4]);
+});
