@@ -79,6 +79,27 @@ test('a member restarts although the deleted keys in its log would fill the heap
   assert.equal(await inSmallHeap(CHURNER, dir, '0'), revision);
 });
 
+const TINY_PUTS = 200_000;
+
+/** A script that writes many tiny log entries for one key. It prints the revision. */
+const OVERWRITER = `
+  import { open } from ${urlOf('index')};
+  const member = await open({ dir: process.argv[1] });
+  for (let from = 0; from < Number(process.argv[2]); from += 1_000) {
+    await Promise.all(Array.from({ length: 1_000 }, () => member.kv.put('k', '')));
+  }
+  const { revision } = member.cluster.status();
+  await member.close();
+  console.log(revision);
+`;
+
+test('a member restarts although its log has more entries than the heap could hold as objects', async (t) => {
+  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-little-memory-'));
+  t.after(() => rmSync(dir, { recursive: true, force: true }));
+  assert.equal(await inSmallHeap(OVERWRITER, dir, String(TINY_PUTS)), 1 + TINY_PUTS);
+  assert.equal(await inSmallHeap(OVERWRITER, dir, '0'), 1 + TINY_PUTS);
+});
+
 const TRANSACTIONS = 110_000;
 
 /** A script that fills a store with transactions of two puts, and loads its snapshot. It keeps both stores, as a follower does. */

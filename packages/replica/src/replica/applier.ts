@@ -5,6 +5,7 @@
 import type { Entry, Raft } from '@quorate/raft';
 import { carriesTime } from '../store/index.js';
 import type { WatchHub } from '../watch/index.js';
+import { type Failure, tooManyResults } from './common/failure.js';
 import { PUBLICATION_TAG } from './members/directory.js';
 import type { Requests } from './requests/requests.js';
 import { count, type ReplicaCounters } from './state/counters.js';
@@ -19,6 +20,8 @@ export interface ApplierOwner {
   readonly time: ClusterTime;
   readonly watches: WatchHub;
   readonly work: WorkMeter;
+  /** Maximum number of key-values in the answer to one command. */
+  readonly resultsMax: number;
   applyConfig(entry: Entry): void;
   /** Called when a member has published its name or addresses. */
   published(): void;
@@ -26,11 +29,13 @@ export interface ApplierOwner {
 
 export class Applier {
   readonly #owner: ApplierOwner;
+  readonly #tooManyResults: Failure;
   /** Number of events in this turn. */
   #events = 0;
 
   constructor(owner: ApplierOwner) {
     this.#owner = owner;
+    this.#tooManyResults = tooManyResults(owner.resultsMax);
   }
 
   apply(state: StateMachine, entries: readonly Entry[]): void {
@@ -57,18 +62,24 @@ export class Applier {
   }
 
   #applyNormal(state: StateMachine, entry: Entry): void {
-    const { requests, watches, work } = this.#owner;
-    const applied = state.apply(entry, work);
+    const { requests, watches, work, resultsMax } = this.#owner;
+    const applied = state.apply(entry, work, requests.mayAwait(entry.index) ? resultsMax : 0);
     if (applied !== undefined) {
       this.#note(state, entry, applied);
     } else if (entry.data[0] === PUBLICATION_TAG) {
       this.#owner.published();
     }
-    requests.applied(entry.index, entry.term, applied?.response);
+    if (applied?.hasTooManyResults === true) requests.appliedUnanswered(entry.index, entry.term, this.#tooManyResults);
+    else requests.applied(entry.index, entry.term, applied?.response);
     if (applied === undefined) return;
     const { events } = applied;
     // A `raise-revision` command skips revisions, so resynchronise the watchers as if a snapshot had been installed.
     if (applied.kind === 'raise-revision') watches.replaced();
+    if (applied.hasTooManyEvents === true) {
+      // All watchers catch up from the history, which ends those that the command affects (catch-up.ts).
+      watches.replaced();
+      return;
+    }
     if (events.length === 0 && applied.isPartial !== true) return;
     watches.publish(events, state.store.revision, applied.isPartial);
     this.#events += events.length;

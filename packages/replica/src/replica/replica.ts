@@ -33,7 +33,7 @@ import {
   SWEEP_KEYS_PER_TICK,
   WATCH_SLICE,
 } from './common/limits.js';
-import { type ReplicaOptions, raftOptions } from './common/options.js';
+import { type ReplicaOptions, raftOptions, resultsMaxOf } from './common/options.js';
 import { refuseNonsense, refuseNoSnapshot } from './incoming.js';
 import { Departure } from './members/departure.js';
 import { type PeerView, peerViewOf, tracesIn } from './members/peer-view.js';
@@ -145,7 +145,8 @@ export class Replica implements NetworkInput {
     this.#firstElection = new FirstElection(options.memberId, options.heartbeatTicks, hasMet);
     this.#snapshots = this.#makeSnapshots(recovered.snapshot);
     this.time = new ClusterTime(seams.clock, this.#state.store.timeMs);
-    this.watches = new WatchHub(() => this.#state.store, owner);
+    const resultsMax = resultsMaxOf(options);
+    this.watches = new WatchHub(() => this.#state.store, owner, { eventsPerRevisionMax: resultsMax });
     this.#applier = new Applier({
       raft: this.#raft,
       requests: this.#requests,
@@ -153,6 +154,7 @@ export class Replica implements NetworkInput {
       time: this.time,
       watches: this.watches,
       work: this.#work,
+      resultsMax,
       applyConfig: (entry) => this.#applyConfig(entry),
       published: () => this.#updatePeers(),
     });

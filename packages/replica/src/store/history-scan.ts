@@ -17,6 +17,11 @@ export interface HistoryScan {
   /** True if the scan's next revision has been compacted, in which case next() returns undefined. */
   readonly isCompacted: boolean;
   /**
+   * Set if the scan has stopped before a revision that has more than `eventsPerRevisionMax` events. This range covers the keys of all
+   * those events.
+   */
+  readonly oversized: KeyRange | undefined;
+  /**
    * Scans about `versionsMax` changes and returns the events within the key range, possibly none. Returns undefined when the scan is
    * finished or its next revision has been compacted.
    */
@@ -26,6 +31,8 @@ export interface HistoryScan {
 export interface HistoryOptions {
   /** Whether events include the key's previous value. Default true. */
   readonly previous?: boolean;
+  /** The scan stops before a revision with more events than this. Default: no limit. */
+  readonly eventsPerRevisionMax?: number;
 }
 
 /**
@@ -38,7 +45,7 @@ export function historyScan(
   toRevision: number,
   options: HistoryOptions = {},
 ): HistoryScan {
-  return new Scan(store, range, fromRevision - 1, toRevision, options.previous ?? true);
+  return new Scan(store, range, fromRevision - 1, toRevision, options);
 }
 
 class Scan implements HistoryScan {
@@ -47,15 +54,18 @@ class Scan implements HistoryScan {
   readonly #toRevision: number;
   readonly #withPrevious: boolean;
   readonly #record: RecordReader;
+  readonly #eventsMax: number;
   #revision: number;
+  oversized: KeyRange | undefined;
 
-  constructor(store: Store, range: KeyRange, revision: number, toRevision: number, withPrevious: boolean) {
+  constructor(store: Store, range: KeyRange, revision: number, toRevision: number, options: HistoryOptions) {
     this.#store = store;
     this.#record = new RecordReader(store.versions);
     this.#range = range;
     this.#revision = revision;
     this.#toRevision = toRevision;
-    this.#withPrevious = withPrevious;
+    this.#withPrevious = options.previous ?? true;
+    this.#eventsMax = options.eventsPerRevisionMax ?? Number.POSITIVE_INFINITY;
   }
 
   get revision(): number {
@@ -68,22 +78,44 @@ class Scan implements HistoryScan {
 
   next(versionsMax: number): readonly StoreEvent[] | undefined {
     const toRevision = Math.min(this.#toRevision, this.#store.revision);
-    if (this.#revision >= toRevision || this.isCompacted) return undefined;
+    if (this.#revision >= toRevision || this.isCompacted || this.oversized !== undefined) return undefined;
     const events: StoreEvent[] = [];
     const cursor = this.#store.changesFrom(this.#revision + 1, this.#range);
     let seen = 0;
+    let earlierEvents = 0;
     for (let version = cursor.version; version !== NO_VERSION; cursor.next(), version = cursor.version) {
       const { key, revision } = cursor;
       if (revision > toRevision) break;
       if (seen >= versionsMax && revision > this.#revision) return events;
+      if (revision > this.#revision) earlierEvents = events.length;
       this.#revision = revision;
       seen++;
       if (isInRange(key, this.#range) && this.#store.isCurrent(cursor)) {
+        if (events.length - earlierEvents === this.#eventsMax) {
+          events.length = earlierEvents;
+          this.#revision = revision - 1;
+          this.oversized = this.#keysOf(revision);
+          return events;
+        }
         events.push(this.#event(key, version, revision));
       }
     }
     this.#revision = toRevision;
     return events;
+  }
+
+  /** Returns a range that covers the keys of the revision's events. The revision must have an event. */
+  #keysOf(revision: number): KeyRange {
+    const cursor = this.#store.changesFrom(revision, this.#range);
+    let first: Key | undefined;
+    let last: Key = '';
+    for (; cursor.version !== NO_VERSION && cursor.revision === revision; cursor.next()) {
+      const { key } = cursor;
+      if (!isInRange(key, this.#range)) continue;
+      if (first === undefined || key < first) first = key;
+      if (key > last) last = key;
+    }
+    return { key: first ?? last, rangeEnd: `${last}\0` };
   }
 
   #event(key: Key, version: Version, revision: number): StoreEvent {

@@ -1,4 +1,6 @@
 /** The key-value state machine's public interface, for other modules and the simulator. */
+
+export type { Applied } from './applied.js';
 export type { Demand, OtherDemand } from './auth/judge.js';
 export * from './auth/types.js';
 export { StoreCodecError, StoreVersionError } from './bytes.js';
@@ -14,6 +16,7 @@ export { EVERY_KEY_FROM, isInRange } from './cursor.js';
 export { type HistoryOptions, type HistoryScan, historyScan } from './history-scan.js';
 export { LEASE_TTL_SECONDS_MAX, LEASES_MAX } from './leases.js';
 export type { StoreLoader } from './loader.js';
+export type { StoreOptions } from './options.js';
 export { PLAIN_PUT_HEAD, PlainPutReader } from './plain-put.js';
 export { FEW_STEPS, nextSlice, type RangeInSlices, SLICE_STEPS, slicesThrough } from './range.js';
 export type { RangeWalk } from './range-walk.js';
@@ -21,6 +24,6 @@ export { decodeResponse, encodeResponse } from './response-codec.js';
 export type { FrozenStore, HashInSlices, SnapshotChunks, StateHeader, StoreHash } from './snapshot.js';
 export { StateCopy, StateSummary } from './state-copy.js';
 export { StateReader, type StateSink } from './state-reader.js';
-export { type Applied, REVISION_MAX, Store, type StoreOptions } from './store.js';
+export { REVISION_MAX, Store } from './store.js';
 export { isReadOnly, TXN_OPERATIONS_MAX, validateOperation } from './txn.js';
 export * from './types.js';

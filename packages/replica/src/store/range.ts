@@ -12,8 +12,12 @@ export function checkRevision(revision: number, current: number, compactRevision
   return revision < compactRevision ? { kind: 'error', code: 'compacted' } : undefined;
 }
 
-/** Reads a whole range at once, without yielding to the event loop. */
-export function readRange(view: ReadView, operation: RangeOperation): RangeResponse | ErrorResponse {
+/** Reads a whole range at once, without yielding to the event loop. The response is incomplete if it has `resultsMax` key-values. */
+export function readRange(
+  view: ReadView,
+  operation: RangeOperation,
+  resultsMax: number = Number.POSITIVE_INFINITY,
+): RangeResponse | ErrorResponse {
   const refusal = checkRevision(operation.revision, view.revision, view.compactRevision);
   if (refusal !== undefined) return refusal;
   const keyValues: KeyValue[] = [];
@@ -25,7 +29,7 @@ export function readRange(view: ReadView, operation: RangeOperation): RangeRespo
     return { kind: 'range', revision: view.revision, keyValues, more: false, count };
   }
   const walk = new RangeWalk(view, operation, neverKept);
-  while (!walk.isDone) if (walk.step()) keyValues.push(walk.keyValue());
+  while (!walk.isDone && keyValues.length < resultsMax) if (walk.step()) keyValues.push(walk.keyValue());
   return { kind: 'range', revision: view.revision, keyValues, more: walk.more, count: walk.count };
 }
 

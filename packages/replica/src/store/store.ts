@@ -15,6 +15,7 @@
  * A refused command changes nothing. Nearly all refusals are decided before the first write; for the rest, writer.ts rolls the writes back.
  */
 import type { Platform } from '../seams/platform.js';
+import type { Applied } from './applied.js';
 import type { Demand } from './auth/judge.js';
 import { Rights } from './auth/rights.js';
 import type { AuthErrorCode, Author, AuthState } from './auth/types.js';
@@ -28,6 +29,7 @@ import { changesOf, type KeyChange } from './key-changes.js';
 import { KEY_OVERHEAD_BYTES, Keyspace, VERSION_OVERHEAD_BYTES } from './keyspace.js';
 import { compareByDeadline } from './leases.js';
 import { type LoadedState, StoreLoader } from './loader.js';
+import type { StoreOptions } from './options.js';
 import { PendingDeletions } from './pending-deletions.js';
 import { PlainPutReader } from './plain-put.js';
 import { checkRevision, nextSlice, type RangeInSlices, readRange, slicesThrough } from './range.js';
@@ -73,33 +75,6 @@ import {
 import { isTombstone, NO_VERSION, type Versions } from './versions.js';
 import { NO_EVENTS, refusal, Writer } from './writer.js';
 
-export interface StoreOptions {
-  /** Size of each slab (a memory block for values), in bytes; default 1 MiB. It affects only memory layout. */
-  readonly slabBytes?: number;
-  /** Maximum operations in a transaction [E10]; default TXN_OPERATIONS_MAX. Only tests set it: all members need the same limit. */
-  readonly txnOperationsMax?: number;
-  /**
-   * Memory limit for the results that the store buffers for slow range reads; default 256 MiB. Above the limit, the store stops
-   * buffering. If the history also grows beyond this size, the store aborts the slow reads.
-   */
-  readonly slowReadersBytesMax?: number;
-  /** Whether apply() returns events; default true. Turn it off while there are no watchers. */
-  readonly collectEvents?: boolean;
-  /**
-   * A deletion of at least this many keys may just mark them and write their tombstones later (range-deletion.ts, scattered-deletion.ts).
-   * Responses do not depend on this option.
-   */
-  readonly markedKeysMin?: number;
-}
-
-export interface Applied {
-  readonly response: Response;
-  /** The changes of the command in order; empty if nothing changed or events are off. */
-  readonly events: readonly StoreEvent[];
-  /** True if the list of events may be incomplete. Events are omitted only for keys that nobody watches (see Store.watchedWithin()). */
-  readonly isPartial?: boolean | undefined;
-}
-
 /**
  * Difference per key between the memory estimate and the size of a snapshot, in bytes. A snapshot omits the in-memory overhead, but spends
  * about five bytes on the key's length and revision.
@@ -137,6 +112,8 @@ export class Store {
    * this only for large deletions, to skip the events that nobody watches.
    */
   watchedWithin: (range: KeyRange) => readonly KeyRange[] = (range) => [range];
+  /** Limit on the events that the deletions of one command return. May be changed between commands. */
+  eventsMax: number = Number.POSITIVE_INFINITY;
 
   /** Only Store.loader() passes `loaded`. */
   constructor(platform: Platform, options: StoreOptions = {}, loaded?: LoadedState) {
@@ -287,11 +264,14 @@ export class Store {
     return isCurrentAt(tree, versions, change, this.#compactRevision);
   }
 
-  /** Applies a command. A rejected command returns an error response instead of throwing. */
-  apply(command: Command): Applied {
+  /**
+   * Applies a command. A rejected command returns an error response instead of throwing. `resultsMax` limits the key-values that the
+   * command's ranges and deletions return.
+   */
+  apply(command: Command, resultsMax: number = Number.POSITIVE_INFINITY): Applied {
     const { rights } = this.#control;
     this.#control.advance(command);
-    if (!rights.state.isEnabled) return this.#apply(command);
+    if (!rights.state.isEnabled) return this.#apply(command, resultsMax);
     const { operation, author } = command;
     const denied = rights.refusalOf(author, operation);
     if (denied !== undefined) {
@@ -299,17 +279,17 @@ export class Store {
       return refused(denied);
     }
     const before = this.#revision;
-    const applied = this.#apply(command);
+    const applied = this.#apply(command, resultsMax);
     if (this.#revision > before) rights.authors.note(before + 1, author);
     return applied;
   }
 
-  #apply({ operation, limits }: Command): Applied {
+  #apply({ operation, limits }: Command, resultsMax: number): Applied {
     switch (operation.kind) {
       case 'put':
       case 'delete':
       case 'txn':
-        return this.#write(operation, limits);
+        return this.#write(operation, limits, resultsMax);
       case 'auth': {
         const denied = this.#control.rights.change(operation, this.#revision);
         if (denied !== undefined) return refused(denied);
@@ -350,10 +330,14 @@ export class Store {
     return true;
   }
 
-  #write(operation: PutOperation | DeleteOperation | TxnOperation, limits: WriteLimits | undefined): Applied {
+  #write(
+    operation: PutOperation | DeleteOperation | TxnOperation,
+    limits: WriteLimits | undefined,
+    resultsMax: number,
+  ): Applied {
     const invalid = validateOperation(operation, this.#txnOperationsMax) ?? this.#alarmed(operation);
     if (invalid !== undefined) return refused(invalid);
-    const writer = this.#writer(limits);
+    const writer = this.#writer(limits, resultsMax);
     let response: Response;
     switch (operation.kind) {
       case 'put':
@@ -368,19 +352,21 @@ export class Store {
     }
     this.#revision = writer.revisionNow;
     if (this.#keyspace.leases.left.length > 0) this.#keyspace.endLeft();
-    if (writer.deletions.length === 0) return { response, events: writer.changedEvents };
-    this.#deletions.add(writer.deletions);
-    return { response, events: writer.changedEvents, isPartial: true };
+    const { changedEvents: events, deletions, hasTooManyResults, hasTooManyEvents } = writer;
+    const isPartial = deletions.length > 0;
+    if (!isPartial && !hasTooManyResults && !hasTooManyEvents) return { response, events };
+    this.#deletions.add(deletions);
+    return { response, events, isPartial, hasTooManyResults, hasTooManyEvents };
   }
 
-  #writer(limits: WriteLimits | undefined): Writer {
+  #writer(limits: WriteLimits | undefined, resultsMax = Number.POSITIVE_INFINITY): Writer {
     const watchedWithin = this.collectEvents ? this.watchedWithin : undefined;
     return new Writer(
       this.#keyspace,
       this.#revision,
       this.#compactRevision,
       limits,
-      watchedWithin,
+      { watchedWithin, eventsMax: this.eventsMax, resultsMax },
       this.#markedKeysMin,
       this.#control.timeMs,
     );
@@ -431,6 +417,7 @@ export class Store {
   #endLeases(leases: readonly LeaseId[]): Applied {
     const events: StoreEvent[] = [];
     let isPartial = false;
+    let hasTooManyEvents = false;
     for (const lease of leases) {
       const writer = this.#writer(undefined);
       writer.deleteLeased(lease);
@@ -438,11 +425,12 @@ export class Store {
       this.#control.leases.end(lease);
       this.#deletions.add(writer.deletions);
       isPartial ||= writer.deletions.length > 0;
+      hasTooManyEvents ||= writer.hasTooManyEvents;
       for (const event of writer.changedEvents) events.push(event);
     }
     this.#keyspace.endLeft();
     const response = { kind: 'lease-end', revision: this.#revision, ended: leases } as const;
-    return { response, events, isPartial };
+    return { response, events, isPartial, hasTooManyEvents };
   }
 
   #transaction(writer: Writer, operation: TxnOperation): Response {

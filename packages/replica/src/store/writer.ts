@@ -69,10 +69,23 @@ interface Computed {
   readonly value: Uint8Array;
 }
 
+/** The output that a command is asked for. See Store.watchedWithin, Store.eventsMax and Store.apply(). */
+export interface OutputDemand {
+  /** Undefined if no events are wanted. */
+  readonly watchedWithin: ((range: KeyRange) => readonly KeyRange[]) | undefined;
+  readonly eventsMax: number;
+  readonly resultsMax: number;
+}
+
 export class Writer {
   readonly #keyspace: Keyspace;
   /** Returns the watched parts of a range (see Store.watchedWithin). This field is undefined if the store collects no events. */
   readonly #watchedWithin: ((range: KeyRange) => readonly KeyRange[]) | undefined;
+  readonly #eventsMax: number;
+  /** Number of key-values that ranges and deletions may still add to the response. It is negative once there are too many. */
+  #resultsLeft: number;
+  /** Whether deletions have made more events than Store.eventsMax allows. The list of events is then incomplete. */
+  hasTooManyEvents = false;
   readonly #limits: WriteLimits | undefined;
   /** The store's revision before the command. */
   readonly #revision: number;
@@ -101,7 +114,7 @@ export class Writer {
     revision: number,
     compactRevision: number,
     limits: WriteLimits | undefined,
-    watchedWithin: ((range: KeyRange) => readonly KeyRange[]) | undefined,
+    demand: OutputDemand,
     markedKeysMin: number,
     timeMs: number,
   ) {
@@ -109,7 +122,9 @@ export class Writer {
     this.#revision = revision;
     this.#compactRevision = compactRevision;
     this.#limits = limits;
-    this.#watchedWithin = watchedWithin;
+    this.#watchedWithin = demand.watchedWithin;
+    this.#eventsMax = demand.eventsMax;
+    this.#resultsLeft = demand.resultsMax;
     this.#markedKeysMin = markedKeysMin;
     this.#timeMs = timeMs;
   }
@@ -117,6 +132,11 @@ export class Writer {
   /** The store's revision including this command's changes so far: the old revision, plus one if anything has changed. */
   get revisionNow(): number {
     return this.#changes === 0 ? this.#revision : this.#revision + 1;
+  }
+
+  /** Whether the response would have more key-values than were asked for. The response is then incomplete. */
+  get hasTooManyResults(): boolean {
+    return this.#resultsLeft < 0;
   }
 
   /** The changes so far, in order. */
@@ -140,6 +160,8 @@ export class Writer {
       this.#keyspace.historyBytes = historyBytes + this.#keyspace.chargedHistoryBytes - chargedHistoryBytes;
       this.#changes = 0;
       this.#events.length = 0;
+      this.hasTooManyEvents = false;
+      this.#resultsLeft = 0;
     }
     return response;
   }
@@ -275,7 +297,10 @@ export class Writer {
   #range(operation: RangeOperation): RangeResponse | ErrorResponse {
     const { tree, record } = this.#keyspace;
     const compactRevision = this.#compactRevision;
-    return readRange({ root: tree.root, record, revision: this.revisionNow, compactRevision }, operation);
+    const view = { root: tree.root, record, revision: this.revisionNow, compactRevision };
+    const response = readRange(view, operation, this.#resultsLeft + 1);
+    if (response.kind === 'range') this.#resultsLeft -= response.keyValues.length;
+    return response;
   }
 
   put(operation: PutOperation): PutResponse | ErrorResponse {
@@ -372,7 +397,7 @@ export class Writer {
     if (operation.rangeEnd !== undefined && !isUndoable) {
       const count = countLatest(tree.root, operation);
       if (count >= this.#markedKeysMin) {
-        if (operation.returnPrevious) {
+        if (operation.returnPrevious && this.#takeResults(count)) {
           this.#visitLive(operation, (key, version) => previous.push(this.#keyspace.keyValue(key, version)));
         }
         return { ...this.#deleteMany(operation, count), previous };
@@ -384,12 +409,18 @@ export class Writer {
     for (const key of this.#liveKeys(operation)) {
       const head = tree.locate(key);
       if (head === NO_VERSION || isTombstone(head)) continue;
-      if (operation.returnPrevious) previous.push(this.#keyspace.keyValue(key, head));
+      if (operation.returnPrevious && this.#takeResults(1)) previous.push(this.#keyspace.keyValue(key, head));
       this.#deleteKey(key, head);
       deleted++;
     }
     if (operation.rangeEnd !== undefined) left.length = length;
     return { kind: 'delete', revision: this.revisionNow, deleted, previous };
+  }
+
+  /** Counts key-values for the response. Returns false if they would exceed the limit. */
+  #takeResults(count: number): boolean {
+    this.#resultsLeft -= count;
+    return this.#resultsLeft >= 0;
   }
 
   /** Visits the live keys in a range, in key order. */
@@ -470,6 +501,8 @@ export class Writer {
   }
 
   #addDeleteEvent(key: Key, head: Version): void {
+    this.hasTooManyEvents ||= this.#events.length >= this.#eventsMax;
+    if (this.hasTooManyEvents) return;
     const keyValue = deletedKeyValue(key, this.#revision + 1);
     this.#events.push({ type: 'delete', keyValue, previous: this.#before(key, head) });
   }

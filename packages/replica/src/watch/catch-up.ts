@@ -17,7 +17,7 @@
  * - A history read stops at the frontier (the last published revision), so it never includes unpublished events.
  * - A watcher enters the synced set only once it has caught up to the frontier, and nothing can be published during that move.
  */
-import { historyScan, type Store } from '../store/index.js';
+import { historyScan, isInRange, type KeyRange, type Store } from '../store/index.js';
 import { assert } from './assert.js';
 import type { WatchEvent, WatchLimits } from './types.js';
 import { type HubWatcher, type Match, WatcherSet } from './watcher-set.js';
@@ -33,8 +33,8 @@ export interface CatchUpOwner {
   hand(watcher: HubWatcher, match: Match, through: number): void;
   /** Reports that the watcher has entered the synced set. */
   caughtUp(watcher: HubWatcher): void;
-  /** Ends a watcher whose next revision is compacted. */
-  endCompacted(watcher: HubWatcher): void;
+  /** Ends a watcher whose next revision is no longer available. A new watch can start at `compactRevision`. */
+  endCompacted(watcher: HubWatcher, compactRevision: number): void;
 }
 
 /** The events returned by one read of the history. They are delivered in batches of limited size. */
@@ -155,7 +155,7 @@ export class CatchUp {
     for (const watcher of this.#lost) {
       if (steps >= stepsMax) break;
       this.#lost.delete(watcher);
-      this.#owner.endCompacted(watcher);
+      this.#owner.endCompacted(watcher, this.#owner.store().compactRevision);
       steps++;
     }
     return steps;
@@ -232,15 +232,31 @@ export class CatchUp {
   #read(cohort: Cohort): number {
     const { set } = cohort;
     const frontier = this.#owner.frontier();
-    const options = { previous: set.wantsPrevious };
+    const options = { previous: set.wantsPrevious, eventsPerRevisionMax: this.#owner.limits.eventsPerRevisionMax };
     const scan = historyScan(this.#owner.store(), set.range, set.position, frontier, options);
     const events = scan.next(this.#owner.limits.changesPerReadMax) ?? [];
+    if (scan.oversized !== undefined && scan.revision < set.position) return this.#skipOversized(set, scan.oversized);
     assert(
       scan.revision >= set.position && scan.revision <= frontier,
       () => `read from ${set.position} to ${scan.revision}`,
     );
     cohort.reading = { events, through: scan.revision, handed: 0, call: undefined };
     return Math.max(events.length, scan.revision - set.position + 1);
+  }
+
+  /**
+   * Moves the set past its next revision, whose events would not fit into memory. `keys` covers those events. Watchers of other keys
+   * miss nothing and go on; the rest are ended as if the revision had been compacted.
+   */
+  #skipOversized(set: WatcherSet, keys: KeyRange): number {
+    const next = set.position + 1;
+    const ended = [...set.all()].filter(
+      (watcher) => watcher.position < next && (isInRange(watcher.key, keys) || isInRange(keys.key, watcher)),
+    );
+    for (const watcher of ended) set.remove(watcher);
+    set.position = next;
+    for (const watcher of ended) if (!watcher.isClosed) this.#owner.endCompacted(watcher, next);
+    return this.#owner.limits.eventsPerRevisionMax;
   }
 
   /** Continues delivering the events in `reading` to the cohort's watchers. */

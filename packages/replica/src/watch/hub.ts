@@ -82,7 +82,7 @@ export class WatchHub {
       synced: () => this.#synced,
       hand: (watcher, match, through) => this.#hand(watcher, match, through),
       caughtUp: (watcher) => this.#caughtUp(watcher),
-      endCompacted: (watcher) => this.#endCompacted(watcher),
+      endCompacted: (watcher, revision) => this.#endCompacted(watcher, revision),
     });
     this.#watcherOwner = {
       revision: () => this.revision,
@@ -239,6 +239,7 @@ export class WatchHub {
 
   #collectFrom(store: Store): void {
     store.collectEvents = true;
+    store.eventsMax = this.limits.eventsPerRevisionMax;
     store.watchedWithin = (range) => this.#synced.within(range);
   }
 
@@ -384,10 +385,10 @@ export class WatchHub {
     }
   }
 
-  #endCompacted(watcher: HubWatcher): void {
+  #endCompacted(watcher: HubWatcher, compactRevision: number): void {
     this.#close(watcher);
     try {
-      watcher.sink.compacted(this.#source().compactRevision);
+      watcher.sink.compacted(compactRevision);
     } catch (error) {
       this.#fail(watcher, error);
     }

@@ -42,7 +42,10 @@ export interface WatchSink {
    * within resume(). Not called for a watcher that starts synced.
    */
   caughtUp?(revision: number): void;
-  /** Called when the watcher is closed because the next revision that it needs has been compacted. */
+  /**
+   * Called when the watcher is closed because the next revision that it needs has been compacted, or has too many events to be held in
+   * memory. Either way the client must read its keys again. The argument is the first revision from which a watch can start.
+   */
   compacted(compactRevision: number): void;
 }
 
@@ -75,6 +78,8 @@ export interface WatchLimits {
   readonly watchersMax: number;
   /** Soft limit on the number of changes in one read of the history. The limit is exceeded only to finish a revision. */
   readonly changesPerReadMax: number;
+  /** Maximum number of events that are held for one revision. A larger revision ends its watchers: see WatchSink.compacted(). */
+  readonly eventsPerRevisionMax: number;
   /** Soft limit on the bytes of keys and values per sink call during catch-up. The limit is exceeded only to finish a revision. */
   readonly bytesPerCallMax: number;
   /**
@@ -92,6 +97,7 @@ export interface WatchLimits {
 export const WATCH_LIMITS: WatchLimits = {
   watchersMax: 1_000_000,
   changesPerReadMax: 1_000,
+  eventsPerRevisionMax: Number.MAX_SAFE_INTEGER,
   bytesPerCallMax: 1024 * 1024,
   sliceSteps: 2_000,
   cohortRevisions: 1_024,

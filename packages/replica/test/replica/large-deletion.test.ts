@@ -1,7 +1,8 @@
 /** Tests deleting thousands of keys at once. All members must agree, watchers must see every event, and other writes must not stall. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { type LeaseId, type Operation, putOf, type StoreEvent } from '../../src/store/index.js';
+import { RESULT_HEAP_BYTES } from '../../src/replica/common/limits.js';
+import { type LeaseId, type Operation, putOf, rangeOf, type StoreEvent } from '../../src/store/index.js';
 import { VirtualCluster, type VirtualMember } from './virtual-cluster.js';
 
 const KEYS = 3_000;
@@ -109,5 +110,71 @@ describe('a large deletion', () => {
     assert.equal(seen.length, KEYS);
     checkEqual(cluster);
     assert.equal(leader.store.keyCount, 0);
+  });
+});
+
+const lists = (limit: number): Operation[] => [rangeOf('k', 'l', { limit: 500 }), rangeOf('k', 'l', { limit })];
+const txn = (...success: Operation[]) => ({ kind: 'txn', compares: [], success, failure: [] }) as const;
+
+describe('a command whose output would not fit into the heap', () => {
+  /** This quota holds the keys, but allows only 1,000 results or events. */
+  const SMALL_HEAP = { heapQuotaBytes: 1_000 * RESULT_HEAP_BYTES };
+  const put = putOf('a', Buffer.from('x'));
+
+  for (const [what, operation, keyCount] of [
+    ['a deletion that returns the keys', { ...EVERYTHING, returnPrevious: true }, 0],
+    ['a transaction with ranges', txn(put, ...lists(501)), KEYS + 1],
+  ] as const) {
+    it(`is applied at all members and answered with an error: ${what}`, () => {
+      for (const isForwarded of [false, true]) {
+        const cluster = new VirtualCluster(3, SMALL_HEAP);
+        fill(cluster.theLeader);
+        const call = (isForwarded ? (cluster.followers[0] as VirtualMember) : cluster.theLeader).execute(operation);
+        cluster.until(() => call.result !== undefined);
+        assert.ok(call.result?.ok === false);
+        assert.equal(call.result.code, 'answer-too-large');
+        assert.match(call.result.message, /^applied, but its answer has more than 1000 key-values/);
+        checkEqual(cluster);
+        assert.equal(cluster.theLeader.store.keyCount, keyCount);
+      }
+    });
+  }
+
+  it('is answered in full up to the limit, at the leader and at a follower', () => {
+    const cluster = new VirtualCluster(3, SMALL_HEAP);
+    fill(cluster.theLeader);
+    for (const member of cluster.members) {
+      const response = member.ask(txn(...lists(500), put));
+      assert.ok(response.kind === 'txn');
+      const lengths = response.responses.map((one) => (one.kind === 'range' ? one.keyValues.length : one.kind));
+      assert.deepEqual(lengths, [500, 500, 'put']);
+    }
+  });
+
+  it('ends the watchers of its keys as compacted, and no others', () => {
+    const cluster = new VirtualCluster(3, SMALL_HEAP);
+    const leader = cluster.theLeader;
+    fill(leader);
+    const { revision } = leader.store;
+    const seen: Record<string, string[]> = {};
+    const open = (label: string, key: string, rangeEnd: string, startRevision = 0): void => {
+      const notes: string[] = [];
+      seen[label] = notes;
+      const options = { key, rangeEnd, startRevision, previous: true, noPut: false, noDelete: false };
+      leader.replica?.watches.watch(options, {
+        events: (events) => notes.push(...events.map(({ keyValue }) => keyValue.key)) > 0,
+        compacted: (from) => void notes.push(`from ${from - revision}`),
+      });
+    };
+    open('all', 'a', 'z');
+    open('below', 'a', 'b');
+    open('above', 'x', 'z');
+    for (const operation of [put, EVERYTHING, putOf('y', Buffer.from('x'))]) leader.execute(operation);
+    cluster.run(200);
+    open('returning', 'a', 'z', revision + 1);
+    open('after', 'a', 'z', revision + 3);
+    cluster.run(200);
+    const ended = ['a', 'from 3'];
+    assert.deepEqual(seen, { all: ended, below: ['a'], above: ['y'], returning: ended, after: ['y'] });
   });
 });

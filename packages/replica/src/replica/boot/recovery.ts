@@ -12,7 +12,7 @@ import type { LogPosition } from '../../wal/log.js';
 import { recoverWal } from '../../wal/recovery.js';
 import { listSnapshots, readSnapshot, removeSnapshots, type SnapshotFile } from '../../wal/snapshot-file.js';
 import type { Wal, WalOptions } from '../../wal/wal.js';
-import { LOG_MEMORY_BYTES, SWEEP_KEYS_PER_TICK } from '../common/limits.js';
+import { ENTRY_BYTES_MIN, LOG_MEMORY_BYTES, SWEEP_KEYS_PER_TICK } from '../common/limits.js';
 import { StateMachine } from '../state/state-machine.js';
 
 /** The contents of the data folder. */
@@ -140,8 +140,7 @@ class RecentEntries {
 
   push(run: EntryRun): void {
     if (run.length === 0) return;
-    // Call the `bytes` getter only once: it iterates over all entries.
-    const { bytes } = run;
+    const bytes = Math.max(run.bytes, run.length * ENTRY_BYTES_MIN);
     this.#runs.push({ run, bytes });
     this.#bytes += bytes;
     for (let [oldest] = this.#runs; oldest !== undefined; [oldest] = this.#runs) {

@@ -19,7 +19,7 @@ export type FailureCode =
   /** This member is stopping, has stopped, or was removed. */
   | 'stopped'
   | 'request-too-large'
-  /** The write was applied, but its answer is too large to be sent from the leader to this member. */
+  /** The write was applied, but its answer is too large for the heap, or to be sent from the leader to this member. */
   | 'answer-too-large'
   | 'member-not-found'
   | 'member-exists'
@@ -68,6 +68,11 @@ export const outcomeUnknown: Failure = failure(
 export function answerTooLarge(bytes: number, bytesMax: number): Failure {
   const limit = `members send each other at most ${bytesMax}: ask the leader, or for less`;
   return failure('answer-too-large', 'unknown', `applied, but its answer has ${bytes} bytes, and ${limit}`);
+}
+
+export function tooManyResults(resultsMax: number): Failure {
+  const limit = `${resultsMax} key-values, the most that this member's JavaScript heap allows: ask for fewer`;
+  return failure('answer-too-large', 'unknown', `applied, but its answer has more than ${limit}`);
 }
 
 export function commandTooLarge(bytes: number, bytesMax: number): Failure {

@@ -2,7 +2,7 @@
 import type { MemberId, RaftConfig } from '@quorate/raft';
 import type { PeerAddress } from '../../seams/index.js';
 import type { Versions } from '../../wire/versions.js';
-import type { ReplicaLimits } from './limits.js';
+import { ENTRY_BYTES_MIN, RESULT_HEAP_BYTES, type ReplicaLimits } from './limits.js';
 
 /** How much history stays readable: see upkeep/history.ts. */
 export interface HistoryOptions {
@@ -76,7 +76,13 @@ export function raftOptions(options: ReplicaOptions, limits: ReplicaLimits, rand
     inflightBytesMax: limits.inflightBytesMax,
     uncommittedBytesMax: limits.uncommittedBytesMax,
     committedBytesPerReadyMax: limits.committedBytesPerTurnMax,
+    entryBytesMin: ENTRY_BYTES_MIN,
     reads: options.reads,
     priority: options.priority,
   };
+}
+
+/** Maximum number of key-values in the answer to one write, and of watch events in one revision. */
+export function resultsMaxOf({ heapQuotaBytes = Number.MAX_SAFE_INTEGER }: QuotaOptions): number {
+  return Math.ceil(heapQuotaBytes / RESULT_HEAP_BYTES);
 }

@@ -220,6 +220,20 @@ export class Requests {
     for (const former of this.#takeDisplaced((at) => at === index)) decide(former, term, response);
   }
 
+  /** Whether a request may be waiting for the response to the entry at `index`. */
+  mayAwait(index: number): boolean {
+    return this.#proposed.get(index) !== undefined || this.#forwarded.size > 0 || this.#displaced.length > 0;
+  }
+
+  /** Like applied(), for an entry whose response could not be built. Its request fails with `reason`. */
+  appliedUnanswered(index: number, term: number, reason: Failure): void {
+    const proposed = this.#proposed.take(index);
+    for (const one of [...(proposed === undefined ? [] : [proposed]), ...this.#takeDisplaced((at) => at === index)]) {
+      if (one.term === term) this.#failProposed(one, reason);
+      else one.overwritten();
+    }
+  }
+
   /** Completes a proposal from the cached outcome of the entry at `index`, which is already applied. Returns false on a cache miss. */
   decideLate(index: number, proposed: Proposed): boolean {
     const outcome = this.#outcomes?.get(index);

@@ -85,23 +85,34 @@ export class StateMachine {
 
   /**
    * Applies a normal entry. Returns undefined for a new leader's empty entry, an update to a member's name or addresses, or a version
-   * upgrade.
+   * upgrade. `resultsMax` limits the key-values in the response.
    */
-  apply({ index, term, data }: Entry, work?: WorkMeter): AppliedCommand | undefined {
+  apply(
+    { index, term, data }: Entry,
+    work?: WorkMeter,
+    resultsMax: number = Number.POSITIVE_INFINITY,
+  ): AppliedCommand | undefined {
     this.#advance(index, term, this.#config);
     // Fast path for the most common command, a `put` without options. Such commands are not decoded, and are timed per batch.
     if (this.store.applyPlainPut(data, 0, data.length)) {
       work?.plainPut();
       const response = { kind: 'put', revision: this.store.revision, previous: undefined } as const;
-      return { kind: 'put', response, events: NO_EVENTS, isPartial: undefined };
+      return {
+        kind: 'put',
+        response,
+        events: NO_EVENTS,
+        isPartial: undefined,
+        hasTooManyResults: undefined,
+        hasTooManyEvents: undefined,
+      };
     }
     work?.beginCommand();
-    const applied = this.#applyDecoded(data);
+    const applied = this.#applyDecoded(data, resultsMax);
     if (applied !== undefined) work?.endCommand(applied.kind, applied.response.kind !== 'error');
     return applied;
   }
 
-  #applyDecoded(data: Uint8Array): AppliedCommand | undefined {
+  #applyDecoded(data: Uint8Array, resultsMax: number): AppliedCommand | undefined {
     if (data.length === 0) return undefined;
     if (data[0] === PUBLICATION_TAG) {
       const publication = decodePublication(data);
@@ -115,8 +126,8 @@ export class StateMachine {
     }
     const command = commandIn(this.#platform, data);
     if (command === undefined) return NO_COMMAND;
-    const { response, events, isPartial } = this.store.apply(command);
-    return { kind: command.operation.kind, response, events, isPartial };
+    const { response, events, isPartial, hasTooManyResults, hasTooManyEvents } = this.store.apply(command, resultsMax);
+    return { kind: command.operation.kind, response, events, isPartial, hasTooManyResults, hasTooManyEvents };
   }
 
   /** Applies a configuration entry. The `config` argument is the resulting configuration, as computed by Raft. */
@@ -134,7 +145,8 @@ export class StateMachine {
       } else if (this.store.applyPlainPut(run.payload(at), run.start(at), run.end(at))) {
         this.#advance(run.firstIndex + at, run.term(at), this.#config);
       } else {
-        this.apply(run.at(at));
+        // Nobody reads the response, so build no results.
+        this.apply(run.at(at), undefined, 0);
       }
     }
   }

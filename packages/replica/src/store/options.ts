@@ -1,0 +1,20 @@
+/** The settings of a store. */
+
+export interface StoreOptions {
+  /** Size of each slab (a memory block for values), in bytes; default 1 MiB. It affects only memory layout. */
+  readonly slabBytes?: number;
+  /** Maximum operations in a transaction [E10]; default TXN_OPERATIONS_MAX. Only tests set it: all members need the same limit. */
+  readonly txnOperationsMax?: number;
+  /**
+   * Memory limit for the results that the store buffers for slow range reads; default 256 MiB. Above the limit, the store stops
+   * buffering. If the history also grows beyond this size, the store aborts the slow reads.
+   */
+  readonly slowReadersBytesMax?: number;
+  /** Whether apply() returns events; default true. Turn it off while there are no watchers. */
+  readonly collectEvents?: boolean;
+  /**
+   * A deletion of at least this many keys may just mark them and write their tombstones later (range-deletion.ts, scattered-deletion.ts).
+   * Responses do not depend on this option.
+   */
+  readonly markedKeysMin?: number;
+}
