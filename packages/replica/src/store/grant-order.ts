@@ -5,10 +5,14 @@
 import type { LeaseInfo } from './types.js';
 
 const BLOCK_LEASES = 256;
+/** A block drops its empty slots once it has this many slots for each lease. Otherwise a lasting lease would pin a whole block. */
+const SLOTS_PER_LEASE_MAX = 4;
 
 export class GrantBlock {
   /** The block's leases. When a lease ends, its slot is set to undefined. */
   infos: (LeaseInfo | undefined)[] = [];
+  /** The position object of each slot, for renumbering. */
+  positions: GrantPosition[] = [];
   live = 0;
   /**
    * The number of freezes that had happened when `infos` was created or copied. After another freeze, a frozen view shares the array, so a
@@ -24,7 +28,7 @@ export class GrantBlock {
 /** A lease's location in the grant order: its block and its slot in that block. */
 export interface GrantPosition {
   readonly block: GrantBlock;
-  readonly slot: number;
+  slot: number;
 }
 
 export class FrozenGrants {
@@ -60,7 +64,9 @@ export class GrantOrder {
     this.#own(block).push(info);
     block.live++;
     this.#size++;
-    return { block, slot: block.infos.length - 1 };
+    const position = { block, slot: block.infos.length - 1 };
+    block.positions.push(position);
+    return position;
   }
 
   replace({ block, slot }: GrantPosition, info: LeaseInfo): void {
@@ -72,6 +78,7 @@ export class GrantOrder {
     block.live--;
     this.#size--;
     if (block.live === 0) this.#blocks.splice(this.#blocks.indexOf(block), 1);
+    else if (block.infos.length >= SLOTS_PER_LEASE_MAX * block.live) dropEmptySlots(block);
   }
 
   /** Returns an immutable view of the leases in grant order. Takes time linear in the number of blocks. */
@@ -90,4 +97,13 @@ export class GrantOrder {
     }
     return block.infos;
   }
+}
+
+function dropEmptySlots(block: GrantBlock): void {
+  // slice() drops the spare capacity that filter() leaves.
+  block.positions = block.positions.filter(({ slot }) => block.infos[slot] !== undefined).slice();
+  block.infos = block.positions.map(({ slot }) => block.infos[slot]);
+  block.positions.forEach((position, slot) => {
+    position.slot = slot;
+  });
 }

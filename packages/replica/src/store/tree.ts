@@ -275,6 +275,11 @@ export class Tree {
     this.#addLive(isTombstone(before) ? 0 : -1);
     removeAt(this.#leaf.keys, this.#index);
     removeAt(this.#leaf.versions, this.#index);
+    // V8 does not shrink an array when items are removed, so a thinned tree would take twice its estimated memory.
+    if (this.#leaf.keys.length % NODE_ITEMS_MIN === 0) {
+      this.#leaf.keys = this.#leaf.keys.slice();
+      this.#leaf.versions = this.#leaf.versions.slice();
+    }
     this.#shrink();
   }
 
