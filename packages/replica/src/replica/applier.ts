@@ -13,6 +13,9 @@ import type { AppliedCommand, StateMachine } from './state/state-machine.js';
 import type { WorkMeter } from './state/work-meter.js';
 import type { ClusterTime } from './upkeep/cluster-time.js';
 
+/** Once this many events have been gathered, they are delivered in the middle of the turn, so that their memory can be freed. */
+const GATHERED_EVENTS_MAX = 4_096;
+
 export interface ApplierOwner {
   readonly raft: Raft;
   readonly requests: Requests;
@@ -32,6 +35,8 @@ export class Applier {
   readonly #tooManyResults: Failure;
   /** Number of events in this turn. */
   #events = 0;
+  /** Number of those events that have been delivered. */
+  #delivered = 0;
 
   constructor(owner: ApplierOwner) {
     this.#owner = owner;
@@ -44,6 +49,7 @@ export class Applier {
     work.begin();
     watches.gather();
     this.#events = 0;
+    this.#delivered = 0;
     // An indexed loop, because for-of allocates an object per entry until V8 has optimised the code.
     for (let at = 0; at < entries.length; at += 1) {
       const entry = entries[at] as Entry;
@@ -76,13 +82,17 @@ export class Applier {
     // A `raise-revision` command skips revisions, so resynchronise the watchers as if a snapshot had been installed.
     if (applied.kind === 'raise-revision') watches.replaced();
     if (applied.hasTooManyEvents === true) {
-      // All watchers catch up from the history, which ends those that the command affects (catch-up.ts).
+      // All watchers catch up from the history, which ends those with too many events (catch-up.ts).
       watches.replaced();
       return;
     }
     if (events.length === 0 && applied.isPartial !== true) return;
     watches.publish(events, state.store.revision, applied.isPartial);
     this.#events += events.length;
+    if (this.#events - this.#delivered < GATHERED_EVENTS_MAX) return;
+    this.#delivered = this.#events;
+    watches.deliver();
+    watches.gather();
   }
 
   #note(state: StateMachine, entry: Entry, applied: AppliedCommand): void {

@@ -16,11 +16,8 @@ export interface HistoryScan {
   readonly revision: number;
   /** True if the scan's next revision has been compacted, in which case next() returns undefined. */
   readonly isCompacted: boolean;
-  /**
-   * Set if the scan has stopped before a revision that has more than `eventsPerRevisionMax` events. This range covers the keys of all
-   * those events.
-   */
-  readonly oversized: KeyRange | undefined;
+  /** True if the scan has stopped before a revision that has more than `eventsPerRevisionMax` events. */
+  readonly isAtOversized: boolean;
   /**
    * Scans about `versionsMax` changes and returns the events within the key range, possibly none. Returns undefined when the scan is
    * finished or its next revision has been compacted.
@@ -33,6 +30,8 @@ export interface HistoryOptions {
   readonly previous?: boolean;
   /** The scan stops before a revision with more events than this. Default: no limit. */
   readonly eventsPerRevisionMax?: number;
+  /** Called with the key of each change in the range. If it returns false, the change makes no event. */
+  readonly isWanted?: (key: Key) => boolean;
 }
 
 /**
@@ -55,8 +54,9 @@ class Scan implements HistoryScan {
   readonly #withPrevious: boolean;
   readonly #record: RecordReader;
   readonly #eventsMax: number;
+  readonly #isWanted: HistoryOptions['isWanted'];
   #revision: number;
-  oversized: KeyRange | undefined;
+  isAtOversized = false;
 
   constructor(store: Store, range: KeyRange, revision: number, toRevision: number, options: HistoryOptions) {
     this.#store = store;
@@ -65,6 +65,7 @@ class Scan implements HistoryScan {
     this.#revision = revision;
     this.#toRevision = toRevision;
     this.#withPrevious = options.previous ?? true;
+    this.#isWanted = options.isWanted;
     this.#eventsMax = options.eventsPerRevisionMax ?? Number.POSITIVE_INFINITY;
   }
 
@@ -78,7 +79,7 @@ class Scan implements HistoryScan {
 
   next(versionsMax: number): readonly StoreEvent[] | undefined {
     const toRevision = Math.min(this.#toRevision, this.#store.revision);
-    if (this.#revision >= toRevision || this.isCompacted || this.oversized !== undefined) return undefined;
+    if (this.#revision >= toRevision || this.isCompacted || this.isAtOversized) return undefined;
     const events: StoreEvent[] = [];
     const cursor = this.#store.changesFrom(this.#revision + 1, this.#range);
     let seen = 0;
@@ -90,11 +91,11 @@ class Scan implements HistoryScan {
       if (revision > this.#revision) earlierEvents = events.length;
       this.#revision = revision;
       seen++;
-      if (isInRange(key, this.#range) && this.#store.isCurrent(cursor)) {
+      if (isInRange(key, this.#range) && this.#store.isCurrent(cursor) && this.#isWanted?.(key) !== false) {
         if (events.length - earlierEvents === this.#eventsMax) {
           events.length = earlierEvents;
           this.#revision = revision - 1;
-          this.oversized = this.#keysOf(revision);
+          this.isAtOversized = true;
           return events;
         }
         events.push(this.#event(key, version, revision));
@@ -102,20 +103,6 @@ class Scan implements HistoryScan {
     }
     this.#revision = toRevision;
     return events;
-  }
-
-  /** Returns a range that covers the keys of the revision's events. The revision must have an event. */
-  #keysOf(revision: number): KeyRange {
-    const cursor = this.#store.changesFrom(revision, this.#range);
-    let first: Key | undefined;
-    let last: Key = '';
-    for (; cursor.version !== NO_VERSION && cursor.revision === revision; cursor.next()) {
-      const { key } = cursor;
-      if (!isInRange(key, this.#range)) continue;
-      if (first === undefined || key < first) first = key;
-      if (key > last) last = key;
-    }
-    return { key: first ?? last, rangeEnd: `${last}\0` };
   }
 
   #event(key: Key, version: Version, revision: number): StoreEvent {

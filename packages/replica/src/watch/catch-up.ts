@@ -17,10 +17,10 @@
  * - A history read stops at the frontier (the last published revision), so it never includes unpublished events.
  * - A watcher enters the synced set only once it has caught up to the frontier, and nothing can be published during that move.
  */
-import { historyScan, isInRange, type KeyRange, type Store } from '../store/index.js';
+import { historyScan, type Key, type Store } from '../store/index.js';
 import { assert } from './assert.js';
 import type { WatchEvent, WatchLimits } from './types.js';
-import { type HubWatcher, type Match, WatcherSet } from './watcher-set.js';
+import { type HubWatcher, type Match, WatcherSet, type WatchGroup } from './watcher-set.js';
 
 /** The hub interface that the catch-up code depends on. */
 export interface CatchUpOwner {
@@ -235,7 +235,7 @@ export class CatchUp {
     const options = { previous: set.wantsPrevious, eventsPerRevisionMax: this.#owner.limits.eventsPerRevisionMax };
     const scan = historyScan(this.#owner.store(), set.range, set.position, frontier, options);
     const events = scan.next(this.#owner.limits.changesPerReadMax) ?? [];
-    if (scan.oversized !== undefined && scan.revision < set.position) return this.#skipOversized(set, scan.oversized);
+    if (scan.isAtOversized && scan.revision < set.position) return this.#readOversized(cohort);
     assert(
       scan.revision >= set.position && scan.revision <= frontier,
       () => `read from ${set.position} to ${scan.revision}`,
@@ -245,18 +245,45 @@ export class CatchUp {
   }
 
   /**
-   * Moves the set past its next revision, whose events would not fit into memory. `keys` covers those events. Watchers of other keys
-   * miss nothing and go on; the rest are ended as if the revision had been compacted.
+   * Reads the cohort's next revision, whose events would not all fit into memory. The ranges with the fewest events are served, up to the
+   * limit. The watchers of the other ranges are ended as if the revision had been compacted.
    */
-  #skipOversized(set: WatcherSet, keys: KeyRange): number {
-    const next = set.position + 1;
-    const ended = [...set.all()].filter(
-      (watcher) => watcher.position < next && (isInRange(watcher.key, keys) || isInRange(keys.key, watcher)),
-    );
+  #readOversized(cohort: Cohort): number {
+    const { set } = cohort;
+    const revision = set.position;
+    const { eventsPerRevisionMax } = this.#owner.limits;
+    const read = (isWanted: (key: Key) => boolean): readonly WatchEvent[] => {
+      const options = { previous: set.wantsPrevious, isWanted };
+      return historyScan(this.#owner.store(), set.range, revision, revision, options).next(1) ?? [];
+    };
+    const counts = new Map<WatchGroup, number>();
+    const count = (group: WatchGroup): void => void counts.set(group, 1 + (counts.get(group) ?? 0));
+    read((key) => {
+      set.visitGroups(key, count);
+      return false;
+    });
+    const served = new Set<WatchGroup>();
+    const ended: HubWatcher[] = [];
+    let eventsLeft = eventsPerRevisionMax;
+    for (const [group, events] of [...counts].toSorted(([, left], [, right]) => left - right)) {
+      const waiting = [...group.watchers].filter(({ position }) => position === revision);
+      if (waiting.length === 0) continue;
+      eventsLeft -= events;
+      if (eventsLeft >= 0) served.add(group);
+      else for (const watcher of waiting) ended.push(watcher);
+    }
+    const events = read((key) => {
+      let isServed = false;
+      set.visitGroups(key, (group) => {
+        isServed ||= served.has(group);
+      });
+      return isServed;
+    });
     for (const watcher of ended) set.remove(watcher);
-    set.position = next;
-    for (const watcher of ended) if (!watcher.isClosed) this.#owner.endCompacted(watcher, next);
-    return this.#owner.limits.eventsPerRevisionMax;
+    // Set the reading before any sink is called: a watcher that a sink opens at this revision must not join the cohort.
+    cohort.reading = { events, through: revision, handed: 0, call: undefined };
+    for (const watcher of ended) if (!watcher.isClosed) this.#owner.endCompacted(watcher, revision + 1);
+    return eventsPerRevisionMax;
   }
 
   /** Continues delivering the events in `reading` to the cohort's watchers. */

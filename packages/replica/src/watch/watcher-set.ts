@@ -189,6 +189,11 @@ export class WatcherSet {
     for (const group of this.#groups.all()) yield* group.watchers;
   }
 
+  /** Calls `visit` for each group that watches the key. */
+  visitGroups(key: Key, visit: (group: WatchGroup) => void): void {
+    this.#groups.find(key, visit);
+  }
+
   /** Returns each matching group with its events, in order. Groups that match all the events share one EventSelection. */
   match(events: readonly WatchEvent[]): Match[] {
     const touched: WatchGroup[] = [];

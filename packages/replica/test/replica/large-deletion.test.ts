@@ -151,7 +151,20 @@ describe('a command whose output would not fit into the heap', () => {
     }
   });
 
-  it('ends the watchers of its keys as compacted, and no others', () => {
+  it('is not made up of many smaller commands: their events are delivered in the middle of a turn', () => {
+    const cluster = new VirtualCluster(1);
+    const leader = cluster.theLeader;
+    const { store, replica } = leader;
+    const storeRevisions: number[] = [];
+    const options = { key: 'k', rangeEnd: 'l', startRevision: 0, previous: false, noPut: false, noDelete: false };
+    replica?.watches.watch(options, { events: () => storeRevisions.push(store.revision) > 0, compacted: () => {} });
+    const puts = Array.from({ length: KEYS }, (_, number) => putOf(name(number), Buffer.from('x')));
+    const calls = [1, 2, 3, 4].map(() => leader.execute(txn(...puts)));
+    cluster.until(() => calls.every(({ result }) => result !== undefined));
+    assert.deepEqual(storeRevisions, [3, 3, 5, 5]);
+  });
+
+  it('ends as compacted only the watchers that have too many events', () => {
     const cluster = new VirtualCluster(3, SMALL_HEAP);
     const leader = cluster.theLeader;
     fill(leader);
@@ -169,12 +182,22 @@ describe('a command whose output would not fit into the heap', () => {
     open('all', 'a', 'z');
     open('below', 'a', 'b');
     open('above', 'x', 'z');
+    open('few', name(7), name(9));
+    open('untouched', 'k0007/', 'k00070');
     for (const operation of [put, EVERYTHING, putOf('y', Buffer.from('x'))]) leader.execute(operation);
     cluster.run(200);
     open('returning', 'a', 'z', revision + 1);
     open('after', 'a', 'z', revision + 3);
     cluster.run(200);
     const ended = ['a', 'from 3'];
-    assert.deepEqual(seen, { all: ended, below: ['a'], above: ['y'], returning: ended, after: ['y'] });
+    assert.deepEqual(seen, {
+      all: ended,
+      below: ['a'],
+      above: ['y'],
+      few: [name(7), name(8)],
+      untouched: [],
+      returning: ended,
+      after: ['y'],
+    });
   });
 });

@@ -26,10 +26,10 @@ export const LOG_MEMORY_BYTES_MAX: number = 128 * MiB;
 /** Each log entry counts as at least this many bytes wherever entries are held as objects (see RaftConfig.entryBytesMin). */
 export const ENTRY_BYTES_MIN = 256;
 /**
- * Heap that one key-value in an answer, or one watch event, needs until it is sent. The heap quota divided by this figure limits the
+ * Heap that one key-value in an answer, or one watch event, needs until it is sent as JSON. The heap quota divided by this figure limits the
  * results and the events of one command.
  */
-export const RESULT_HEAP_BYTES = 640;
+export const RESULT_HEAP_BYTES = 1_280;
 /** Granularity at which the size of the in-memory log is tracked. */
 export const LOG_MEMORY_STEP_BYTES: number = 1 * MiB;
 /** Maximum number of unacknowledged snapshot chunks per transfer. The window is large enough to keep a receiver busy during a sync. */

@@ -218,7 +218,14 @@ export class RequestRouter {
     const notify = (): void => this.#owner.sendCommitNotice(member);
     // No deadline or failure handling is needed here: the forwarding member detects failures itself.
     const deadlineTick = Number.POSITIVE_INFINITY;
-    const follower = { term, deadlineTick, applied: notify, overwritten: nothing, fail: nothing };
+    const follower = {
+      term,
+      deadlineTick,
+      ignoresResponse: true,
+      applied: notify,
+      overwritten: nothing,
+      fail: nothing,
+    };
     this.#followers.set(member, follower);
     return follower;
   }

@@ -47,6 +47,8 @@ export type AdminRequest = Extract<Request, { kind: 'admin' }>;
 export interface Proposed {
   readonly term: number;
   readonly deadlineTick: number;
+  /** True if applied() ignores the response, so that no results need to be built for it. */
+  readonly ignoresResponse?: boolean;
   applied(response: Response | undefined): void;
   overwritten(): void;
   fail(reason: Failure): void;
@@ -222,15 +224,17 @@ export class Requests {
 
   /** Whether a request may be waiting for the response to the entry at `index`. */
   mayAwait(index: number): boolean {
-    return this.#proposed.get(index) !== undefined || this.#forwarded.size > 0 || this.#displaced.length > 0;
+    const proposed = this.#proposed.get(index);
+    if (proposed !== undefined && proposed.ignoresResponse !== true) return true;
+    return this.#forwarded.size > 0 || this.#displaced.length > 0;
   }
 
   /** Like applied(), for an entry whose response could not be built. Its request fails with `reason`. */
   appliedUnanswered(index: number, term: number, reason: Failure): void {
     const proposed = this.#proposed.take(index);
     for (const one of [...(proposed === undefined ? [] : [proposed]), ...this.#takeDisplaced((at) => at === index)]) {
-      if (one.term === term) this.#failProposed(one, reason);
-      else one.overwritten();
+      if (one.term === term && one.ignoresResponse !== true) this.#failProposed(one, reason);
+      else decide(one, term, undefined);
     }
   }
 
