@@ -75,9 +75,12 @@ const CODES: Readonly<Record<GrpcCodeName, AnyErrorCode>> = {
 
 /** Matches a server's "request too large" error. */
 const TOO_LARGE = /^grpc: received message .*larger than max/;
+/** Matches Quorate's error for a write that was applied, but whose answer is too large. */
+const ANSWER_TOO_LARGE = /^etcdserver: applied, but its answer has /;
 
 function codeOf(grpcCode: number, etcdName: EtcdErrorName | undefined, message: string): AnyErrorCode {
   if (TOO_LARGE.test(message)) return 'request-too-large';
+  if (ANSWER_TOO_LARGE.test(message)) return 'answer-too-large';
   return (etcdName && CODES_BY_NAME[etcdName]) ?? CODES[GRPC_NAMES.get(grpcCode) ?? 'UNKNOWN'];
 }
 

@@ -148,7 +148,7 @@ export function streamErrorLine({ code, message }: RpcFailure): string {
 export function answerFailure(outgoing: ServerResponse, failure: RpcFailure, isLast: boolean): void {
   const field = retryAfter(failure);
   if (field !== undefined) outgoing.setHeader(...field);
-  answer(outgoing, httpStatusOf(failure.code), errorBody(failure), isLast);
+  answer(outgoing, failure.httpStatus ?? httpStatusOf(failure.code), errorBody(failure), isLast);
 }
 
 export function answer(outgoing: ServerResponse, status: number, body: Uint8Array, isLast: boolean): void {

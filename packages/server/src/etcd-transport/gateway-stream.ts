@@ -157,7 +157,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     this.#clearInbox();
     if (failure === undefined) this.#writeHead(200);
     else {
-      this.#writeHead(httpStatusOf(failure.code));
+      this.#writeHead(failure.httpStatus ?? httpStatusOf(failure.code));
       this.#sender.send([{ bytes: Buffer.from(streamErrorLine(failure)), isBase64: false }]);
     }
     this.#sender.end();

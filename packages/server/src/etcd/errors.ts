@@ -92,10 +92,13 @@ const ETCD_NAMES: Readonly<Record<Exclude<ErrorCode, 'answer-too-large'>, EtcdEr
   ...MEMBER_ERRORS,
 };
 
+/** The gateway's usual status, 429, would make HTTP clients repeat a write that has been applied. */
+const CONTENT_TOO_LARGE = 413;
+
 /** The error for a request that the member could not carry out. */
 export function memberFailure({ code, message }: { readonly code: ErrorCode; readonly message: string }): RpcFailure {
   return code === 'answer-too-large'
-    ? { code: GRPC_CODES.RESOURCE_EXHAUSTED, message: `etcdserver: ${message}` }
+    ? { code: GRPC_CODES.RESOURCE_EXHAUSTED, message: `etcdserver: ${message}`, httpStatus: CONTENT_TOO_LARGE }
     : FAILURES[ETCD_NAMES[code]];
 }
 

@@ -4,6 +4,7 @@ import {
   type CompactionResponse,
   type DeleteRangeRequest,
   type DeleteRangeResponse,
+  GRPC_CODES,
   type PutRequest,
   type PutResponse,
   type RangeRequest,
@@ -16,7 +17,13 @@ import {
   type TxnResponse,
 } from '@quorate/proto';
 import type { ServedStore } from '@quorate/replica';
-import { type Command, type RangeOperation, type Response, type TxnOperation } from '@quorate/replica/internal';
+import {
+  type Command,
+  type Operation,
+  type RangeOperation,
+  type Response,
+  type TxnOperation,
+} from '@quorate/replica/internal';
 import { etcdFailure, memberFailure, storeFailure, writeFailure } from './errors.js';
 import { longTransaction } from './long-transaction.js';
 import type { EtcdOwner } from './owner.js';
@@ -104,13 +111,24 @@ export class KvService {
   #answerRange(operation: RangeOperation, reply: Reply<RangeResponse>): void {
     reply.whenRoom(() => {
       if (operation.rangeEnd !== undefined) {
-        this.#sortedLists.whenRoom(this.#store, [operation], (ended) => this.#list(operation, reply, ended));
+        this.#whenSortable([operation], reply, (ended) => this.#list(operation, reply, ended));
         return;
       }
       const response = this.#store.range(operation);
       if (response.kind === 'error') reply.fail(storeFailure(response.code));
       else reply.ok(rangeMessage(response, this.#owner.headers.now()));
     });
+  }
+
+  #whenSortable(
+    operations: readonly Operation[],
+    reply: Pick<Reply<never>, 'fail'>,
+    then: (ended: () => void) => void,
+  ): void {
+    const lists = this.#sortedLists;
+    if (lists.whenRoom(this.#store, operations, then)) return;
+    const message = `etcdserver: a request may sort at most ${lists.keysMax} keys with this member's heap: ask for fewer`;
+    reply.fail({ code: GRPC_CODES.INVALID_ARGUMENT, message });
   }
 
   #list(operation: RangeOperation, reply: Reply<RangeResponse>, ended: () => void): void {
@@ -157,7 +175,7 @@ export class KvService {
     const kept = withOwnOperands(operation);
     this.#readInTurn(isSerializable, reply, () => {
       const operations = [...kept.success, ...kept.failure];
-      this.#sortedLists.whenRoom(this.#store, operations, (ended) => this.#query(kept, reply, ended));
+      this.#whenSortable(operations, reply, (ended) => this.#query(kept, reply, ended));
     });
   }
 

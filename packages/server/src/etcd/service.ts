@@ -13,6 +13,8 @@ export interface RpcFailure {
   readonly message: string;
   /** Milliseconds after which the client may try again; sent as `retry-after`, in seconds. */
   readonly retryAfterMs?: number | undefined;
+  /** The JSON gateway's status, if it is not the usual one for `code`. */
+  readonly httpStatus?: number;
 }
 
 /** The header or trailer that says when to try again. */

@@ -5,12 +5,15 @@
  */
 
 import type { ServedStore } from '@quorate/replica';
-import { type Operation, slicedWork } from '@quorate/replica/internal';
+import { memoryThere, type Operation, slicedWork } from '@quorate/replica/internal';
 
 /** A request that sorts at most this number of results bypasses the queue. */
 const SHORT_KEYS_MAX = 10_000;
 /** Maximum number of sorted results that large requests may hold in total. A request that exceeds this limit by itself runs alone. */
 const KEYS_MAX = 4_000_000;
+
+/** A request may sort one result for this many bytes of the JavaScript heap. A single range always fits, because a key takes more. */
+const HEAP_BYTES_PER_KEY = 64;
 
 interface Waiting {
   readonly keys: number;
@@ -20,17 +23,24 @@ interface Waiting {
 export class SortedLists {
   #keys = 0;
   readonly #waiting: Waiting[] = [];
+  /** Maximum number of results that one request may sort. */
+  readonly keysMax: number;
+
+  constructor(heapBytes: number = memoryThere().heapBytes) {
+    this.keysMax = Math.floor(heapBytes / HEAP_BYTES_PER_KEY);
+  }
 
   /**
    * Runs the callback when there is enough memory to sort the results. Usually there is no wait. The callback receives a function that it
-   * must call to release the memory.
+   * must call to release the memory. Returns false, and never runs the callback, if the results would not fit into the heap.
    */
-  whenRoom(store: ServedStore, operations: readonly Operation[], then: (ended: () => void) => void): void {
+  whenRoom(store: ServedStore, operations: readonly Operation[], then: (ended: () => void) => void): boolean {
     const keys = operations.reduce((sum, operation) => sum + keysToSort(store, operation), 0);
     if (keys <= SHORT_KEYS_MAX) {
       then(() => {});
-      return;
+      return true;
     }
+    if (keys > this.keysMax) return false;
     const begin = (): void => {
       let hasEnded = false;
       this.#keys += keys;
@@ -44,6 +54,7 @@ export class SortedLists {
     };
     if (this.#waiting.length === 0 && this.#hasRoom(keys)) begin();
     else this.#waiting.push({ keys, begin });
+    return true;
   }
 
   /** Begins the first waiting list if there is room for its keys. Returns whether a list has begun. */
@@ -56,7 +67,7 @@ export class SortedLists {
   };
 
   #hasRoom(keys: number): boolean {
-    return this.#keys === 0 || this.#keys + keys <= KEYS_MAX;
+    return this.#keys === 0 || this.#keys + keys <= Math.min(KEYS_MAX, this.keysMax);
   }
 }
 
@@ -64,7 +75,8 @@ export class SortedLists {
 function keysToSort(store: ServedStore, operation: Operation): number {
   if (operation.kind !== 'range' || operation.rangeEnd === undefined || operation.countOnly) return 0;
   const { limit, sortTarget, sortOrder } = operation;
-  if ((limit > 0 && limit <= SHORT_KEYS_MAX) || (sortTarget === 'key' && sortOrder !== 'descending')) return 0;
+  if (sortTarget === 'key' && sortOrder !== 'descending') return 0;
+  if (limit > 0 && limit <= SHORT_KEYS_MAX) return limit;
   const counted = store.range({ ...operation, revision: 0, countOnly: true });
   const count = counted.kind === 'range' ? counted.count : 0;
   return limit > 0 ? Math.min(limit, count) : count;

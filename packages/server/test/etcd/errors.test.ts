@@ -1,6 +1,7 @@
 /** Tests how each of a member's errors appears to an etcd client. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ClientError } from '@quorate/client';
 import { GRPC_CODES } from '@quorate/proto';
 import { type ErrorCode, QuorateError } from '@quorate/replica';
 import { errorFailure } from '../../src/etcd/errors.js';
@@ -47,6 +48,14 @@ const EXPECTED: Readonly<Record<ErrorCode, readonly [code: keyof typeof GRPC_COD
 for (const [code, [grpcCode, text]] of Object.entries(EXPECTED)) {
   test(`${code} is told as "${text}"`, () => {
     const error = new QuorateError(code as ErrorCode, 'rejected', 'message');
-    assert.deepEqual(errorFailure(error), { code: GRPC_CODES[grpcCode], message: text });
+    const status = code === 'answer-too-large' && { httpStatus: 413 };
+    assert.deepEqual(errorFailure(error), { code: GRPC_CODES[grpcCode], message: text, ...status });
   });
 }
+
+test('the client does not mistake an applied write with too large an answer for a busy server', () => {
+  const { code, message } = errorFailure(
+    new QuorateError('answer-too-large', 'unknown', 'applied, but its answer has 9'),
+  );
+  assert.equal(new ClientError(code, 'unknown', message).code, 'answer-too-large');
+});

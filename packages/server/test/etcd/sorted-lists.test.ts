@@ -15,7 +15,7 @@ async function slicesDone(): Promise<void> {
 }
 
 test('long sorted lists wait for memory in their order, and others do not wait', async () => {
-  const lists = new SortedLists();
+  const lists = new SortedLists(2 ** 32);
   const begun: string[] = [];
   const ends: (() => void)[] = [];
   const list = (name: string, keys: number, options: Parameters<typeof rangeOf>[2] = { sortTarget: 'mod' }): void => {
@@ -41,4 +41,15 @@ test('long sorted lists wait for memory in their order, and others do not wait',
   ends.pop()?.();
   await slicesDone();
   assert.deepEqual(begun, ['third', 'fourth']);
+});
+
+test('a transaction whose sorted ranges would not fit into the heap is refused', () => {
+  const lists = new SortedLists(64 * MILLION);
+  let begun = 0;
+  const isAccepted = (ranges: number, limit: number): boolean => {
+    const operations = Array.from({ length: ranges }, () => rangeOf('a', 'b', { sortTarget: 'mod', limit }));
+    return lists.whenRoom(storeWith(MILLION / 2), operations, () => void begun++);
+  };
+  assert.deepEqual([isAccepted(3, 0), isAccepted(101, 10_000), begun], [false, false, 0]);
+  assert.deepEqual([isAccepted(2, 0), begun], [true, 1]);
 });
