@@ -59,7 +59,7 @@ test('long keys activate the alarm before the heap is full', async (t) => {
 /** A script that writes and deletes more keys than the heap can hold, and never takes a snapshot. It prints the revision. */
 const CHURNER = `
   import { open } from ${urlOf('index')};
-  const member = await open({ dir: process.argv[1], snapshotLogBytesMin: 2 ** 30 });
+  const member = await open({ dir: process.argv[1], snapshotLogBytesMin: 2 ** 30, quotaBytes: -1 });
   for (let from = 0; from < Number(process.argv[2]); from += 50) {
     const keys = Array.from({ length: 50 }, (_, n) => String(from + n).padStart(${KEY_BYTES}, 'k'));
     await Promise.all(keys.map((key) => member.kv.put(key, '')));
