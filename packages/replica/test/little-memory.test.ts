@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 
 /** Limit of the JavaScript heap in MiB. */
@@ -44,11 +44,16 @@ async function inSmallHeap(script: string, ...args: string[]): Promise<unknown> 
   return JSON.parse((await run).stdout);
 }
 
+function folderFor(t: TestContext): string {
+  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-little-memory-'));
+  t.after(() => rmSync(dir, { recursive: true, force: true }));
+  return dir;
+}
+
 const fill = (dir: string): Promise<Filled> => inSmallHeap(FILLER, dir) as Promise<Filled>;
 
 test('long keys activate the alarm before the heap is full', async (t) => {
-  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-little-memory-'));
-  t.after(() => rmSync(dir, { recursive: true, force: true }));
+  const dir = folderFor(t);
   const first = await fill(dir);
   assert.deepEqual({ ...first, keys: 0 }, { before: 0, keys: 0, code: 'no-space', alarms: 1 });
   assert.ok(first.keys > 300 && first.keys * KEY_BYTES < HEAP_MIB * 1024 * 1024, `${first.keys} keys`);
@@ -72,8 +77,7 @@ const CHURNER = `
 `;
 
 test('a member restarts although the deleted keys in its log would fill the heap', async (t) => {
-  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-little-memory-'));
-  t.after(() => rmSync(dir, { recursive: true, force: true }));
+  const dir = folderFor(t);
   const revision = 1 + KEYS + KEYS / 50;
   assert.equal(await inSmallHeap(CHURNER, dir, String(KEYS)), revision);
   assert.equal(await inSmallHeap(CHURNER, dir, '0'), revision);
@@ -94,8 +98,7 @@ const OVERWRITER = `
 `;
 
 test('a member restarts although its log has more entries than the heap could hold as objects', async (t) => {
-  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-little-memory-'));
-  t.after(() => rmSync(dir, { recursive: true, force: true }));
+  const dir = folderFor(t);
   assert.equal(await inSmallHeap(OVERWRITER, dir, String(TINY_PUTS)), 1 + TINY_PUTS);
   assert.equal(await inSmallHeap(OVERWRITER, dir, '0'), 1 + TINY_PUTS);
 });

@@ -33,7 +33,7 @@ export interface CatchUpOwner {
   hand(watcher: HubWatcher, match: Match, through: number): void;
   /** Reports that the watcher has entered the synced set. */
   caughtUp(watcher: HubWatcher): void;
-  /** Ends a watcher whose next revision is no longer available. A new watch can start at `compactRevision`. */
+  /** Ends a watcher whose next revision is compacted or too large. A new watch can start at `compactRevision`. */
   endCompacted(watcher: HubWatcher, compactRevision: number): void;
 }
 

@@ -138,17 +138,21 @@ export function errorBody({ code, message }: RpcFailure): Buffer {
   return Buffer.from(JSON.stringify({ error: message, code, message }));
 }
 
+export function statusOfFailure({ code, httpStatus }: RpcFailure): number {
+  return httpStatus ?? httpStatusOf(code);
+}
+
 /** Formats the error line that ends a failed stream. Includes the field names of both old and new etcd gateways. */
-export function streamErrorLine({ code, message }: RpcFailure): string {
-  const status = httpStatusOf(code);
-  const error = { code, message, grpc_code: code, http_code: status };
+export function streamErrorLine(failure: RpcFailure): string {
+  const { code, message } = failure;
+  const error = { code, message, grpc_code: code, http_code: statusOfFailure(failure) };
   return `${JSON.stringify({ error })}\n`;
 }
 
 export function answerFailure(outgoing: ServerResponse, failure: RpcFailure, isLast: boolean): void {
   const field = retryAfter(failure);
   if (field !== undefined) outgoing.setHeader(...field);
-  answer(outgoing, failure.httpStatus ?? httpStatusOf(failure.code), errorBody(failure), isLast);
+  answer(outgoing, statusOfFailure(failure), errorBody(failure), isLast);
 }
 
 export function answer(outgoing: ServerResponse, status: number, body: Uint8Array, isLast: boolean): void {

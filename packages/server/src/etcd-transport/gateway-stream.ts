@@ -8,19 +8,11 @@
  * onDrain(). The request body is read only as fast as its messages are processed.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import {
-  type Codec,
-  GRPC_CODES,
-  httpStatusOf,
-  type JsonPart,
-  type Method,
-  ProtoError,
-  parseJson,
-} from '@quorate/proto';
+import { type Codec, GRPC_CODES, type JsonPart, type Method, ProtoError, parseJson } from '@quorate/proto';
 import { encodingFailed } from '../etcd/errors.js';
 import type { Duplex, RpcFailure } from '../etcd/service.js';
 import { type CallCount, CLIENT_VERSION_HEADER } from './call-counts.js';
-import { HttpCall, streamErrorLine, writeHead } from './gateway-http.js';
+import { HttpCall, statusOfFailure, streamErrorLine, writeHead } from './gateway-http.js';
 import { type CutResult, JsonObjects } from './json-objects.js';
 import { JsonSender, type UnreadAnswers } from './json-sender.js';
 
@@ -157,7 +149,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     this.#clearInbox();
     if (failure === undefined) this.#writeHead(200);
     else {
-      this.#writeHead(failure.httpStatus ?? httpStatusOf(failure.code));
+      this.#writeHead(statusOfFailure(failure));
       this.#sender.send([{ bytes: Buffer.from(streamErrorLine(failure)), isBase64: false }]);
     }
     this.#sender.end();
