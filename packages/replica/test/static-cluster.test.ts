@@ -94,6 +94,37 @@ async function published(member: Member, count: number): Promise<void> {
   await waitUntil(isPublished, 'everybody has published itself');
 }
 
+describe('unusual names and addresses', () => {
+  it('a member finds its cluster even if the names fill more than 64 KiB', () =>
+    StaticMembers.use(2, async (members) => {
+      const [first] = (await members.startAll()) as [Member];
+      for (const [n, port] of (await freePorts(7)).entries()) {
+        await first.cluster.add({
+          name: String(n).repeat(10_000),
+          peerAddress: `127.0.0.1:${port}`,
+          promoteWhenCaughtUp: false,
+        });
+      }
+      await published(first, 2);
+      await members.stop('node2');
+      members.wipe('node2');
+      await assert.rejects(members.start('node2'), /already been bootstrapped/);
+    }));
+
+  it('a member whose host name is beyond latin1 keeps running and replicating', () =>
+    StaticMembers.use(2, async (members) => {
+      const [first, second] = (await members.startAll()) as [Member, Member];
+      await published(first, 2);
+      // These full-width digits resolve to 127.0.0.1.
+      const url = String(members.list[1]?.peerUrls[0]).replace('127', '\uff11\uff12\uff17');
+      await first.cluster.update(second.cluster.status().id, [url]);
+      await second.kv.put('a', '1');
+      await members.stop('node1');
+      await (await members.start('node1')).ready();
+      await second.kv.put('b', '2');
+    }));
+});
+
 describe('the ids of a static cluster', () => {
   const members = [
     { name: 'a', peerUrls: ['http://10.0.0.1:2380', 'http://10.0.0.1:7001'] },

@@ -28,7 +28,7 @@ export interface Hello {
   readonly from: number;
   readonly to: number;
   readonly channel: Channel;
-  /** host:port at which the dialling member accepts connections. */
+  /** host:port at which the dialling member accepts connections; '' if the address does not fit into a hello. */
   readonly address: string;
 }
 
@@ -55,8 +55,8 @@ const ANSWER_MAGIC: readonly number[] = [0x51, 0x52, 0x54, 0x32]; // "QRT2"
 const QUERY_MAGIC: readonly number[] = [0x51, 0x52, 0x54, 0x33]; // "QRT3"
 const VIEW_MAGIC: readonly number[] = [0x51, 0x52, 0x54, 0x34]; // "QRT4"
 const ENVELOPE_BYTES = 12;
-/** Maximum body size of a cluster view. Enough for several hundred members. */
-export const VIEW_BYTES_MAX: number = 64 * 1024;
+/** Maximum body size of a cluster view. The limit equals that of the member directory in a snapshot. */
+export const VIEW_BYTES_MAX: number = 16 * 1024 * 1024;
 /** Refusal reasons, indexed by their wire code. Code 0 means that the connection was accepted. */
 const REFUSALS: readonly (RefusalReason | undefined)[] = [
   undefined,
@@ -77,6 +77,11 @@ const SIDES: Readonly<Record<HandshakeSide, { readonly magic: readonly number[];
   query: { magic: QUERY_MAGIC, bytesMax: HANDSHAKE_BYTES_MAX },
   view: { magic: VIEW_MAGIC, bytesMax: VIEW_BYTES_MAX },
 };
+
+/** Whether a hello can carry this address. A host name beyond latin1 is valid, but does not fit. */
+export function fitsHello(address: string): boolean {
+  return address.length <= ADDRESS_CHARS_MAX && !/[\u0100-\uffff]/.test(address);
+}
 
 /** Throws a RangeError if a field is longer than allowed. */
 export function encodeHello(platform: Platform, hello: Hello): Uint8Array {
@@ -192,6 +197,7 @@ export class HandshakeReader {
   /** The message kinds that are still possible, given the magic bytes received so far. */
   #sides: readonly HandshakeSide[];
   #gathered: Uint8Array = new Uint8Array(0);
+  #gatheredBytes = 0;
 
   constructor(platform: Platform, ...sides: readonly HandshakeSide[]) {
     this.#platform = platform;
@@ -202,14 +208,18 @@ export class HandshakeReader {
   push(
     chunk: Uint8Array,
   ): { readonly side: HandshakeSide; readonly body: Uint8Array; readonly rest: Uint8Array } | undefined {
-    const before = this.#gathered.length;
+    const before = this.#gatheredBytes;
     const bytesMax = Math.max(...this.#sides.map((side) => SIDES[side].bytesMax));
     // Copy no more than the maximum message size. Any remaining bytes stay in the chunk.
     const wanted = chunk.subarray(0, ENVELOPE_BYTES + bytesMax - before);
-    const bytes = new Uint8Array(before + wanted.length);
-    bytes.set(this.#gathered);
-    bytes.set(wanted, before);
-    this.#gathered = bytes;
+    this.#gatheredBytes += wanted.length;
+    if (this.#gatheredBytes > this.#gathered.length) {
+      const grown = new Uint8Array(2 * this.#gatheredBytes);
+      grown.set(this.#gathered);
+      this.#gathered = grown;
+    }
+    this.#gathered.set(wanted, before);
+    const bytes = this.#gathered.subarray(0, this.#gatheredBytes);
     this.#sides = this.#sides.filter((side) =>
       SIDES[side].magic.every((byte, position) => position >= bytes.length || bytes[position] === byte),
     );

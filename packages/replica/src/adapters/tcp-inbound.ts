@@ -19,6 +19,7 @@ import {
   encodeView,
   HandshakeReader,
   type Hello,
+  VIEW_BYTES_MAX,
 } from './tcp-handshake.js';
 import type { PeerCounters, TcpLimits } from './tcp-limits.js';
 import { forget, later } from './timers.js';
@@ -124,6 +125,7 @@ export class TcpInbound {
       const about = decodeQuery(complete.body);
       // If the query's version is unsupported, send an empty response, which still tells the sender which version this member uses.
       const view = about === undefined ? new Uint8Array(0) : this.#options.view(about);
+      if (view.length >= VIEW_BYTES_MAX) throw new WireError(`a view of ${view.length} bytes cannot be sent`);
       this.#socket.write(encodeView(platform, view));
       this.#finish('answered a query');
       return;

@@ -4,8 +4,11 @@
  * Each check receives an argument's name and value, and returns the validated value. Lists and objects are copied, so that the caller
  * cannot change them later. A wrong value throws a QuorateError `invalid-argument` with the name, the value and what is allowed.
  */
+
 import { inspect, types } from 'node:util';
 import { type Bytes, QuorateError } from '../api/api.js';
+import { NAME_CHARS_MAX } from '../replica/members/directory.js';
+import { URL_CHARS_MAX, URLS_MAX } from '../replica/members/peer-urls.js';
 import { nearest } from './nearest.js';
 
 export type Check<T> = (name: string, value: unknown) => T;
@@ -50,9 +53,6 @@ export const flag: Check<boolean> = kind('true or false', (value) => typeof valu
 
 export const text: Check<string> = kind('a text', (value) => typeof value === 'string');
 
-/** Maximum length of a member name. The name must fit in a 64 KiB file as JSON, which takes up to six bytes per character. */
-const NAME_CHARS_MAX = 10_000;
-
 export const memberName: Check<string> = kind(
   `a text that is not empty and has at most ${NAME_CHARS_MAX} characters`,
   (value) => typeof value === 'string' && value !== '' && value.length <= NAME_CHARS_MAX,
@@ -89,6 +89,18 @@ export function listOf<T>(item: Check<T>, allowed: string): Check<readonly T[]> 
 }
 
 export const urls: Check<readonly string[]> = listOf(text, 'a list of URLs');
+
+/** An address or URL that goes into the member directory. */
+export const publishedAddress: Check<string> = kind(
+  `a text of at most ${URL_CHARS_MAX} characters`,
+  (value) => typeof value === 'string' && value.length <= URL_CHARS_MAX,
+);
+
+export const publishedUrls: Check<readonly string[]> = (name, value) => {
+  const checked = listOf(publishedAddress, 'a list of URLs')(name, value);
+  if (checked.length > URLS_MAX) throw invalidArgument(`${name} has ${checked.length} URLs; allowed: ${URLS_MAX}`);
+  return checked;
+};
 
 /** Validates an object and rejects unknown fields. Errors name the field by its path, starting with the object's name, if any. */
 export function record<T extends object>(shape: Shape<T>): Check<T> {

@@ -19,11 +19,12 @@ import {
   memberName,
   oneOf,
   optional,
+  publishedAddress,
+  publishedUrls,
   record,
   type Shape,
   signal,
   text,
-  urls,
 } from './kinds.js';
 import { historyBytesWithin, memoryThere, quotaOptions } from './memory-quota.js';
 import { type StaticCluster, staticCluster } from './static-cluster.js';
@@ -286,8 +287,8 @@ const OPEN: Shape<OpenOptions> = {
   peer: optional(record(PEER)),
   tls: optional(record(TLS)),
   auth: optional(authOptions),
-  clientAddress: optional(text),
-  clientUrls: optional(urls),
+  clientAddress: optional(publishedAddress),
+  clientUrls: optional(publishedUrls),
   cluster: optional(staticCluster),
   forceNewCluster: optional(flag),
   learnersMax: optional(integer(0, 1_000)),

@@ -1,7 +1,7 @@
 /** Validates the options of restore() and builds a restore plan, before anything is written. */
 import { parseAddress } from '../adapters/tcp-sockets.js';
 import { randomId } from '../api/data-folder.js';
-import type { RecordedMember } from '../replica/members/directory.js';
+import { DIRECTORY_FULL_BYTES, encodeMembers, type RecordedMember } from '../replica/members/directory.js';
 import { SEGMENT_BYTES_DEFAULT } from '../wal/log.js';
 import {
   bytesOnly,
@@ -14,9 +14,9 @@ import {
   listOf,
   memberName,
   optional,
+  publishedAddress,
+  publishedUrls,
   record,
-  text,
-  urls,
 } from './kinds.js';
 import { folder, segmentBytes as segmentSize } from './options.js';
 
@@ -76,10 +76,10 @@ async function* checkedPieces(name: string, source: Exclude<SavedState, Uint8Arr
 const restoredMember = record<RestoredMember>({
   id: optional(integer(1)),
   name: memberName,
-  peerAddress: text,
-  clientAddress: optional(text),
-  peerUrls: optional(urls),
-  clientUrls: optional(urls),
+  peerAddress: publishedAddress,
+  clientAddress: optional(publishedAddress),
+  peerUrls: optional(publishedUrls),
+  clientUrls: optional(publishedUrls),
 });
 
 const restoreOptions = record<RestoreOptions>({
@@ -128,6 +128,9 @@ export function planRestore(given: RestoreOptions): RestorePlan {
   }
   const memberId = (recorded[own] as RecordedMember).id;
   const clusterId = options.clusterId ?? randomId();
+  if (encodeMembers(recorded).length > DIRECTORY_FULL_BYTES) {
+    throw invalidArgument(`members is too long; allowed: ${DIRECTORY_FULL_BYTES} bytes of names and addresses`);
+  }
   return { source, dir, name, clusterId, memberId, members: recorded, bumpRevision, segmentBytes, requireDigest };
 }
 

@@ -76,6 +76,13 @@ describe('a query', () => {
     assert.throws(() => encodeView(platform, Buffer.alloc(VIEW_BYTES_MAX)), RangeError);
   });
 
+  it('fails, and leaves the member running, if the view is too long', async () => {
+    const member = await TestMember.start(1, { view: (about) => Buffer.alloc(about, 'x') });
+    ends.push(() => member.network.close());
+    await assert.rejects(ask(member.port, VIEW_BYTES_MAX), /closed without an answer|ECONNRESET/);
+    assert.equal((await ask(member.port, 70_000)).length, 70_000);
+  });
+
   it('fails if no process listens, none answers, or another program does', async () => {
     const [nobody = 0] = await freePorts(1);
     await assert.rejects(ask(nobody), /ECONNREFUSED/);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { ConfigState } from '@quorate/raft';
-import { Directory, encodeMembers } from '../../src/replica/members/directory.js';
+import { DIRECTORY_FULL_BYTES, Directory, encodeMembers } from '../../src/replica/members/directory.js';
 import {
   type AddRequest,
   type ClusterView,
@@ -155,6 +155,36 @@ describe('planAdd', () => {
       assert.equal(plan.kind === 'refused' && plan.failure.message, "a member's name has no control characters");
     });
   }
+
+  for (const [field, charsMax] of [
+    ['name', 10_000],
+    ['peerAddress', 280],
+    ['clientAddress', 280],
+    ['instance', 280],
+  ] as const) {
+    it(`limits ${field} to ${charsMax} characters`, () => {
+      const planOf = (chars: number) => planAdd(cluster(), request({ [field]: ':1'.padStart(chars, 'x') }), NEW_ID);
+      assert.equal(planOf(charsMax).kind, 'change');
+      const plan = planOf(charsMax + 1);
+      assert.equal(
+        plan.kind === 'refused' && plan.failure.message,
+        `${field} has ${charsMax + 1} characters; allowed: ${charsMax}`,
+      );
+    });
+  }
+
+  it('refuses to grow a full directory, but lets members move and be replaced', () => {
+    const view = cluster({ active: [1, 3] });
+    view.directory.applyPublication({ id: 3, name: 'x'.repeat(DIRECTORY_FULL_BYTES) });
+    const grown = [
+      planAdd(view, request({}), NEW_ID),
+      planAdmit(view, { peerUrls: ['http://new:1'], isLearner: true }, NEW_ID, 1),
+      planUpdate(view, 2, ['http://a:1', 'http://b:1']),
+    ];
+    for (const plan of grown) assert.match(plan.kind === 'refused' ? plan.failure.message : '', /remove members first/);
+    assert.equal(planUpdate(view, 2, ['http://elsewhere:1']).kind, 'update');
+    assert.equal(planAdd(view, request({ name: 'node2', instance: 'another' }), NEW_ID).kind, 'change');
+  });
 
   it('refuses a member without a name', () => {
     const plan = planAdd(cluster(), request({ name: '' }), NEW_ID);

@@ -19,6 +19,14 @@ import {
 } from '../common/json-shape.js';
 import { urlsOf } from './peer-urls.js';
 
+/** Maximum length of a member name. The name must fit in a 64 KiB file as JSON, which takes up to six bytes per character. */
+export const NAME_CHARS_MAX = 10_000;
+/**
+ * Size of the encoded directory at which the leader accepts no more members or peer URLs. Snapshots and membership queries carry the
+ * whole directory, and both allow 16 MiB.
+ */
+export const DIRECTORY_FULL_BYTES: number = 1024 * 1024;
+
 export interface DirectoryMember {
   readonly id: MemberId;
   readonly name: string;

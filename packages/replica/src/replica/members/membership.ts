@@ -7,8 +7,15 @@
  */
 import { type ConfigChange, type ConfigState, isLearner, isVoter, type MemberId, majorityOf } from '@quorate/raft';
 import { type Failure, failure } from '../common/failure.js';
-import { type Directory, type DirectoryMember, encodeMembers, type Publication } from './directory.js';
-import { dialAddress, orderedPeerUrls, urlsOf } from './peer-urls.js';
+import {
+  DIRECTORY_FULL_BYTES,
+  type Directory,
+  type DirectoryMember,
+  encodeMembers,
+  NAME_CHARS_MAX,
+  type Publication,
+} from './directory.js';
+import { dialAddress, orderedPeerUrls, URL_CHARS_MAX, urlsOf } from './peer-urls.js';
 
 export interface AddRequest {
   readonly name: string;
@@ -79,6 +86,7 @@ export function planAdd(view: ClusterView, request: AddRequest, newId: MemberId)
   if (neighbour !== undefined && neighbour.name !== request.name) {
     return refused('member-exists', `${request.peerAddress} is the address of ${neighbour.name}`);
   }
+  if (present === undefined && isFull(view)) return DIRECTORY_FULL;
   const member: DirectoryMember = {
     id: newId,
     ...request,
@@ -120,6 +128,7 @@ export function planAdmit(view: ClusterView, request: AdmitRequest, newId: Membe
   if (request.isLearner && learners >= learnersMax) {
     return refused('too-many-learners', `the cluster has ${learners} learners, at most ${learnersMax} are allowed`);
   }
+  if (isFull(view)) return DIRECTORY_FULL;
   const member: DirectoryMember = {
     id: newId,
     name: '',
@@ -171,11 +180,23 @@ export function planUpdate(view: ClusterView, id: MemberId, urls: readonly strin
   const peerUrls = orderedPeerUrls(urls);
   const peerAddress = dialAddress(peerUrls?.[0] ?? '');
   if (peerUrls === undefined || peerAddress === undefined) return invalidUrls(urls);
-  if (view.directory.get(id) === undefined) return refused('member-not-found', `no member has the id ${id}`);
+  const member = view.directory.get(id);
+  if (member === undefined) return refused('member-not-found', `no member has the id ${id}`);
+  if (peerUrls.length > member.peerUrls.length && isFull(view)) return DIRECTORY_FULL;
   const neighbour = view.directory.byPeerUrls(peerUrls, id);
   if (neighbour !== undefined)
     return refused('member-exists', `${peerUrls.join(',')}: member ${neighbour.id} is there`);
   return { kind: 'update', publication: { id, peerAddress, peerUrls } };
+}
+
+const DIRECTORY_FULL = refused(
+  'configuration-refused',
+  `the names and addresses of the members take more than ${DIRECTORY_FULL_BYTES} bytes; remove members first`,
+);
+
+/** Removed ids do not count, because nothing can free their space. */
+function isFull({ directory }: ClusterView): boolean {
+  return encodeMembers(directory.list()).length > DIRECTORY_FULL_BYTES;
 }
 
 function invalidUrls(urls: readonly string[]): Refused {
@@ -266,8 +287,21 @@ function isSameFolder(present: DirectoryMember, request: AddRequest): boolean {
   return present.instance === request.instance;
 }
 
+const CHARS_MAX = [
+  ['name', NAME_CHARS_MAX],
+  ['peerAddress', URL_CHARS_MAX],
+  ['clientAddress', URL_CHARS_MAX],
+  ['instance', URL_CHARS_MAX],
+] as const;
+
 function validate(request: AddRequest): Failure | undefined {
   if (request.name === '') return failure('invalid-argument', 'invalid', 'a member needs a name');
+  for (const [field, charsMax] of CHARS_MAX) {
+    const { length } = request[field];
+    if (length > charsMax) {
+      return failure('invalid-argument', 'invalid', `${field} has ${length} characters; allowed: ${charsMax}`);
+    }
+  }
   // They would break out of a line of the log, or colour a terminal.
   if (/\p{Cc}/u.test(request.name)) {
     return failure('invalid-argument', 'invalid', "a member's name has no control characters");

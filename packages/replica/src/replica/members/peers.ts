@@ -48,6 +48,7 @@ export class Peers {
     this.#met.add(peer.id);
     this.#versions.set(peer.id, version);
     this.#contact(peer.id);
+    if (peer.address === '') return false;
     // Ignore an address that the directory has since replaced. A peer that has moved keeps reporting its old, unreachable address until it
     // applies the address change.
     if (this.#outdated.get(peer.id)?.has(peer.address) === true) return false;
