@@ -1,4 +1,6 @@
 /** Parts of a member for this repository's own packages, benchmarks and tests. They may change in every release. */
+
+export { asciiHost } from './adapters/ascii-host.js';
 export { readDirectly } from './adapters/direct-reads.js';
 export { FileDisk } from './adapters/file-disk.js';
 export { type ListenAddress, type Listening, listenAtHost, withPort } from './adapters/listen.js';

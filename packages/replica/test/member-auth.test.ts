@@ -106,3 +106,21 @@ test('a wrong declaration is refused without showing a password', async (t) => {
     await assert.rejects(open({ dir, auth: auth as never }), { code: 'invalid-argument', message: /^auth(?!.*4711)/u });
   }
 });
+
+test('names, and the size of all users and roles, are limited', async (t) => {
+  const member = await open({ dir: folderFor(t), auth: AUTH });
+  t.after(() => member.close());
+  await member.ready();
+  const { auth } = member;
+  await auth.addUser('x'.repeat(1024));
+  const tooLong = { code: 'invalid-argument', message: /1025 bytes; allowed: 1024/ };
+  await assert.rejects(auth.addUser('x'.repeat(1025)), tooLong);
+  await assert.rejects(auth.addRole('x'.repeat(1025)), tooLong);
+  const grant = (n: number) => auth.grantPermission('worker', 'read', { prefix: String(n).padEnd(500_000, 'k') });
+  await assert.rejects(async () => {
+    for (let n = 0; n < 70; n += 1) await grant(n);
+  }, /users and roles would take more than \d+ bytes/);
+  await auth.deleteRole('worker');
+  await auth.addRole('worker');
+  await grant(0);
+});

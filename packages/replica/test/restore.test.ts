@@ -9,7 +9,7 @@ import { after, describe, it } from 'node:test';
 import { directDoor, inspectSnapshot, type Member, open, openStandalone, restore } from '../src/index.js';
 import { HeldFolder } from '../src/replica/tenure/tenure.js';
 import type { Store } from '../src/store/index.js';
-import { freePorts } from '../src/testing/index.js';
+import { freePorts, waitUntil } from '../src/testing/index.js';
 
 const folders: string[] = [];
 const QUICK = { heartbeatMs: 20, electionMs: 100 };
@@ -155,6 +155,24 @@ describe('a restored folder', () => {
       assert.equal((await member.kv.put('new', String(round))).revision, 402 + round);
       await member.close();
     }
+  });
+
+  it('restores a backup whose revision cannot be raised any further', async () => {
+    const pieces = await withFilled(async (member) => {
+      await waitUntil(() => member.cluster.status().clusterVersion === 3, 'revisions can be raised');
+      await member.kv.execute({ operation: { kind: 'raise-revision', revision: 2 ** 52 }, limits: undefined });
+      return save(member);
+    });
+    await assert.rejects(restore({ source: pieces, dir: folder(), bumpRevision: 1 }), /at most 0$/);
+    assert.equal((await restore({ source: pieces, dir: folder() })).revision, 2 ** 52 + 1);
+  });
+
+  it('refuses more members than a snapshot can list', async () => {
+    const members = Array.from({ length: 9_000 }, (_, i) => ({ id: i + 1, name: String(i), peerAddress: '' }));
+    await assert.rejects(
+      restore({ source: [], dir: folder(), name: '0', clusterId: 1, members }),
+      /members is too long/,
+    );
   });
 
   it('continues with higher revisions, and all earlier ones are compacted', async () => {

@@ -11,7 +11,10 @@ test('an address that leads nowhere is a failure of the request, not of the prog
   const { address } = await run(t);
   assert.equal((await ask(address)).body, 'world!');
   assert.equal((await ask(address.replace('localhost', ''))).body, 'world!');
+  // DNS treats this full-width letter as an l.
+  assert.equal((await ask(address.replace('localhost', '\uff4cocalhost'))).body, 'world!');
   for (const wrong of [
+    'a\u0001b:1',
     '10.0.0.300:8888',
     '[fe80::1%nothing0]:1',
     'no address',

@@ -12,6 +12,7 @@
  *
  * Other clients, such as browsers, port scanners and members of other clusters, are refused after at most a few hundred bytes.
  */
+
 import { readU32 } from '../codec/integers.js';
 import type { Channel } from '../seams/network.js';
 import { CHANNELS } from '../seams/network.js';
@@ -20,6 +21,7 @@ import { WireError } from '../wire/error.js';
 import { ByteReader } from '../wire/reader.js';
 import { commonVersion, FIRST_VERSION, type Versions } from '../wire/versions.js';
 import { ByteWriter } from '../wire/writer.js';
+import { asciiHost } from './ascii-host.js';
 
 /** The first handshake message, in which the dialling member identifies itself. */
 export interface Hello {
@@ -78,9 +80,10 @@ const SIDES: Readonly<Record<HandshakeSide, { readonly magic: readonly number[];
   view: { magic: VIEW_MAGIC, bytesMax: VIEW_BYTES_MAX },
 };
 
-/** Whether a hello can carry this address. A host name beyond latin1 is valid, but does not fit. */
-export function fitsHello(address: string): boolean {
-  return address.length <= ADDRESS_CHARS_MAX && !/[\u0100-\uffff]/.test(address);
+/** Returns a member's address in a form that a hello can carry, or '' if there is none. */
+export function helloAddress(address: string): string {
+  const ascii = address.replace(/^[^[:]+/, asciiHost);
+  return ascii.length <= ADDRESS_CHARS_MAX && !/[\u0100-\uffff]|^:/.test(ascii) ? ascii : '';
 }
 
 /** Throws a RangeError if a field is longer than allowed. */

@@ -18,7 +18,7 @@ import type { Random, RandomStream } from '../seams/random.js';
 import { noTrace, type Tracer } from '../seams/trace.js';
 import { VERSIONS, type Versions } from '../wire/versions.js';
 import { frameBytes } from './frame-queue.js';
-import { encodeHello, fitsHello, type Hello, type RefusalReason } from './tcp-handshake.js';
+import { encodeHello, type Hello, helloAddress, type RefusalReason } from './tcp-handshake.js';
 import { TcpInbound } from './tcp-inbound.js';
 import { checkTcpLimits, type PeerCounters, peerCounters, TCP_LIMITS, type TcpLimits } from './tcp-limits.js';
 import { TcpLink } from './tcp-link.js';
@@ -241,8 +241,7 @@ export class TcpNetwork implements Network {
       counters: this.#countersOf(id),
       versions: this.#versions,
       hello: (speaks) => {
-        const own = this.#options.presentAddress?.() ?? this.#address;
-        const address = fitsHello(own) ? own : '';
+        const address = helloAddress(this.#options.presentAddress?.() ?? this.#address);
         return encodeHello(platform, { speaks, clusterId, from: memberId, to: id, channel, address });
       },
       onUnreachable: () => this.#input?.unreachable(id),

@@ -10,20 +10,22 @@ import type {
   ReadOptions,
   RemoveOptions,
 } from '../api/api.js';
+import { overlongField } from '../replica/members/membership.js';
 import { readOptions } from './calls.js';
 import {
   type Check,
   flag,
   foreignRecord,
   integer,
+  invalidArgument,
   isObject,
   listOf,
   optional,
   optionsOf,
+  publishedUrls,
   record,
   type Shape,
   text,
-  urls,
 } from './kinds.js';
 
 type AddRequest = JoinRequest & { readonly promoteWhenCaughtUp?: boolean };
@@ -38,9 +40,19 @@ const JOIN: Shape<JoinRequest> = {
   instance: optional(text),
 };
 
-const joinRequest = foreignRecord(JOIN);
-const addRequest = record<AddRequest>({ ...JOIN, promoteWhenCaughtUp: optional(flag) });
-const addByUrls = record<AddByUrls>({ peerUrls: urls, isLearner: optional(flag), isStrict: optional(flag) });
+/** Adds the leader's check of lengths, because a request that is too long for a frame would never reach the leader. */
+function limited<Request extends JoinRequest>(check: Check<Request>): Check<Request> {
+  return (name, value) => {
+    const request = check(name, value);
+    const overlong = overlongField(request);
+    if (overlong !== undefined) throw invalidArgument(overlong);
+    return request;
+  };
+}
+
+const joinRequest = limited(foreignRecord(JOIN));
+const addRequest = limited(record<AddRequest>({ ...JOIN, promoteWhenCaughtUp: optional(flag) }));
+const addByUrls = record<AddByUrls>({ peerUrls: publishedUrls, isLearner: optional(flag), isStrict: optional(flag) });
 const removeOptions = optionsOf<RemoveOptions>({ isStrict: optional(flag) });
 const promoteOptions = optionsOf<{ readonly learnerOnly?: boolean }>({ learnerOnly: optional(flag) });
 
@@ -83,7 +95,7 @@ export class CheckedCluster implements Cluster {
   }
 
   async update(id: number, peerUrls: readonly string[]): Promise<readonly MemberInfo[]> {
-    const members = await this.#cluster.update(memberId('id', id), urls('peerUrls', peerUrls));
+    const members = await this.#cluster.update(memberId('id', id), publishedUrls('peerUrls', peerUrls));
     return members.map(copyOfMember);
   }
 

@@ -5,6 +5,7 @@ import type { TlsOptions } from '../adapters/tls-options.js';
 import type { JoinRequest, JoinResult, MemberPlace } from '../api/api.js';
 import { LEARNERS_MAX, SNAPSHOT_LOG_BYTES_MIN } from '../replica/common/limits.js';
 import type { QuotaOptions } from '../replica/common/options.js';
+import { URL_CHARS_MAX } from '../replica/members/peer-urls.js';
 import type { Trace } from '../seams/index.js';
 import { SEGMENT_BYTES_DEFAULT } from '../wal/log.js';
 import { VERSIONS } from '../wire/versions.js';
@@ -235,14 +236,14 @@ export const folder: Check<string> = kind(
 
 /** Builds a validator for a host:port address. Port 0 is allowed only for listening. */
 function address(portMin: 0 | 1): Check<string> {
-  const allowed = `host:port or [IPv6 address]:port with a port from ${portMin} to 65535`;
+  const allowed = `host:port or [IPv6 address]:port with a port from ${portMin} to 65535, of at most ${URL_CHARS_MAX} characters`;
   return kind(allowed, (value) => typeof value === 'string' && isAddress(value, portMin));
 }
 
 function isAddress(value: string, portMin: 0 | 1): boolean {
   try {
     parseAddress(portMin === 0 ? value.replace(/:0$/, ':1') : value);
-    return true;
+    return value.length <= URL_CHARS_MAX;
   } catch {
     return false;
   }

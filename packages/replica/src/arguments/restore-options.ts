@@ -1,7 +1,7 @@
 /** Validates the options of restore() and builds a restore plan, before anything is written. */
 import { parseAddress } from '../adapters/tcp-sockets.js';
 import { randomId } from '../api/data-folder.js';
-import { DIRECTORY_FULL_BYTES, encodeMembers, type RecordedMember } from '../replica/members/directory.js';
+import { DIRECTORY_FULL_BYTES, Directory, type RecordedMember } from '../replica/members/directory.js';
 import { SEGMENT_BYTES_DEFAULT } from '../wal/log.js';
 import {
   bytesOnly,
@@ -128,7 +128,7 @@ export function planRestore(given: RestoreOptions): RestorePlan {
   }
   const memberId = (recorded[own] as RecordedMember).id;
   const clusterId = options.clusterId ?? randomId();
-  if (encodeMembers(recorded).length > DIRECTORY_FULL_BYTES) {
+  if (Directory.of(recorded).encode().length > DIRECTORY_FULL_BYTES) {
     throw invalidArgument(`members is too long; allowed: ${DIRECTORY_FULL_BYTES} bytes of names and addresses`);
   }
   return { source, dir, name, clusterId, memberId, members: recorded, bumpRevision, segmentBytes, requireDigest };

@@ -3,6 +3,7 @@
  * See replica/boot/listed-start.ts for how they bootstrap the cluster.
  */
 import { idsOf, type StaticIds } from '../adapters/member-ids.js';
+import { DIRECTORY_FULL_BYTES } from '../replica/members/directory.js';
 import { orderedPeerUrls } from '../replica/members/peer-urls.js';
 import { type Check, foreignRecord, invalidArgument, listOf, memberName, oneOf, text, urls } from './kinds.js';
 
@@ -44,6 +45,9 @@ export function staticIds(cluster: Pick<StaticCluster, 'token' | 'members'>): St
     }
     return { name, peerUrls: ordered };
   });
+  if (JSON.stringify(members).length > DIRECTORY_FULL_BYTES) {
+    throw invalidArgument(`members is too long; allowed: ${DIRECTORY_FULL_BYTES} bytes of names and addresses`);
+  }
   const ids = idsOf(token, members);
   if (new Set(ids.members.map(({ id }) => id)).size < members.length) {
     throw invalidArgument('two members have the same peer URLs');

@@ -118,9 +118,9 @@ class RestoredCopy extends StateCopy {
       throw refused(`clusterId is ${clusterId}, the id of the old cluster; the new one needs another`);
     }
     const { revision } = header;
-    if (revision + bumpRevision > REVISION_MAX) {
-      const allowed = `at most ${REVISION_MAX - revision}`;
-      throw refused(`bumpRevision is ${bumpRevision}; allowed after revision ${revision}: ${allowed}`);
+    const bumpMax = Math.max(0, REVISION_MAX - revision);
+    if (bumpRevision > bumpMax) {
+      throw refused(`bumpRevision is ${bumpRevision}; allowed after revision ${revision}: at most ${bumpMax}`);
     }
     super.header(header, ...rest);
   }

@@ -19,7 +19,7 @@
 import { INT64_BYTES, VARINT_BYTES_MAX } from '../codec/integers.js';
 import type { Platform } from '../seams/platform.js';
 import { authorBytesMax, changeBytesMax, readAuthor, readChange, writeAuthor, writeChange } from './auth/codec.js';
-import { type NamedAuthor, SYSTEM } from './auth/types.js';
+import { type AuthChange, type NamedAuthor, SYSTEM } from './auth/types.js';
 import { asCodecError, ByteReader, ByteWriter, StoreCodecError, StoreVersionError } from './bytes.js';
 import {
   COMMAND_FORMAT_VERSION,
@@ -118,6 +118,13 @@ function encodeThird(platform: Platform, { operation, limits, author, timeMs = 0
   writeThird(writer, operation);
   if (named !== undefined) writeAuthor(writer, named);
   return writer.finish();
+}
+
+/** Returns the change of users or roles in an encoded command, if any. Other commands are recognized without being decoded. */
+export function authChangeIn(platform: Platform, data: Uint8Array): AuthChange | undefined {
+  if (data[0] !== THIRD_VERSION || data[COMMAND_HEAD_BYTES] !== KIND_AUTH) return undefined;
+  const operation = commandIn(platform, data)?.operation;
+  return operation?.kind === 'auth' ? operation : undefined;
 }
 
 /** Cached encoding of the most recent author. Consecutive commands usually have the same author. */

@@ -5,6 +5,7 @@ export type { Demand, OtherDemand } from './auth/judge.js';
 export * from './auth/types.js';
 export { StoreCodecError, StoreVersionError } from './bytes.js';
 export {
+  authChangeIn,
   commandIn,
   decodeCommand,
   encodeCommand,

@@ -5,7 +5,13 @@
 import assert from 'node:assert/strict';
 import { createServer, type Server } from 'node:net';
 import { afterEach, describe, it } from 'node:test';
-import { encodeQuery, encodeView, HandshakeReader, VIEW_BYTES_MAX } from '../../src/adapters/tcp-handshake.js';
+import {
+  encodeQuery,
+  encodeView,
+  HandshakeReader,
+  helloAddress,
+  VIEW_BYTES_MAX,
+} from '../../src/adapters/tcp-handshake.js';
 import { askPeer, QueryListener } from '../../src/adapters/tcp-query.js';
 import { waitUntil } from '../../src/testing/conditions.js';
 import { freePorts } from '../../src/testing/free-ports.js';
@@ -41,6 +47,11 @@ async function parrot(bytes: Uint8Array): Promise<number> {
   const bound = server.address();
   return typeof bound === 'object' && bound !== null ? bound.port : 0;
 }
+
+it('a hello carries an international host name in its ASCII form, and no address that is too long', () => {
+  const given = ['例え.jp:1', 'Plain_Name:1', '[::1]:1', '\ud800:1', `${'x'.repeat(279)}:1`];
+  assert.deepEqual(given.map(helloAddress), ['xn--r8jz45g.jp:1', 'Plain_Name:1', '[::1]:1', '', '']);
+});
 
 describe('a query', () => {
   it('is answered by a member, for the id in the query, without a hello', async () => {

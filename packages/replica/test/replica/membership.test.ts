@@ -180,9 +180,10 @@ describe('planAdd', () => {
       planAdd(view, request({}), NEW_ID),
       planAdmit(view, { peerUrls: ['http://new:1'], isLearner: true }, NEW_ID, 1),
       planUpdate(view, 2, ['http://a:1', 'http://b:1']),
+      planUpdate(view, 2, ['http://a-longer-name:1']),
     ];
     for (const plan of grown) assert.match(plan.kind === 'refused' ? plan.failure.message : '', /remove members first/);
-    assert.equal(planUpdate(view, 2, ['http://elsewhere:1']).kind, 'update');
+    assert.equal(planUpdate(view, 2, ['http://other:1']).kind, 'update');
     assert.equal(planAdd(view, request({ name: 'node2', instance: 'another' }), NEW_ID).kind, 'change');
   });
 

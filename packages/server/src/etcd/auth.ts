@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { GRPC_CODES, type Permission as PermissionMessage, type PermissionType, SERVICES } from '@quorate/proto';
 import type { AuthChange, AuthState, Permission } from '@quorate/replica/internal';
 import { type Callers, nameOf, textOf } from '../auth/callers.js';
-import { etcdFailure, memberFailure, storeFailure } from './errors.js';
+import { etcdFailure, invalidArgument, memberFailure, storeFailure } from './errors.js';
 import { loginFailure, passwordFailure } from './login-failures.js';
 import type { EtcdOwner } from './owner.js';
 import { type CallContext, type Reply, type RpcFailure, type Served, unary } from './service.js';
@@ -144,9 +144,10 @@ export class AuthService {
   #change(change: AuthChange, reply: Reply<{ header: Header }>): void {
     this.#owner.door.execute({ operation: { kind: 'auth', ...change }, limits: undefined }, (result) => {
       if (!result.ok && result.code === 'configuration-refused') {
-        // The change was refused because at least one member still runs a release that does not support authentication.
+        // The change was refused because users and roles are too large, or because a member's release does not support them.
         reply.fail({ code: GRPC_CODES.FAILED_PRECONDITION, message: `etcdserver: ${result.message}` });
-      } else if (!result.ok) reply.fail(memberFailure(result));
+      } else if (!result.ok && result.code === 'invalid-argument') reply.fail(invalidArgument(result.message));
+      else if (!result.ok) reply.fail(memberFailure(result));
       else if (result.value.kind === 'error') reply.fail(storeFailure(result.value.code));
       else reply.ok({ header: this.#owner.headers.now() });
     });

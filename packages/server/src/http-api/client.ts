@@ -1,6 +1,7 @@
 /** Sends one HTTP request to another member, for joining and for the command line. */
 import { request as httpRequest } from 'node:http';
 import type { Socket } from 'node:net';
+import { asciiHost } from '@quorate/replica/internal';
 import { HTTPS_ONLY_TEXT } from '../common/https-only.js';
 import { formatAddress, parseAddress } from '../config/address.js';
 import type { CallSecurity } from '../tls/call-security.js';
@@ -59,7 +60,7 @@ function sendOnce(request: ClientRequest): Promise<ClientResponse> {
   const { address, method, path, timeoutMs, signal, security } = request;
   const body = request.body === undefined ? undefined : JSON.stringify(request.body);
   const at = parseAddress(address);
-  if (at === undefined) {
+  if (at === undefined || /\p{Cc}/u.test(address)) {
     return Promise.reject(
       new RequestFailure('unreachable', `${address} is not an address of the form host:port or [IPv6]:port`),
     );
@@ -71,7 +72,7 @@ function sendOnce(request: ClientRequest): Promise<ClientResponse> {
       ...request.headers,
       accept: 'application/json',
       // Strip an IPv6 zone such as `%eth0`, which is meaningful only on this machine (RFC 6874).
-      host: formatAddress({ ...at, host: at.host.replace(/%.*$/, '') }),
+      host: formatAddress({ ...at, host: asciiHost(at.host.replace(/%.*$/, '')) }),
     };
     if (body !== undefined) {
       headers['content-type'] = 'application/json';

@@ -182,7 +182,7 @@ export function planUpdate(view: ClusterView, id: MemberId, urls: readonly strin
   if (peerUrls === undefined || peerAddress === undefined) return invalidUrls(urls);
   const member = view.directory.get(id);
   if (member === undefined) return refused('member-not-found', `no member has the id ${id}`);
-  if (peerUrls.length > member.peerUrls.length && isFull(view)) return DIRECTORY_FULL;
+  if (JSON.stringify(peerUrls).length > JSON.stringify(member.peerUrls).length && isFull(view)) return DIRECTORY_FULL;
   const neighbour = view.directory.byPeerUrls(peerUrls, id);
   if (neighbour !== undefined)
     return refused('member-exists', `${peerUrls.join(',')}: member ${neighbour.id} is there`);
@@ -294,14 +294,19 @@ const CHARS_MAX = [
   ['instance', URL_CHARS_MAX],
 ] as const;
 
+/** Describes the first field that exceeds its limit, if any. */
+export function overlongField(request: Partial<AddRequest>): string | undefined {
+  for (const [field, charsMax] of CHARS_MAX) {
+    const { length } = request[field] ?? '';
+    if (length > charsMax) return `${field} has ${length} characters; allowed: ${charsMax}`;
+  }
+  return undefined;
+}
+
 function validate(request: AddRequest): Failure | undefined {
   if (request.name === '') return failure('invalid-argument', 'invalid', 'a member needs a name');
-  for (const [field, charsMax] of CHARS_MAX) {
-    const { length } = request[field];
-    if (length > charsMax) {
-      return failure('invalid-argument', 'invalid', `${field} has ${length} characters; allowed: ${charsMax}`);
-    }
-  }
+  const overlong = overlongField(request);
+  if (overlong !== undefined) return failure('invalid-argument', 'invalid', overlong);
   // They would break out of a line of the log, or colour a terminal.
   if (/\p{Cc}/u.test(request.name)) {
     return failure('invalid-argument', 'invalid', "a member's name has no control characters");

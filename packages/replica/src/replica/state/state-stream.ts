@@ -6,8 +6,10 @@ const DIRECTORY_LENGTH_BYTES = 4;
 /** Sanity limit: a larger directory length is treated as corruption. */
 const DIRECTORY_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Encodes the header that precedes the serialised store. */
+/** Encodes the header that precedes the serialised store. Throws a RangeError for a directory that StateStream would refuse. */
 export function encodeHead(directory: Uint8Array): Uint8Array {
+  if (directory.length > DIRECTORY_BYTES_MAX)
+    throw new RangeError(`a directory of ${directory.length} bytes is too long`);
   const head = new Uint8Array(DIRECTORY_LENGTH_BYTES + directory.length);
   new DataView(head.buffer).setUint32(0, directory.length, true);
   head.set(directory, DIRECTORY_LENGTH_BYTES);

@@ -6,13 +6,21 @@
  */
 import { type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
 import type { Clock, Platform, Tracer } from '../../seams/index.js';
-import { type Command, type ErrorResponse, encodeCommand, type Store, SYSTEM } from '../../store/index.js';
+import {
+  authChangeIn,
+  type Command,
+  type ErrorResponse,
+  encodeCommand,
+  type Store,
+  SYSTEM,
+} from '../../store/index.js';
 import { commandTooLarge, type Failure } from '../common/failure.js';
 import { COMMAND_BYTES_MAX } from '../common/limits.js';
 import { type HistoryOptions, type QuotaOptions } from '../common/options.js';
 import type { AdminOperation } from '../requests/admin.js';
 import { type NeededRevisions } from '../requests/admin.js';
 import type { Requests } from '../requests/requests.js';
+import { authRefusal } from './auth-limits.js';
 import type { ClusterTime } from './cluster-time.js';
 import { ClusterVersion, type ClusterVersionOptions } from './cluster-version.js';
 import { HistoryKeeper } from './history.js';
@@ -104,10 +112,11 @@ export class StoreDuties {
     this.#reviewAlarms(store, isNew);
   }
 
-  /** Refuses a command that is too long, or that some member may not support. */
+  /** Refuses a command that is too long, that some member may not support, or that exceeds a limit of users and roles. */
   refusalOf(data: Uint8Array): Failure | undefined {
     if (data.length > COMMAND_BYTES_MAX) return commandTooLarge(data.length, COMMAND_BYTES_MAX);
-    return this.#version.refusalOf(data);
+    const change = authChangeIn(this.#owner.platform, data);
+    return this.#version.refusalOf(data) ?? (change && authRefusal(this.#owner.store().auth, change, this.#options));
   }
 
   /** Returns a reason to stop if this release does not support the cluster's version. */
