@@ -1,8 +1,12 @@
 /**
- * Lets a socket emit the data that it receives without going through its read buffer.
+ * Makes a socket cheaper to read from. With one small message per chunk, Node's default path costs as much as the message.
  *
  * For each chunk, a Node.js stream updates its buffer state and schedules a process.nextTick() to ask for more data. A flowing socket needs
- * neither, because it reads on until push() returns false. With one small message per chunk, the stream costs as much as the message.
+ * neither, because it reads on until push() returns false. So this module emits the chunk at once.
+ *
+ * For each chunk, Node.js also allocates 64 KiB, shrinks that memory, and later frees it in the garbage collector. The `onread` option
+ * reads into a given buffer instead, but net.Server does not offer that option for accepted sockets. This module sets the option's
+ * internal fields. If a release of Node.js lacks these fields, the socket keeps allocating its chunks.
  */
 import { Readable } from 'node:stream';
 
@@ -11,15 +15,54 @@ export interface Pushable {
   push(chunk: unknown): boolean;
 }
 
-/** The socket must not have an encoding. While the socket is paused, its read buffer and backpressure work as usual. */
-export function readDirectly(socket: Pushable): void {
+interface Internals extends Pushable {
+  readonly encrypted?: boolean;
+  readonly _handle?: { readonly useUserBuffer?: (buffer: Uint8Array) => void } | null;
+  [field: symbol]: unknown;
+}
+
+/** Maximum size of a chunk. Small chunks let clients take turns; a large chunk can hold a whole frame between members. */
+const CHUNK_BYTES_MAX = { small: 64 * 1024, large: 512 * 1024 };
+/** All sockets share this buffer, because each read is handled before the next one begins. */
+const shared = Buffer.allocUnsafeSlow(CHUNK_BYTES_MAX.large);
+/** Node's symbols for the buffer and the callback of `onread`. They are the same for all sockets. */
+let fields: readonly (symbol | undefined)[] | undefined;
+
+/**
+ * After this call, a chunk is valid only during its `data` event: listeners must copy the bytes that they keep. The socket must not have an
+ * encoding. Pausing and backpressure work as usual.
+ */
+export function readDirectly(socket: Pushable, chunks: 'small' | 'large' = 'small'): void {
   socket.push = push;
+  const internals = socket as Internals;
+  const handle = internals._handle;
+  fields ??= ['kBuffer', 'kBufferCb'].map((name) =>
+    Object.getOwnPropertySymbols(socket).find(({ description }) => description === name),
+  );
+  const [buffer, callback] = fields;
+  if (buffer === undefined || callback === undefined || handle?.useUserBuffer === undefined) return;
+  // A TLS socket can deliver data during a write, which would overwrite the chunk of another socket.
+  if (internals.encrypted === true) return;
+  const room = shared.subarray(0, CHUNK_BYTES_MAX[chunks]);
+  internals[buffer] = room;
+  internals[callback] = onRead;
+  handle.useUserBuffer(room);
+}
+
+function isFlowing(socket: Readable): boolean {
+  return socket.readableFlowing === true && socket.readableLength === 0;
 }
 
 function push(this: Readable, chunk: unknown): boolean {
-  if (chunk === null || this.readableFlowing !== true || this.readableLength > 0) {
-    return Readable.prototype.push.call(this, chunk);
-  }
+  if (chunk === null || !isFlowing(this)) return Readable.prototype.push.call(this, chunk);
+  this.emit('data', chunk);
+  return true;
+}
+
+function onRead(this: Readable, length: number): boolean {
+  const chunk = shared.subarray(0, length);
+  // A chunk that has to wait in the stream's buffer needs memory of its own.
+  if (!isFlowing(this)) return this.push(Buffer.from(chunk));
   this.emit('data', chunk);
   return true;
 }

@@ -70,7 +70,7 @@ export class TcpInbound {
     this.#parser = new FrameParser(platform, limits.frameBytesMax);
     this.#timer = later(() => this.#abort('no hello in time', true), limits.handshakeTimeoutMs).unref();
     const handshake = new HandshakeReader(platform, 'hello', 'query');
-    readDirectly(socket);
+    readDirectly(socket, 'large');
     socket.on('data', (chunk: Uint8Array) => this.#data(handshake, chunk));
     socket.on('error', (error) => {
       this.#reason = error.message;

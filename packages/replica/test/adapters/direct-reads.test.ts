@@ -40,9 +40,24 @@ test('a paused socket stops reading', async () => {
   receiver.on('data', () => receiver.pause());
   sender.on('error', () => {});
   sender.write(Buffer.alloc(32 * 1024 * 1024));
-  while (receiver.readableLength === 0) await nextTurn();
+  while (receiver.bytesRead === 0) await nextTurn();
   for (let turns = 0; turns < 200; turns += 1) await nextTurn();
   assert.ok(receiver.bytesRead < 1024 * 1024, `${receiver.bytesRead} bytes were read`);
   sender.destroy();
   receiver.destroy();
+});
+
+test('sockets read into one buffer, and chunks that wait for a listener are not overwritten', async () => {
+  const [waiting, flowing] = [await socketPair(), await socketPair()];
+  waiting.sender.end('first');
+  while (waiting.receiver.readableLength === 0) await nextTurn();
+  const memories = new Set<ArrayBufferLike>();
+  flowing.receiver.on('data', (chunk: Buffer) => memories.add(chunk.buffer));
+  for (const text of ['second', 'third']) {
+    flowing.sender.write(text);
+    await once(flowing.receiver, 'data');
+  }
+  flowing.sender.end();
+  assert.equal(memories.size, 1, 'this release of Node.js has other internals, so reads are slower');
+  assert.equal(Buffer.concat(await waiting.receiver.toArray()).toString(), 'first');
 });
