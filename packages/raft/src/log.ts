@@ -20,7 +20,7 @@
  * When an entry is applied, its slot at the front of that array is cleared. The cleared slots are removed only once they make up half of
  * the array, so each entry moves at most once on average.
  */
-import { assert } from './assert.js';
+import { assert, assertionFailed } from './assert.js';
 import { LostEntriesError } from './lost-entries.js';
 import { PackedEntries } from './packed-entries.js';
 import type { Entry, EntryType, HardState, SnapshotMetadata } from './types.js';
@@ -119,8 +119,7 @@ export class RaftLog {
 
   #unapplied(index: number): Entry {
     const entry = this.#entries[this.#slot(index)];
-    assert(entry !== undefined, () => `entry ${index} is outside of (${this.compactedIndex}, ${this.lastIndex}]`);
-    return entry;
+    return entry ?? assertionFailed(`entry ${index} is outside of (${this.compactedIndex}, ${this.lastIndex}]`);
   }
 
   #slot(index: number): number {
@@ -148,10 +147,9 @@ export class RaftLog {
 
   /** Appends the leader's own entry. */
   append(entry: Entry): void {
-    assert(
-      entry.index === this.lastIndex + 1 && entry.term >= this.lastTerm && Number.isSafeInteger(entry.index),
-      () => `append of ${entry.index}@${entry.term} after ${this.lastIndex}@${this.lastTerm}`,
-    );
+    if (!(entry.index === this.lastIndex + 1 && entry.term >= this.lastTerm && Number.isSafeInteger(entry.index))) {
+      assertionFailed(`append of ${entry.index}@${entry.term} after ${this.lastIndex}@${this.lastTerm}`);
+    }
     this.#entries.push(entry);
     this.lastIndex = entry.index;
     this.lastTerm = entry.term;
@@ -211,7 +209,7 @@ export class RaftLog {
   slice(from: number, bytesMax: number, to: number = this.lastIndex): readonly Entry[] {
     if (from > to) return NO_ENTRIES;
     let bytes = this.#weight(from);
-    let end = from;
+    let end = bytesMax === Number.POSITIVE_INFINITY ? to : from;
     while (end < to) {
       bytes += this.#weight(end + 1);
       if (bytes > bytesMax) break;
@@ -328,15 +326,17 @@ export class RaftLog {
 
   /** Returns the total data size, in bytes, of the entries from index `after + 1` through index `to`. */
   bytesBetween(after: number, to: number): number {
-    let bytes = 0;
-    for (let index = after + 1; index <= to; index++) bytes += this.#dataBytes(index);
-    return bytes;
+    return this.#sumBetween(after, to, 0);
   }
 
   /** Like bytesBetween(), but each entry counts with its weight. */
   weightBetween(after: number, to: number): number {
+    return this.#sumBetween(after, to, this.#entryBytesMin);
+  }
+
+  #sumBetween(after: number, to: number, bytesMin: number): number {
     let bytes = 0;
-    for (let index = after + 1; index <= to; index++) bytes += this.#weight(index);
+    for (let index = after + 1; index <= to; index++) bytes += Math.max(this.#dataBytes(index), bytesMin);
     return bytes;
   }
 

@@ -4,7 +4,9 @@ import type { Platform } from '../seams/index.js';
 
 /** Strings up to these lengths are encoded or decoded in a JavaScript loop. For longer strings, a native call is faster. */
 const LOOP_WRITE_CHARS_MAX = 48;
-const LOOP_READ_CHARS_MAX = 6;
+const LOOP_READ_CHARS_MAX = 20;
+/** One reusable list of character codes for each length. */
+const CODES = Array.from({ length: LOOP_READ_CHARS_MAX + 1 }, (_, length) => Array.from({ length }, () => 0));
 
 /** Buffer's latin1 conversion methods, which also work on plain Uint8Arrays. */
 const { latin1Slice, latin1Write } = Buffer.prototype as unknown as {
@@ -39,9 +41,9 @@ function beyondLatin1(): RangeError {
 
 function latin1(bytes: Uint8Array, start: number, end: number): string {
   if (end - start > LOOP_READ_CHARS_MAX) return latin1Slice.call(bytes, start, end);
-  let text = '';
-  for (let i = start; i < end; i += 1) text += String.fromCharCode(bytes[i] as number);
-  return text;
+  const codes = CODES[Math.max(0, end - start)] as number[];
+  for (let i = 0; i < codes.length; i += 1) codes[i] = bytes[start + i] as number;
+  return String.fromCharCode.apply(null, codes);
 }
 
 /**

@@ -6,6 +6,7 @@ import type { Consistency, DoorHeader, MemberDoor, PutWaiter, StateSnapshot, Sto
 import { type Result, stopping, success } from '../replica/common/failure.js';
 import { SNAPSHOT_SLICE_BYTES } from '../replica/common/limits.js';
 import type { Replica } from '../replica/replica.js';
+import type { CommandWaiter } from '../replica/requests/requests.js';
 import type { FrozenState } from '../replica/state/state-machine.js';
 import {
   type Command,
@@ -23,6 +24,23 @@ export interface DoorOptions extends FolderIds {
   readonly quotaBytes: number;
   /** Receives errors thrown by listeners; the member goes on. */
   readonly faulted: (error: unknown) => void;
+}
+
+/** Passes a command's result to a PutWaiter. An object costs less memory than a closure, and thousands of puts can be in flight. */
+class PutAnswer implements CommandWaiter {
+  readonly #waiter: PutWaiter;
+
+  constructor(waiter: PutWaiter) {
+    this.#waiter = waiter;
+  }
+
+  done(result: Result<Response>): void {
+    if (result.ok && result.value.kind === 'put' && result.value.previous === undefined) {
+      this.#waiter.put(result.value.revision);
+    } else {
+      this.#waiter.done(result);
+    }
+  }
 }
 
 export class ReplicaDoor implements MemberDoor {
@@ -54,11 +72,7 @@ export class ReplicaDoor implements MemberDoor {
   }
 
   put(command: Uint8Array, waiter: PutWaiter): void {
-    this.#replica.execute(command, (result) => {
-      if (result.ok && result.value.kind === 'put' && result.value.previous === undefined)
-        waiter.put(result.value.revision);
-      else waiter.done(result);
-    });
+    this.#replica.submit(command, new PutAnswer(waiter));
   }
 
   read(consistency: Consistency, done: (result: Result<undefined>) => void): void {

@@ -44,7 +44,7 @@ import { Persistence } from './persistence.js';
 import type { AdminAnswer, AdminOperation } from './requests/admin.js';
 import { type ReadDone, Reads } from './requests/reads.js';
 import { RequestRouter } from './requests/request-router.js';
-import { Requests } from './requests/requests.js';
+import { type CommandWaiter, Requests } from './requests/requests.js';
 import type { ArrivedSnapshot } from './snapshots/snapshot-receiver.js';
 import { Snapshots } from './snapshots/snapshots.js';
 import { type ReplicaCounters, zeroCounters } from './state/counters.js';
@@ -219,9 +219,14 @@ export class Replica implements NetworkInput {
    * synchronously.
    */
   execute(data: Uint8Array, done: (result: Result<Response>) => void): void {
+    this.submit(data, { done });
+  }
+
+  /** Like execute(), with an object in place of the callback. */
+  submit(data: Uint8Array, waiter: CommandWaiter): void {
     const refusal = this.#storeDuties.refusalOf(data);
-    if (refusal === undefined) this.#router.submitCommand(data, { done }, false);
-    else done(refusal);
+    if (refusal === undefined) this.#router.submitCommand(data, waiter, false);
+    else waiter.done(refusal);
   }
 
   administer(operation: AdminOperation, done: (result: Result<AdminAnswer>) => void): void {

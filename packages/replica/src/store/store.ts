@@ -19,7 +19,7 @@ import type { Applied } from './applied.js';
 import type { Demand } from './auth/judge.js';
 import { Rights } from './auth/rights.js';
 import type { AuthErrorCode, Author, AuthState } from './auth/types.js';
-import { unreachable, view } from './bytes.js';
+import { unreachable } from './bytes.js';
 import { Sweeper } from './compaction.js';
 import { Control, mayPut } from './control.js';
 import { type ControlOperation, isControl } from './control-codec.js';
@@ -325,7 +325,7 @@ export class Store {
     const keyspace = this.#keyspace;
     const head = keyspace.tree.locate(put.key);
     this.#revision += 1;
-    keyspace.put(put.key, head, view(bytes, put.valueStart, put.valueEnd), NO_LEASE, this.#revision, 0);
+    keyspace.put(put.key, head, bytes.subarray(put.valueStart, put.valueEnd), NO_LEASE, this.#revision, 0);
     if (keyspace.leases.left.length > 0) keyspace.endLeft();
     return true;
   }

@@ -7,7 +7,7 @@
  * With a Map, at 20,000 puts/s, each young-generation collection copied about 3 MB of finished requests
  * (docs/decisions/0011-garbage-collector.md).
  */
-import { assert } from './assert.js';
+import { assertionFailed } from './assert.js';
 
 /** Initial capacity. The capacity is always a power of two. */
 const SLOTS_MIN = 16;
@@ -93,7 +93,7 @@ export class NumberWindow<Value> {
 
   #fit(span: number): void {
     if (span <= this.#slots.length) return;
-    assert(span <= SPAN_MAX, () => `numbers ${span} apart in one window`);
+    if (span > SPAN_MAX) assertionFailed(`numbers ${span} apart in one window`);
     let length = this.#slots.length;
     while (length < span) length *= 2;
     const slots = emptySlots<Value>(length);

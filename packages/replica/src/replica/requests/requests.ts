@@ -219,7 +219,12 @@ export class Requests {
     if (proposed !== undefined) decide(proposed, term, response);
     else if (this.#outcomes !== undefined) this.#outcomes.set(index, { term, response });
     if (this.#displaced.length === 0) return;
-    for (const former of this.#takeDisplaced((at) => at === index)) decide(former, term, response);
+    for (const former of this.#takeDisplacedAt(index)) decide(former, term, response);
+  }
+
+  /** A separate method, because a closure in applied() would make V8 allocate its variables for every entry. */
+  #takeDisplacedAt(index: number): readonly Proposed[] {
+    return this.#takeDisplaced((at) => at === index);
   }
 
   /** Whether a request may be waiting for the response to the entry at `index`. */
@@ -232,7 +237,7 @@ export class Requests {
   /** Like applied(), for an entry whose response could not be built. Its request fails with `reason`. */
   appliedUnanswered(index: number, term: number, reason: Failure): void {
     const proposed = this.#proposed.take(index);
-    for (const one of [...(proposed === undefined ? [] : [proposed]), ...this.#takeDisplaced((at) => at === index)]) {
+    for (const one of [...(proposed === undefined ? [] : [proposed]), ...this.#takeDisplacedAt(index)]) {
       if (one.term === term && one.ignoresResponse !== true) this.#failProposed(one, reason);
       else decide(one, term, undefined);
     }
