@@ -66,7 +66,7 @@ describe('an error in a turn', () => {
     const member = await open(options);
     await member.kv.put('a', 'b');
     breakStore(member);
-    // Use create(), because a plain put would bypass the broken store method.
+    // Use create() to reach store.apply(), which this test has made throw. A plain put would not call that method.
     await assert.rejects(member.kv.create('c', 'd'), { name: 'QuorateError', outcome: 'unknown' });
     const reason = await member.stopped;
     assert.ok(reason instanceof QuorateError);

@@ -72,7 +72,7 @@ describe('a disk that hangs', () => {
     assert.equal(await member.stopped, undefined);
     await assert.rejects(open({ dir }), { code: 'data-folder', message: /already open in this process/ });
     release();
-    // The write must end before another member gets the folder.
+    // The folder stays locked until the hung write has finished, so retry until the folder can be opened.
     const next = await openLater(dir);
     assert.equal((await next.kv.get('a'))?.value.toString(), '2');
     await next.close();

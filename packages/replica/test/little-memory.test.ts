@@ -105,7 +105,10 @@ test('a member restarts although its log has more entries than the heap could ho
 
 const TRANSACTIONS = 110_000;
 
-/** A script that fills a store with transactions of two puts, and loads its snapshot. It keeps both stores, as a follower does. */
+/**
+ * A script that fills a store, using transactions of two puts each. It then loads the store's snapshot into a second store. Both stores
+ * stay in memory, as on a follower that installs a snapshot.
+ */
 const LOADER = `
   import { nodePlatform } from ${urlOf('adapters/platform')};
   import { putOf, Store } from ${urlOf('store/index')};

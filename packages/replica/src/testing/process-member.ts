@@ -153,7 +153,7 @@ export class ProcessMember {
     const isReady = await waitUntil(
       async () => {
         if (!this.isRunning) return 'ended';
-        // Plain /readyz would fail for learners, although they serve linearizable reads too.
+        // Query only the linearizable_read check. The full /readyz fails on a learner, although a learner can serve linearizable reads.
         const result = await this.call({
           method: 'GET',
           path: '/readyz/linearizable_read',
@@ -211,7 +211,7 @@ export class ProcessMember {
   }
 }
 
-/** Removes variables that would configure the members, or connect them to the test runner. */
+/** Returns this process's environment without the variables that would configure a member or connect it to the test runner. */
 function cleanEnvironment(): NodeJS.ProcessEnv {
   return Object.fromEntries(
     Object.entries(process.env).filter(
@@ -233,7 +233,7 @@ export function keepTemporaryFolder(folder: string): void {
 
 export function removeTemporaryFolder(folder: string): void {
   temporaryFolders.delete(folder);
-  // A process that was just killed may still be writing a file.
+  // Retry the removal, because a process that was just killed may still be writing a file.
   rmSync(folder, { recursive: true, force: true, maxRetries: 5, retryDelay: 20 });
 }
 

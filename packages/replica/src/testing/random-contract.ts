@@ -1,11 +1,11 @@
-/** The contract of Random, as tests for every implementation. */
+/** Contract tests that every implementation of the Random interface must pass. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Random } from '../seams/random.js';
 
 const BOUNDS: readonly number[] = [1, 2, 7, 2 ** 16, 2 ** 32, 2 ** 32 + 1, 2 ** 48, Number.MAX_SAFE_INTEGER];
 const NO_BOUNDS: readonly number[] = [0, -1, 1.5, Number.NaN];
-/** Enough dice rolls for each of the FACES values to appear with near certainty. */
+/** Number of dice rolls. With this many, every face is almost certain to appear. */
 const THROWS = 1000;
 const FACES = 6;
 

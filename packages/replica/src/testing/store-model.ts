@@ -342,7 +342,10 @@ export class StoreModel {
     return { kind: 'range', revision, keyValues, more: cut.length < chosen.length, count: all.length };
   }
 
-  /** Checks the revision of a read in a transaction. A negative revision counts as compacted, except -1 before the first compaction. */
+  /**
+   * Checks the revision of a read in a transaction. A negative revision is refused as compacted. The one exception is -1, which is accepted
+   * until the first compaction.
+   */
   checkNestedRevision(operation: RangeOperation): void {
     if (operation.revision < (this.compactRevision === 0 ? -1 : 0)) {
       throw new Refusal('compacted');
@@ -461,7 +464,7 @@ class Run {
   readonly events: ModelEvent[] = [];
   /** Leases that the command has granted or renewed. */
   readonly leases: Map<LeaseId, LeaseInfo> = new Map();
-  /** Leases that have lost a key through a put request or a single-key delete. */
+  /** Leases from which a put or a single-key delete has detached a key. */
   readonly left: Set<LeaseId> = new Set();
   readonly #model: StoreModel;
   readonly #limits: WriteLimits | undefined;

@@ -14,7 +14,7 @@ import { hasWritten, historyLines, type Operation, type OperationKind, type Oper
 import { type HttpCall, type HttpResult, httpCall } from './http-call.js';
 
 export interface WorkloadOptions {
-  /** Returns the host:port of each member to ask, including dead members. Called before each operation. */
+  /** Returns the host:port of each member that clients may contact, including members that are down. Called before each operation. */
   readonly addresses: () => readonly string[];
   /** Prefix of all keys; different for each workload on the same cluster. */
   readonly prefix: string;

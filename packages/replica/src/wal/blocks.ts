@@ -32,7 +32,7 @@ export function blockEnd(platform: Platform, totalBytes: number, chain: number):
   return end;
 }
 
-/** Reads the chained checksum from a block header or from the end block. */
+/** Reads the checksum from a block header or from the end block. Each checksum is seeded with that of the previous block. */
 export function blockChain(header: Uint8Array): number {
   return readU32(header, 4);
 }

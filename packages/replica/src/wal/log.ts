@@ -29,11 +29,14 @@ export const SEGMENT_BYTES_MIN = 1024;
 export const SEGMENT_BYTES_DEFAULT: number = 64 * 1024 * 1024;
 /** Size of the first segment. It is small, so that a new member does not have to zero-fill 64 MiB. */
 export const FIRST_SEGMENT_BYTES: number = 4 * 1024 * 1024;
-/** Each segment is this many times as large as the previous one, up to `segmentBytes`. Faster growth would write more zeros early. */
+/**
+ * Growth factor from one segment's size to the next, until `segmentBytes` is reached. New segments are filled with zeros, so a larger
+ * factor would make a new member write more zeros.
+ */
 const SEGMENT_GROWTH = 1.25;
 /** Queued batches are combined into one write until the write reaches this size. */
 export const GATHERED_BYTES: number = 4 * 1024 * 1024;
-/** Maximum number of bytes that may remain unsynced. A write can skip the sync only if it changes nothing but the commit index. */
+/** Maximum number of bytes that may be written without a sync. Only a write that changes nothing but the commit index may skip its sync. */
 export const UNSYNCED_BYTES_MAX: number = 64 * 1024;
 
 assert(FIRST_SEGMENT_BYTES >= SEGMENT_BYTES_MIN && SEGMENT_BYTES_DEFAULT <= SEGMENT_BYTES_MAX, 'sizes of segments fit');
@@ -100,7 +103,7 @@ export interface WalState {
   readonly rewrite: { readonly offset: number; readonly bytes: Uint8Array };
   /** Path of a segment that was created but never used. */
   readonly unused: string | undefined;
-  /** Set if the snapshot is ahead of the log, in which case the log must restart after the snapshot. */
+  /** Position of the snapshot, if the log ends before the snapshot or contradicts it. The log must then restart at this position. */
   readonly reset: LogPosition | undefined;
   /** Whether the state was loaded from a snapshot file. */
   readonly hasSnapshot: boolean;
@@ -370,14 +373,17 @@ export class Wal {
     const at = { sequence, offset, syncedBytes: this.#syncedBytes, chain: this.#chain };
     this.#writer.begin(at, recordBytes);
     if (offset === 0) this.#writer.segmentHeader(this.#segmentHeader());
-    // Start each segment with the hard state, since earlier segments will be deleted. Do the same if a crash left only the header.
-    // If the batch has a reset, #encode() writes the hard state after the reset instead. Before the reset, the commit index would refer to
-    // missing entries.
+    // Start each segment with the hard state, because the earlier segments will be deleted. This includes a segment in which a crash left
+    // only the header.
+    //
+    // A batch with a reset record is the exception: #encode() writes the hard state after that record. Written any earlier, its commit
+    // index would refer to entries that the log lacks.
     const isReset = gathered[0]?.batch.reset !== undefined;
     if (offset <= SEGMENT_HEADER_BYTES && sequence > 1 && !isReset) this.#writer.hardState(this.#hardState);
     for (const { batch } of gathered) this.#encode(batch);
     const { bytes, end, chain } = this.#writer.finish();
-    // Always sync a segment's first write: once a later segment file exists, recovery requires this segment to have a header.
+    // Always sync a segment's first write, which contains the segment header. Recovery refuses a segment without a header if a later
+    // segment file exists.
     const unsyncedBytes = end - this.#syncedBytes;
     const mustSync = offset === 0 || unsyncedBytes > UNSYNCED_BYTES_MAX || gathered.some((one) => one.mustSync);
     const { clock, onSync, onWrite } = this.#options;
@@ -413,7 +419,8 @@ export class Wal {
       this.#writer.reset(reset.index, reset.term, RESET_BYTES);
       this.#last = reset;
       if (reset.index > segment.maxIndex) segment.maxIndex = reset.index;
-      // Write the hard state right after the reset. When the older segments are deleted, this may be the only record of the current term.
+      // Write the hard state right after the reset record. Once the older segments are deleted, the log may hold no other copy of the
+      // current term.
       this.#hardState = { term, vote, commit: reset.index };
       this.#writer.hardState(this.#hardState);
     }
@@ -443,8 +450,8 @@ export class Wal {
   }
 
   /**
-   * Makes the rename of a snapshot file durable, in case a crash or a failed sync prevented that. This step must run before the log is
-   * reset to that snapshot, and before an older snapshot is removed.
+   * Syncs the snapshot directory, because a crash or a failed sync may have left the rename of the newest snapshot file not durable. This
+   * step must run before the log is reset to that snapshot, and before an older snapshot is removed.
    */
   readonly #syncSnapshots: Step = (next) =>
     this.#disk.syncDirectory(SNAPSHOT_DIRECTORY, (error) => next(error?.code === 'not-found' ? undefined : error));
@@ -522,7 +529,8 @@ export class Wal {
     const { path } = this.#segment();
     const { rewrite, unused } = state;
     return [
-      // Rewrite the tail before syncing: after a failed sync, the OS may have marked cached pages as clean without writing them.
+      // Write the end of the log again before syncing. If an earlier sync failed, the OS may have marked the cached pages as clean, and a
+      // new sync alone would skip them.
       (next) => this.#disk.write(path, rewrite.offset, [rewrite.bytes], next),
       (next) => this.#disk.sync(path, next),
       ...(unused === undefined ? [] : [(next: DiskDone): void => this.#disk.remove(unused, next)]),
@@ -546,8 +554,8 @@ export class Wal {
   /** Removes segments oldest first, making each removal durable before the next, so that a crash leaves no gap in the log. */
   #removeBefore(index: number, done: DiskDone): void {
     const oldest = this.#segments[0] as SegmentInfo;
-    // A crash can leave the last segment with only its header. The term and vote then exist only in earlier segments. So keep the previous
-    // segment until the last segment's header and hard state are durable.
+    // Keep the second-to-last segment until the last segment's header and hard state are durable. Otherwise a crash could leave only that
+    // header, and the term and vote would be lost.
     const isDurable = this.#starting === undefined && this.#syncedBytes > SEGMENT_HEADER_BYTES;
     const removable = this.#segments.length - (isDurable ? 1 : 2);
     if (removable < 1 || oldest.maxIndex > index) {

@@ -1,4 +1,4 @@
-/** The records in a frame's payload: hard states, entries and resets (which restart the log after a snapshot). */
+/** The record types in a log frame's payload: hard state, entry and reset. A reset record restarts the log after a snapshot. */
 import type { Entry, HardState } from '@quorate/raft';
 import { readU32, readU64, writeU32, writeU64 } from '../codec/integers.js';
 import type { SectorWriter } from './sectors.js';

@@ -177,8 +177,8 @@ class Recovery {
   }
 
   /**
-   * Checks that a segment without a header was never used. Throws if a frame in the segment shows that earlier bytes had been synced. In
-   * that case the header was once durable, so the disk has lost acknowledged data.
+   * Checks that a segment without a header was never used. Throws if the segment contains a frame that was written after a sync. Such a
+   * frame proves that the header was once durable, and that the disk has lost acknowledged data.
    */
   *#refuseIfBegun(path: string, sequence: number): Generator<RecoveredBatch, void, ReleasedIndex> {
     const reader = new SegmentReader(this.#disk, this.#platform, path, sequence, this.#memory);
@@ -186,7 +186,7 @@ class Recovery {
     if (proof !== undefined) throw lost(path, 0, proof);
   }
 
-  /** See SegmentReader.searchAfter(). */
+  /** Scans the rest of a segment for signs of data loss (see SegmentReader.searchAfter()). Yields empty batches meanwhile. */
   *#search(reader: SegmentReader, from: number): Generator<RecoveredBatch, SearchResult, ReleasedIndex> {
     const search = reader.searchAfter(from);
     for (let step = search.next(); ; step = search.next()) {
@@ -198,8 +198,8 @@ class Recovery {
   /**
    * Whether the file contains only zeros from `offset` to its end.
    *
-   * If only zeros follow an incomplete header, the segment has no complete frame, because every frame ends with a nonzero byte. So the
-   * segment's first write failed, and nothing in the segment was acknowledged.
+   * Recovery asks this when a segment's header is incomplete. Every frame ends with a nonzero byte, so a run of zeros contains no complete
+   * frame. The segment's first write then failed, and nothing in the segment was acknowledged.
    */
   #endsWithin(path: string, offset: number): boolean {
     const sizeBytes = this.#disk.size(path);
@@ -275,7 +275,7 @@ class Recovery {
     }
   }
 
-  /** Frees the memory of entries up to `index`, which the caller has finished with. Entries not yet yielded are unaffected. */
+  /** Frees the memory of entries up to `index`. The caller must no longer need them. Entries that have not been yielded yet are kept. */
   #release(index: ReleasedIndex): void {
     // Entries covered by the snapshot are never yielded, so their memory can always be released.
     this.#memory.release(Math.max(this.#snapshot.index, index ?? 0));
@@ -305,8 +305,8 @@ class Recovery {
   }
 
   /**
-   * Scans the last segment beyond the end of the log. Throws if it finds a frame that was written after the missing data had been synced.
-   * Any other leftover bytes come from a torn write and will be zeroed.
+   * Scans the bytes that follow the end of the log in the last segment. Throws if a frame there proves that synced data has been lost.
+   * Otherwise those bytes come from a torn write, and will be overwritten with zeros.
    */
   *#finishLast(reader: SegmentReader): Generator<RecoveredBatch, void, ReleasedIndex> {
     const { proof, dirtyEnd } = yield* this.#search(reader, this.#offset);
@@ -314,8 +314,8 @@ class Recovery {
     if (dirtyEnd > this.#offset) {
       this.#tornTail = { file: reader.path, offset: this.#offset, bytes: dirtyEnd - this.#offset };
     }
-    // Rewrite the tail, because the last write may not be durable. Each frame records how much was synced before it, so nothing confirms
-    // the last frame.
+    // Write the end of the log again, because the last write may not be durable. Only a later frame can prove that a frame was synced, and
+    // the last frame has no successor.
     const bytes = new Uint8Array(dirtyEnd - this.#syncedBytes);
     bytes.set(reader.bytes(this.#syncedBytes, this.#offset - this.#syncedBytes));
     this.#rewrite = { offset: this.#syncedBytes, bytes };

@@ -19,13 +19,13 @@ export interface ReplayRefusal {
 export class Replay {
   readonly #snapshot: LogPosition;
   #hardState: HardState = { term: 0, vote: 0, commit: 0 };
-  /** False until replay reaches the first hard state record of the oldest segment. Entries may come before that record: see begin(). */
+  /** False until replay has seen a hard state record in the oldest segment. Log entries may precede that record: see begin(). */
   #isHardStateKnown = true;
   #lastIndex = 0;
   #lastTerm = 0;
   /** Term of the entry at the snapshot's index. Undefined while the replayed log ends before that index. */
   #termAtSnapshot: number | undefined;
-  /** Contiguous entries after the snapshot, up to the end of the log. takeFinal() has already returned the first `#taken` of them. */
+  /** Contiguous entries from the snapshot to the end of the log. The first `#taken` entries have already been returned by takeFinal(). */
   #entries = new EntryRun();
   #taken = 0;
 
@@ -57,8 +57,8 @@ export class Replay {
   /**
    * Starts replay at the oldest remaining segment. The snapshot must cover everything before that segment [B41] [B65].
    *
-   * `isFirst` is true for segment 1. All other segments begin with a copy of the hard state. Release 0.1.0 sometimes wrote a reset
-   * record and entries before that copy.
+   * `isFirst` is true for segment 1. Every later segment begins with a copy of the hard state. The exception is a segment written by
+   * release 0.1.0, where a reset record and entries may precede that copy.
    */
   begin(position: LogPosition, isFirst: boolean): ReplayRefusal | undefined {
     this.#isHardStateKnown = isFirst;
@@ -86,13 +86,14 @@ export class Replay {
   }
 
   /**
-   * Combines the snapshot with the log. Call this after replaying the last record. The result has a `reset` position if the log ends
-   * before the snapshot or contradicts it.
+   * Combines the snapshot with the log. Call this after replaying the last record. If the log ends before the snapshot or contradicts the
+   * snapshot, the result's `reset` field gives the position at which the log must restart.
    */
   finish(): { readonly hardState: HardState; readonly reset: LogPosition | undefined } {
     const { index, term } = this.#snapshot;
     const { term: oldTerm, vote, commit } = this.#hardState;
-    // If the snapshot has a newer term, adopt that term with no vote. Any vote in that term would have been recorded in the log.
+    // If the snapshot's term is newer than the log's, adopt it with no vote. Had this member voted in that term, the log would contain the
+    // term and the vote.
     const raised = term > oldTerm ? { term, vote: 0 } : { term: oldTerm, vote };
     const hardState = { ...raised, commit: Math.max(commit, index) };
     if (this.#termAtSnapshot === term) return { hardState, reset: undefined };
@@ -143,7 +144,8 @@ export class Replay {
     }
     this.#moveTo(index, term);
     if (index <= this.#snapshot.index) return undefined;
-    // This never replaces an entry that takeFinal() has returned: the check above protects committed entries.
+    // Entries that takeFinal() has returned are never truncated here. They are committed, and the check above refuses to replace a
+    // committed entry.
     const entries = this.#entries;
     if (entries.length > 0 && index < entries.firstIndex + entries.length) entries.truncate(index - entries.firstIndex);
     entries.push(index, term, type, payload, start, end);

@@ -69,7 +69,7 @@ export function hasUnwrittenPortion(bytes: Uint8Array, base: number, start: numb
   return false;
 }
 
-/** Below this size, a loop copies faster than set(). */
+/** Below this many bytes, copying in a loop is faster than Uint8Array.set(). */
 const LOOP_COPY_BYTES = 32;
 
 /**
@@ -81,10 +81,10 @@ const LOOP_COPY_BYTES = 32;
  *     | sectors, with markers | free: one byte for each marker that may follow | pieces that are not in sectors yet |
  */
 export class SectorWriter {
-  /** The output buffer. After lay(), its first `position - base` bytes are filled. Valid until the next begin(). */
+  /** The output buffer. After a call of lay(), the finished output is bytes[0, position - base). Valid until the next begin(). */
   bytes: Uint8Array = new Uint8Array(0);
   base = 0;
-  /** File offset just past the bytes that lay() has moved into sectors. */
+  /** File offset at which the finished output ends. lay() advances this offset. */
   position = 0;
   /** Start and end of the staged bytes in the buffer. put() adds bytes to this range, and lay() moves them into sectors. */
   #from = 0;

@@ -23,7 +23,7 @@ export type FrameReading =
 /** Result of scanning a segment past the end of the log. */
 export interface SearchResult {
   /**
-   * Offset of a frame that proves data loss, if there is one. Such a frame records that data beyond the end of the log was once synced.
+   * Offset of a frame that proves data loss, if there is one. The frame's header says that more data was synced than the log now contains.
    */
   readonly proof: number | undefined;
   /** Offset after the last byte that is not zero. */
@@ -113,15 +113,15 @@ export class SegmentReader {
   }
 
   /**
-   * Whether part of the frame header lies in a sector that was not fully written. A fully written sector always has a
-   * nonzero byte (the sector marker or FRAME_END) somewhere after the header, so the check looks for that byte.
+   * Whether the frame header lies, even partly, in a sector that was not fully written. The check looks for a nonzero byte after the
+   * header. A fully written sector always has one: the sector marker or FRAME_END.
    */
   #isHeaderUnwritten(position: number, payloadStart: number): boolean {
     const sectorEnd = Math.ceil(payloadStart / SECTOR_BYTES) * SECTOR_BYTES;
     const bytes = this.bytes(position, sectorEnd - position);
     const sector = sectorEnd - SECTOR_BYTES;
     if (sector > position && hasUnwrittenPortion(bytes, position, position, sector)) return true;
-    // If the header ends at the sector boundary, only the sector marker is left to check.
+    // If the header fills the sector's data area, the only byte after the header is the sector marker. Check that byte.
     const behind = payloadStart === sectorEnd ? sectorEnd - 1 : payloadStart;
     return firstNonZero(bytes, behind - position, bytes.length) === bytes.length;
   }

@@ -72,7 +72,7 @@ export class SnapshotUnframer {
   readonly #platform: Platform;
   readonly #name: string;
   readonly #take: (block: Uint8Array) => void;
-  /** Parser for the next part, which is #wantedBytes long. */
+  /** The function that parses the next part of the stream. That part is #wantedBytes long. */
   #read: (part: Uint8Array) => void = (part) => this.#readPrefix(part);
   #wantedBytes: number = SNAPSHOT_PREFIX_BYTES;
   /** Buffer for an incomplete header or block, or for the trailer. The first #gatheredBytes are filled. */

@@ -33,7 +33,7 @@ export interface CatchUpOwner {
   hand(watcher: HubWatcher, match: Match, through: number): void;
   /** Reports that the watcher has entered the synced set. */
   caughtUp(watcher: HubWatcher): void;
-  /** Ends a watcher whose next revision is compacted or too large. A new watch can start at `compactRevision`. */
+  /** Closes a watcher because its next revision has been compacted or has too many events. A new watch can start at `compactRevision`. */
   endCompacted(watcher: HubWatcher, compactRevision: number): void;
 }
 
@@ -113,15 +113,18 @@ export class CatchUp {
       joined.set.add(watcher);
       return;
     }
-    // Round the start down to a multiple of cohortRevisions, so that watchers with similar start revisions share a cohort regardless of
-    // arrival order. Each watcher still skips events before its own start.
+    // Start the new group (cohort) at a multiple of cohortRevisions. Watchers with similar start revisions can then share the group,
+    // whichever arrives first. Each watcher skips the events before its own start revision.
     const aligned = watcher.next - (watcher.next % this.#owner.limits.cohortRevisions);
     const set = new WatcherSet(Math.max(aligned, compactRevision, 1), false);
     set.add(watcher);
     this.enterSet(set);
   }
 
-  /** Makes a set of lagging watchers a new cohort. The hub also calls this when all of its synced watchers fall behind at once. */
+  /**
+   * Turns a set of lagging watchers into a new catch-up group (cohort). The hub also calls this when all of its up-to-date watchers fall
+   * behind at once.
+   */
   enterSet(set: WatcherSet): void {
     this.#cohorts.push({ number: this.#nextNumber++, set, reading: undefined });
   }
@@ -132,8 +135,8 @@ export class CatchUp {
   }
 
   /**
-   * Does a limited amount of catch-up work, measured in steps. Always serves at least one cohort (a group of lagging watchers), if there
-   * is one.
+   * Lets lagging watchers catch up for about `steps` units of work. However small `steps` is, at least one waiting group of watchers (a
+   * cohort) is served.
    */
   run(steps: number): void {
     const { sliceSteps } = this.#owner.limits;
@@ -142,7 +145,8 @@ export class CatchUp {
       left -= this.#endLost(sliceSteps);
       const [cohort] = this.#cohorts;
       if (cohort !== undefined) {
-        // Keep the cohort in the list during its turn, so that watchers opened by a sink can join the cohort.
+        // Keep this group of watchers (cohort) in the list while it is served. A sink may open new watchers meanwhile, and they must be
+        // able to join the group.
         left -= 1 + this.#turn(cohort, sliceSteps);
         this.#cohorts.shift();
         if (cohort.set.size > 0) this.#cohorts.push(cohort);
@@ -179,10 +183,11 @@ export class CatchUp {
   }
 
   /**
-   * Finds a cohort to join that is at `position`, or a small gap behind. The gap must be less than `cohortRevisions`, or less than half the
-   * distance from `position` to the last published revision. Events that a cohort is still delivering count as delivered.
+   * Finds a group of lagging watchers (a cohort) to join. The cohort must be at `position` or slightly behind. The gap must be below the
+   * larger of two limits: `cohortRevisions`, and half the distance from `position` to the last published revision. Events that a cohort is
+   * still delivering count as delivered.
    *
-   * The second argument is the cohort that wants to merge. A single watcher passes undefined.
+   * `joining` is the cohort that wants to merge, or undefined if a single watcher wants to join.
    */
   #joinable(position: number, joining: Cohort | undefined): Cohort | undefined {
     const oldest = joining?.number ?? Number.POSITIVE_INFINITY;
@@ -211,8 +216,8 @@ export class CatchUp {
   }
 
   /**
-   * Removes watchers whose next revision was compacted. A watcher exactly at the compacted revision stays, because that revision's events
-   * are kept [B76]. Events read before the compaction are still delivered.
+   * Removes watchers whose next revision was compacted away. A watcher whose next revision equals the compaction revision stays, because
+   * compaction keeps that revision's events [B76]. Events that were read before the compaction are still delivered.
    */
   #dropCompacted({ set }: Cohort): number {
     const { compactRevision } = this.#owner.store();
@@ -245,8 +250,8 @@ export class CatchUp {
   }
 
   /**
-   * Reads the cohort's next revision, whose events would not all fit into memory. The ranges with the fewest events are served, up to the
-   * limit. The watchers of the other ranges are ended as if the revision had been compacted.
+   * Reads a revision that has too many events to fit into memory. Watched key ranges are served in order of their event count, smallest
+   * first, until `eventsPerRevisionMax` is reached. The remaining watchers are closed as if the revision had been compacted.
    */
   #readOversized(cohort: Cohort): number {
     const { set } = cohort;
@@ -280,7 +285,8 @@ export class CatchUp {
       return isServed;
     });
     for (const watcher of ended) set.remove(watcher);
-    // Set the reading before any sink is called: a watcher that a sink opens at this revision must not join the cohort.
+    // Set `cohort.reading` before calling any sink. A sink may open a watcher at this revision, and setting the field keeps that watcher
+    // out of this cohort.
     cohort.reading = { events, through: revision, handed: 0, call: undefined };
     for (const watcher of ended) if (!watcher.isClosed) this.#owner.endCompacted(watcher, revision + 1);
     return eventsPerRevisionMax;

@@ -23,7 +23,7 @@ export class EventSelection {
     const events = this.#byFilter[filter] ?? this.#filtered(filter);
     const [first] = events;
     if (first === undefined || first.keyValue.modRevision >= from) return events;
-    // Slow path, taken at most once per watcher: the watcher's start revision falls in the middle of these events.
+    // Slow path: the watcher's start revision falls in the middle of these events. This happens at most once per watcher.
     return events.filter((event) => event.keyValue.modRevision >= from);
   }
 

@@ -53,14 +53,17 @@ export class WatchHub {
   /** Watchers paused by backpressure from their sinks. */
   readonly #paused = new Set<HubWatcher>();
   #eventsDelivered = 0;
-  /** Queue of undelivered publications. It grows after gather(), or when a sink applies a command during a delivery. */
+  /**
+   * Event batches that were published but not yet delivered. Batches wait here after a call of gather(), or when a sink applies a command
+   * during a delivery.
+   */
   readonly #publications: Publication[] = [];
   #isPublishing = false;
   #isGathering = false;
   /**
-   * Watchers that became synced between the execution of a command and the publication of its events. The command may have omitted their
-   * events, because it did not know about these watchers. Each watcher maps to the store's revision at the time it became synced. Later
-   * revisions are not affected.
+   * Watchers that became synced after a command ran but before its events were published. A command may omit events for unwatched keys, so
+   * events that these watchers need may be missing. The map's value is the store's revision when the watcher became synced. Later revisions
+   * have all the events that the watcher needs.
    */
   readonly #early = new Map<HubWatcher, number>();
   #isPolling = false;
@@ -171,8 +174,10 @@ export class WatchHub {
   }
 
   /**
-   * Publishes one command's events. `revision` is the store's revision after the command. `isPartial` means that `events` may omit keys
-   * that nobody was watching (see Applied). Call this for every command that changed something, before applying the next command.
+   * Publishes one command's events. Call this for every command that changed something, before applying the next command.
+   *
+   * `revision` is the store's revision after the command. `isPartial` means that `events` may omit changes to keys that nobody was watching
+   * (see the type Applied).
    */
   publish(events: readonly StoreEvent[], revision: number, isPartial = false): void {
     this.#publications.push({ events, revision, isPartial });
@@ -197,9 +202,9 @@ export class WatchHub {
   }
 
   /**
-   * Call this after a snapshot has replaced the store. Watchers get the missed revisions from the new store's history [B73]. All synced
-   * watchers catch up as one group, including those with a future start revision [B80]. The hub still delivers any events that it has
-   * already read from the old store.
+   * Call this after a snapshot has replaced the store. Watchers then read the revisions that they missed from the new store's history
+   * [B73]. All watchers that were up to date catch up as one group, including those with a future start revision [B80]. Events already read
+   * from the old store are still delivered.
    */
   replaced(): void {
     assert(!this.#isPublishing && !this.#isPolling, () => 'the store is replaced from within a sink');
@@ -223,8 +228,10 @@ export class WatchHub {
   }
 
   /**
-   * Does catch-up work, at least one slice of it. `budget` is the approximate number of steps, where a step reads one change or calls one
-   * sink. Returns true if work remains. Does nothing if called from a sink, or between gather() and deliver().
+   * Lets lagging watchers catch up, and returns true if work remains. `budget` is the approximate number of steps; a step reads one change
+   * or calls one sink. Some work is done however small the budget is.
+   *
+   * Does nothing if called from a sink, or between gather() and deliver().
    */
   poll(budget: number): boolean {
     if (this.#isPolling || this.#isPublishing || this.#isGathering) return this.#catchUp.hasWork;
@@ -244,8 +251,8 @@ export class WatchHub {
   }
 
   /**
-   * Merges queued batches of events into one, within the size limit (JOINED_BYTES_MAX) and the limits for catch-up batches. A batch that
-   * may omit events (`isPartial`) is never merged.
+   * Merges queued batches of events into one. The result stays within JOINED_BYTES_MAX and within the size limits that apply to lagging
+   * watchers. A batch that may omit events (`isPartial`) is never merged.
    */
   #nextPublication(): Publication | undefined {
     const waiting = this.#publications;
@@ -276,18 +283,22 @@ export class WatchHub {
     return { events, revision, isPartial: false };
   }
 
-  /** Delivers the events of one or more commands, then marks their revisions as received. */
+  /**
+   * Delivers the events of one or more commands to the up-to-date watchers, then advances those watchers to the last command's revision.
+   */
   #handOut({ events, revision, isPartial }: Publication): void {
     if (this.#watchers === 0) {
       this.#skipTo(revision);
       return;
     }
     const first = events[0]?.keyValue.modRevision;
-    // Unless the command published only some of its events, no revision may be missing. A gap would make all watchers miss events.
+    // Revisions must be published without gaps, or all watchers would miss events. The exception is a command that omits the events of
+    // unwatched keys (`isPartial`).
     assert(isPartial || first === this.#frontier + 1, () => `published ${first} after ${this.#frontier}`);
     assert(isPartial || events.at(-1)?.keyValue.modRevision === revision, () => `events end before ${revision}`);
     const late = this.#early.size === 0 ? [] : this.#takeLate(revision, isPartial);
-    // Advance the frontier first: if a sink opens a watcher at this revision, that watcher must catch up from history.
+    // Record the revision as published before calling any sink. If a sink then opens a watcher at this revision, the new watcher reads the
+    // revision's events from the history.
     this.#frontier = revision;
     for (const match of this.#synced.match(events)) {
       for (const watcher of match.group.watchers) this.#hand(watcher, match, revision);
@@ -297,8 +308,8 @@ export class WatchHub {
   }
 
   /**
-   * If a command published only some of its events, a newly synced watcher may miss events that it needs. Removes such watchers from the
-   * synced set, so that they catch up from history.
+   * Removes watchers from the synced set if the published events may be incomplete for them. This happens when a command omitted the events
+   * of unwatched keys, and a watcher became synced just afterwards. The removed watchers catch up from the history.
    */
   #takeLate(revision: number, isPartial: boolean): readonly HubWatcher[] {
     const late: HubWatcher[] = [];
@@ -335,9 +346,9 @@ export class WatchHub {
   }
 
   /**
-   * Calls a sink with the undelivered events that pass the watcher's filter. The watcher's `next` revision advances before the call, so
-   * nothing that the sink does can cause an event to be repeated. Batches are never buffered for a slow watcher, so none can be lost in a
-   * buffer [B74].
+   * Calls a watcher's sink with the undelivered events that pass the watcher's filter. The watcher's `next` revision is advanced before the
+   * call, so no event is repeated, whatever the sink does. A slow watcher is paused instead of having its events buffered, so no buffer can
+   * lose events [B74].
    */
   #hand(watcher: HubWatcher, { selection }: Match, through: number): void {
     if (watcher.next > through) return;
@@ -375,7 +386,10 @@ export class WatchHub {
     }
   }
 
-  /** Reports that the watcher is synced, unless another sink has paused or closed it meanwhile. */
+  /**
+   * Notifies a watcher's sink that the watcher has caught up. Does nothing if another watcher's callback has meanwhile paused or closed
+   * this watcher.
+   */
   #caughtUp(watcher: HubWatcher): void {
     if (watcher.isBehind) return;
     try {

@@ -33,8 +33,8 @@ export interface WatchSink {
    */
   events(events: readonly WatchEvent[], revision: number): boolean;
   /**
-   * Called before each events() call. Return true to pause the watcher without receiving the events. Implement this if several sinks share
-   * a queue, so that they do not each add a batch after the queue is full.
+   * Called before each events() call. Return true to pause the watcher; events() is then not called. Implement this if several watchers
+   * write to one queue, or each of them would add one more batch to the full queue.
    */
   isFull?(): boolean;
   /**
@@ -43,16 +43,17 @@ export interface WatchSink {
    */
   caughtUp?(revision: number): void;
   /**
-   * Called when the watcher is closed because the next revision that it needs has been compacted, or has too many events to be held in
-   * memory. Either way the client must read its keys again. The argument is the first revision from which a watch can start.
+   * Called when the watcher is closed because its next revision cannot be delivered. That revision either has been compacted or has too
+   * many events to fit in memory. In both cases, the client must read its keys again. The argument is the first revision from which a new
+   * watch can start.
    */
   compacted(compactRevision: number): void;
 }
 
 export interface Watcher {
   /**
-   * Whether the watcher has reached its start revision and receives events live. Only a synced watcher may be sent a progress
-   * notification. A notification for a whole stream must carry the lowest `revision` of its watchers, not the store's revision.
+   * Whether the watcher has reached its start revision and receives events live. Send a progress notification only if this is true. A
+   * notification for a whole watch stream must carry the lowest `revision` among the stream's watchers, not the store's revision.
    */
   readonly isSynced: boolean;
   /** Whether the watcher is catching up or paused. WatchSink.caughtUp() is called once it has caught up. */
@@ -78,18 +79,21 @@ export interface WatchLimits {
   readonly watchersMax: number;
   /** Soft limit on the number of changes in one read of the history. The limit is exceeded only to finish a revision. */
   readonly changesPerReadMax: number;
-  /** Maximum number of events that are held for one revision. A larger revision ends its watchers: see WatchSink.compacted(). */
+  /**
+   * Maximum number of events kept in memory for one revision. If a revision has more, watchers that do not fit are closed: see
+   * WatchSink.compacted().
+   */
   readonly eventsPerRevisionMax: number;
   /** Soft limit on the bytes of keys and values per sink call during catch-up. The limit is exceeded only to finish a revision. */
   readonly bytesPerCallMax: number;
   /**
-   * Lagging watchers catch up in groups that take turns. This is the number of steps in one turn. A step reads one change, calls one sink
-   * or moves one watcher.
+   * Number of steps that one group of lagging watchers may take before the next group is served. A step reads one change, calls one sink or
+   * moves one watcher to another group.
    */
   readonly sliceSteps: number;
   /**
-   * Lagging watchers that are less than this many revisions apart can catch up as one group (a cohort). Watchers that are far behind may
-   * be further apart: see catch-up.ts.
+   * Lagging watchers can catch up as one group (a cohort) if their positions differ by less than this many revisions. A larger difference
+   * is allowed for watchers that lag far behind: see catch-up.ts.
    */
   readonly cohortRevisions: number;
 }

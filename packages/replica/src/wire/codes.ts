@@ -1,4 +1,7 @@
-/** Codes in frames: the first byte, and enumerations. Never reuse a code for another meaning, and never use 0. */
+/**
+ * Numeric codes in frames: the message type in the first byte, and the values of enumerations. Never reuse a code for another meaning, and
+ * never use 0.
+ */
 import type { ForwardReply, PeerMessageKind, SnapshotAck, WireMessage } from './messages.js';
 
 export const RAFT_CODES: Readonly<Record<WireMessage['type'], number>> = {

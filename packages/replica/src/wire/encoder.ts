@@ -205,7 +205,10 @@ function encodeEntries(platform: Platform, writer: ByteWriter, entries: readonly
   return gather(platform, writer.take(), entries);
 }
 
-/** Copies the header table and small entries into as few chunks as possible. Large entries are passed through without copying. */
+/**
+ * Copies the table of entry headers and the data of small entries into as few chunks as possible. The data of a large entry becomes its own
+ * chunk and is not copied.
+ */
 function gather(platform: Platform, table: Uint8Array, entries: readonly Entry[]): readonly Uint8Array[] {
   let copiedBytes = table.length;
   for (const { data } of entries) if (data.length < VIEW_BYTES_MIN) copiedBytes += data.length;

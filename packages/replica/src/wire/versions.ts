@@ -28,9 +28,10 @@ export const VERSIONS: Versions = { lowest: 1, highest: 3 };
 export const FIRST_VERSION: Versions = { lowest: 1, highest: 1 };
 
 /**
- * Returns the versions to offer in a second handshake after a peer rejected the first offer, or undefined if a retry is pointless. A
- * retry helps only with release 0.1.0, which cannot parse newer offers. The second offer is then version 1 alone, provided that the first
- * offer included it.
+ * Returns the protocol versions to offer after a peer has rejected the first handshake, or undefined if a retry is pointless.
+ *
+ * A retry helps only if the peer runs release 0.1.0, which cannot parse newer offers. In that case this function returns version 1 alone,
+ * if the first offer included version 1.
  */
 export function nextOffer(offer: Versions, theirs: Versions): Versions | undefined {
   const isFirst = theirs.highest === FIRST_VERSION.highest && offer.highest > FIRST_VERSION.highest;

@@ -8,7 +8,7 @@
 import { VARINT_BYTES_MAX, writeU32, writeVarint } from '../codec/integers.js';
 import type { Platform } from '../seams/platform.js';
 
-/** Size of a slab, unless one frame's fields need more. */
+/** Size of each shared output buffer (slab). A larger buffer is allocated if one frame's fields need more room. */
 const SLAB_BYTES = 16 * 1024;
 
 export class ByteWriter {

@@ -1,4 +1,7 @@
-/** Tests that a socket keeps its order, backpressure and end of stream when it bypasses its read buffer. */
+/**
+ * Tests readDirectly(), which bypasses a socket's stream buffer. The order of the data, backpressure and the end of the stream must be
+ * unaffected.
+ */
 import assert from 'node:assert/strict';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';

@@ -323,7 +323,7 @@ describe('node platform', () => {
     const bytes = new TextEncoder().encode('123456789');
     assert.equal(nodePlatform.crc32(bytes, 0), 0xcbf43926);
     assert.equal(nodePlatform.crc32(bytes.subarray(4), nodePlatform.crc32(bytes.subarray(0, 4), 0)), 0xcbf43926);
-    // Short and long inputs take different paths.
+    // crc32() uses different code for short and long inputs, so test many lengths.
     const noise = Uint8Array.from({ length: 300 }, (_, at) => at * 167 + 13);
     for (let start = 0; start < 256; start += 1) {
       const [part, seed] = [noise.subarray(start, start + (start % 41)), (start * 0x0101_0101) >>> 0];

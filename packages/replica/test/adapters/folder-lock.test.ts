@@ -30,9 +30,15 @@ const CONTAINER = ['unshare', '--kill-child=KILL', '-pf', '--mount-proc'];
 const containerSkip =
   spawnSync(CONTAINER[0] as string, [...CONTAINER.slice(1), 'true']).status === 0 ? false : 'no namespaces here';
 const linuxSkip = fs.existsSync('/proc/self/stat') ? false : 'there is no /proc';
-/** How long these tests wait for a lock to be renewed, in milliseconds. After that they take the lock, even if its holder may be alive. */
+/**
+ * Milliseconds that these tests wait for the holder to renew its lock. Without a renewal they take over the lock, even if the holder may be
+ * alive.
+ */
 const STILL_MS = 1_500;
-/** Options for tests that expect an immediate takeover of the lock. A takeover that waits for a renewal makes the test time out. */
+/**
+ * Options for tests that expect to take over the lock immediately. If the code waits for the holder to renew the lock instead, the test
+ * times out.
+ */
 const AT_ONCE = { stillMs: 600_000 };
 const SOON = { timeout: 60_000 };
 
@@ -326,14 +332,15 @@ describe('data-folder lock: a holder on another machine', () => {
       // This process loses the lock after it has finished copying the log.
       const lost = new DiskError('denied', 'lock', folder, 'lost');
       const stopped = new FormerHolders(folder, 'lock-2-1').shutOut(() => {
-        // The old lock file must be gone by now, or another machine that has it cached could still renew the lock.
+        // The old lock file must be gone by now. Otherwise a process on another machine, which has the file cached, could still renew the
+        // lock.
         assert.equal(fs.existsSync(taken), false);
         fs.writeFileSync(log, 'new');
         return Promise.reject(lost);
       });
       await assert.rejects(stopped, lost);
       assert.equal(fs.readFileSync(log, 'latin1'), 'new');
-      // This time, the earlier process was paused while it was still writing its copy of the log.
+      // Second case: the previous lock holder was paused in the middle of copying the log, and continues after it has lost the lock.
       const copy = fs.openSync(`${log}.copy`, 'w');
       await new FormerHolders(folder, 'lock-3-1').shutOut(() => Promise.resolve());
       fs.writeSync(copy, 'old', 0);

@@ -78,7 +78,7 @@ async function onWindows(run: () => Promise<void>): Promise<void> {
   }
 }
 
-/** Deno passes undefined where Node.js passes null. */
+/** Makes a node:fs function report "no error" as Deno does: with undefined instead of null. */
 const withoutNull = (original: Call): Call => {
   return (...parameters) => {
     const done = parameters.at(-1) as Callback;
@@ -213,8 +213,8 @@ describe('a disk on other systems', () => {
       assert.equal(await finish((done) => disk.create('log', sizeBytes, done)), undefined);
       fs.linkSync(path.join(folder, 'log'), path.join(folder, 'backup'));
       assert.equal(await finish((done) => disk.remove('log', done)), undefined);
-      // The disk truncates removed files in order. So remove another file and wait for it to shrink: by then, the disk has finished with
-      // the first file.
+      // The disk adapter truncates removed files in the background, one after another. To wait until it has handled the first file, remove
+      // a second file and wait for that one to shrink.
       assert.equal(await finish((done) => disk.create('next', sizeBytes, done)), undefined);
       const witness = fs.openSync(path.join(folder, 'next'), 'r');
       assert.equal(await finish((done) => disk.remove('next', done)), undefined);

@@ -39,7 +39,7 @@ function opened({ log }: TestMember): Promise<boolean> {
   return waitUntil(() => log.events.filter(({ name }) => name === 'network.connected').length >= 2);
 }
 
-/** Sends numbered frames to member 2 in one turn, and returns their texts. */
+/** Sends numbered frames to member 2 without yielding to the event loop, and returns their texts. */
 function sendFrames(member: TestMember, count: number): readonly string[] {
   const texts = Array.from({ length: count }, (_, number) => `${number}`.padEnd(FRAME_BYTES));
   for (const text of texts) member.send(2, 'append', text);
@@ -50,7 +50,8 @@ for (const [name, transportOf] of [
   ['TCP', () => Promise.resolve(plainTransport)],
   ['TLS', tlsTransport],
 ] as const) {
-  // A limit of 1 byte is below the socket's high-water mark. If the link stopped writing at that limit, no `drain` event would follow.
+  // The 1-byte case tests a limit below the socket's high-water mark. A socket emits `drain` only after it has reached that mark, so a
+  // sender that stopped writing at the limit would wait forever.
   for (const handoverBytes of [1, TCP_LIMITS.handoverBytes]) {
     test(`[N1] a backlog arrives whole over ${name} with handoverBytes ${handoverBytes}`, async (t) => {
       const transport = await transportOf(t);

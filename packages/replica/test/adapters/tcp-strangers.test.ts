@@ -25,7 +25,7 @@ async function sendsAndIsClosed(bytes: Uint8Array): Promise<Buffer> {
   return visitor.bytes();
 }
 
-/** Connects as member 50, is accepted, and sends bytes. */
+/** Completes the handshake as member 50, then sends the given bytes. */
 async function joinsAndSends(bytes: Uint8Array): ReturnType<typeof knock> {
   const visitor = await knock(member.port);
   visitor.socket.write(helloBytes({ to: 1 }));

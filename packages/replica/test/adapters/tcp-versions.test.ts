@@ -8,7 +8,7 @@ import { commonVersion, VERSIONS, type Versions } from '../../src/wire/versions.
 import { platform } from '../wire/platform.js';
 import { helloBytes, knock, TestMember } from './tcp-support.js';
 
-/** Versions of the next release. */
+/** The protocol versions that the next release would support. */
 const later: Versions = { lowest: VERSIONS.highest, highest: VERSIONS.highest + 1 };
 
 const closing: (() => void)[] = [];

@@ -1,4 +1,7 @@
-/** Tests TLS handshakes with unknown clients: deadlines, the limit on concurrent handshakes, and allowed ciphers. */
+/**
+ * Tests TLS handshakes with clients that have not been identified yet: the timeout, the limit on concurrent handshakes, and the allowed
+ * ciphers.
+ */
 import assert from 'node:assert/strict';
 import { connect, createServer, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
