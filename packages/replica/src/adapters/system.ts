@@ -7,7 +7,7 @@ const now = performance.now.bind(performance);
 
 export const systemClock: Clock = { nowMs: () => now() };
 
-/** Largest range of crypto.randomInt(). */
+/** Largest upper bound that crypto.randomInt() accepts. */
 const RANDOM_INT_MAX = 2 ** 48 - 1;
 
 const stream: RandomStream = {

@@ -129,7 +129,10 @@ export class FrameParser {
     this.#payloadBytes = rest.length - FRAME_HEADER_BYTES;
   }
 
-  /** Returns a buffer for a payload. The buffer can be reused, because frames are valid only during the delivery callback. */
+  /**
+   * Returns a buffer for a frame's payload. The same buffer may serve several frames, because a frame is valid only during the delivery
+   * callback.
+   */
   #room(bytes: number): Uint8Array {
     if (bytes > REUSED_BYTES_MAX) return Buffer.allocUnsafe(bytes);
     if (this.#memory.length < bytes) this.#memory = Buffer.allocUnsafe(Math.min(REUSED_BYTES_MAX, 2 * bytes));

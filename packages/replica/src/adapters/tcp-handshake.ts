@@ -30,7 +30,7 @@ export interface Hello {
   readonly from: number;
   readonly to: number;
   readonly channel: Channel;
-  /** host:port at which the dialling member accepts connections; '' if the address does not fit into a hello. */
+  /** host:port at which the dialling member accepts connections; '' if the address does not fit into a handshake message. */
   readonly address: string;
 }
 
@@ -49,7 +49,7 @@ export interface Answer {
 
 /** Maximum address length: a 253-character DNS name, a colon and a port, plus headroom. */
 export const ADDRESS_CHARS_MAX = 280;
-/** Maximum body size of a hello or its reply, in every protocol version. */
+/** Maximum body size of a handshake message, in every protocol version. */
 export const HANDSHAKE_BYTES_MAX = 512;
 
 const HELLO_MAGIC: readonly number[] = [0x51, 0x52, 0x54, 0x31]; // "QRT1"
@@ -57,7 +57,7 @@ const ANSWER_MAGIC: readonly number[] = [0x51, 0x52, 0x54, 0x32]; // "QRT2"
 const QUERY_MAGIC: readonly number[] = [0x51, 0x52, 0x54, 0x33]; // "QRT3"
 const VIEW_MAGIC: readonly number[] = [0x51, 0x52, 0x54, 0x34]; // "QRT4"
 const ENVELOPE_BYTES = 12;
-/** Maximum body size of a cluster view. The limit equals that of the member directory in a snapshot. */
+/** Maximum body size of the response to a membership query. The member list in a snapshot has the same limit. */
 export const VIEW_BYTES_MAX: number = 16 * 1024 * 1024;
 /** Refusal reasons, indexed by their wire code. Code 0 means that the connection was accepted. */
 const REFUSALS: readonly (RefusalReason | undefined)[] = [
@@ -80,7 +80,7 @@ const SIDES: Readonly<Record<HandshakeSide, { readonly magic: readonly number[];
   view: { magic: VIEW_MAGIC, bytesMax: VIEW_BYTES_MAX },
 };
 
-/** Returns a member's address in a form that a hello can carry, or '' if there is none. */
+/** Returns a member's address in a form that a handshake message can carry, or '' if the address has no such form. */
 export function helloAddress(address: string): string {
   const ascii = address.replace(/^[^[:]+/, asciiHost);
   return ascii.length <= ADDRESS_CHARS_MAX && !/[\u0100-\uffff]|^:/.test(ascii) ? ascii : '';
@@ -99,8 +99,10 @@ export function encodeHello(platform: Platform, hello: Hello): Uint8Array {
 }
 
 /**
- * Decodes a hello message; throws a WireError if it is malformed. `own` is this member's range of protocol versions. If the peer supports
- * none of them, the result contains only the peer's range.
+ * Decodes the dialling member's handshake message. Throws a WireError if the message is malformed.
+ *
+ * `own` is this member's range of protocol versions. If the peer supports none of those versions, the result contains only the peer's
+ * range.
  */
 export function decodeHello(
   platform: Platform,
@@ -154,7 +156,8 @@ function readVersions(reader: ByteReader): Versions {
 }
 
 /**
- * Rejects trailing bytes if the sender supports only protocol version 1. Newer senders may append fields that this member does not know.
+ * Checks the end of a handshake message. Trailing bytes are an error if the sender supports only protocol version 1. Newer senders may
+ * append fields that this member does not know.
  */
 function endOf(reader: ByteReader, { highest }: Versions): void {
   if (highest <= FIRST_VERSION.highest) reader.end();
@@ -197,7 +200,7 @@ export function decodeView(body: Uint8Array): Uint8Array | undefined {
 /** Gathers the first bytes of a connection until a handshake message is complete. */
 export class HandshakeReader {
   readonly #platform: Platform;
-  /** The message kinds that are still possible, given the magic bytes received so far. */
+  /** The kinds of handshake message whose magic number matches the bytes received so far. */
   #sides: readonly HandshakeSide[];
   #gathered: Uint8Array = new Uint8Array(0);
   #gatheredBytes = 0;

@@ -34,14 +34,14 @@ export interface TcpInboundOptions {
   readonly platform: Platform;
   readonly limits: TcpLimits;
   readonly versions: Versions;
-  /** Decides whether to accept a peer's hello. Called only if the protocol versions are compatible. */
+  /** Decides whether to accept a peer, given its handshake message. Called only if the protocol versions are compatible. */
   readonly judge: (hello: Hello) => Answer['refusal'];
   /** Answers a query from a process that is not a member yet. */
   readonly view: (about: number) => Uint8Array;
   readonly memberId: number;
   /** Called once a peer is accepted, before any of its frames are delivered. */
   readonly onAccepted: (inbound: TcpInbound, hello: Hello) => PeerCounters;
-  /** Receives frames. A WireError closes the connection. */
+  /** Receives each frame. If this callback throws a WireError, the connection is closed. */
   readonly onFrame: (hello: Hello, frame: Uint8Array) => void;
   /** Called when the connection is closed. The last argument is true if the other side broke the protocol or was refused. */
   readonly onClosed: (inbound: TcpInbound, reason: string, bad: boolean) => void;
@@ -123,7 +123,7 @@ export class TcpInbound {
     forget(this.#timer);
     if (complete.side === 'query') {
       const about = decodeQuery(complete.body);
-      // If the query's version is unsupported, send an empty response, which still tells the sender which version this member uses.
+      // If the query's version is unsupported, send an empty response. Even an empty response carries the version that this member uses.
       const view = about === undefined ? new Uint8Array(0) : this.#options.view(about);
       if (view.length >= VIEW_BYTES_MAX) throw new WireError(`a view of ${view.length} bytes cannot be sent`);
       this.#socket.write(encodeView(platform, view));

@@ -10,13 +10,13 @@ export interface TcpLimits {
   /** Limits of each peer's send queue, by channel. A full queue drops its oldest frames. */
   readonly queues: Readonly<Record<Channel, QueueLimits>>;
   /**
-   * Maximum bytes to buffer in a socket; further frames stay in the queue, where they can still be dropped. If the socket's high-water
-   * mark is higher, that mark is the limit.
+   * Maximum bytes to buffer in a socket. The socket's own high-water mark applies instead if that mark is higher. Further frames wait in
+   * the send queue, where they can still be dropped.
    */
   readonly handoverBytes: number;
   /**
-   * Handshake timeout. It limits how long the accepting side waits for the hello, and how long the dialling side takes to connect and
-   * get an answer.
+   * Handshake timeout in milliseconds. The accepting side waits this long for the peer's first message. The dialling side has this long to
+   * connect and get an answer.
    */
   readonly handshakeTimeoutMs: number;
   /** Interval between keepalives on idle connections, and between the receiver's acknowledgements. */

@@ -1,23 +1,24 @@
 /**
- * One outgoing connection: to one member, for one channel, used in one direction only.
+ * One outgoing connection: to one member, for one channel, used in one direction only. Its states are:
  *   resting --(something to send)--> dialling --(accepted)--> open --(lost)--> waiting --(pause over)--> dialling
  *
- * The channels `control` and `append` connect immediately and always reconnect. `snapshot` dials when there is something to send, and
- * disconnects when idle.
+ * The channels `control` and `append` connect immediately and always reconnect. The channel `snapshot` dials when there is something to
+ * send, and disconnects when idle.
  *
- * Frames wait in a bounded queue and are written in batches, whenever the socket's buffer has room. A frame can be dropped only
- * while it is in the queue. A failed dial drops all queued frames, because a command must not arrive minutes after its client gave up.
- * Raft resends the messages that it still needs.
+ * Frames wait in a bounded queue and are written in batches, whenever the socket's buffer has room. A frame can be dropped only while it is
+ * in the queue. A failed dial drops all queued frames, because a command must not arrive minutes after its client gave up. Raft resends the
+ * messages that it still needs.
  *
- * A sender cannot tell that its peer is gone, because the kernel may keep accepting small writes for hours. So the receiver acknowledges
- * incoming data with one byte (a receipt), at most once every keepaliveMs. The sender checks its link at the same interval (a sweep). If
- * the link is idle, the sender writes a keepalive to get a receipt. After several checks without a receipt, the sender reconnects.
+ * Writing does not reveal a dead peer, because the kernel may keep accepting small writes for hours. So the receiver acknowledges incoming
+ * data with one byte (a receipt), at most once every keepaliveMs. The sender checks its link at the same interval, in sweep(). If the link
+ * is idle, the sender writes a keepalive to get a receipt. After several checks without a receipt, the sender reconnects.
  *
- * This timeout counts checks rather than milliseconds. A process that resumes after a pause can thus read the pending receipts
- * before it times out.
+ * The sender counts these checks instead of measuring elapsed time. A process that was paused therefore does not time out as soon as it
+ * resumes, and can first read the receipts that arrived meanwhile.
  *
- * After a refused handshake, the link dials again with the maximum backoff. tcp-network.ts reports the refusal, except for
- * `other-member`: that peer merely counts as unreachable. A link dials at once when its peer dials in.
+ * A link dials at once when its peer connects to this member. After a refused handshake, the link dials again with the maximum backoff.
+ * tcp-network.ts reports the refusal, unless a different member answered (`other-member`). In that case the intended peer merely counts as
+ * unreachable.
  */
 import type { Socket } from 'node:net';
 import type { Channel, PeerAddress } from '../seams/network.js';
@@ -39,7 +40,7 @@ export interface TcpLinkOptions {
   readonly limits: TcpLimits;
   readonly jitter: RandomStream;
   readonly counters: PeerCounters;
-  /** Protocol versions of this member. */
+  /** The protocol versions that this member supports. */
   readonly versions: Versions;
   /** Encodes a handshake message that offers the given protocol versions. */
   readonly hello: (speaks: Versions) => Uint8Array;
@@ -62,7 +63,7 @@ export class TcpLink {
   #socket: Socket | undefined;
   #timer: NodeJS.Timeout | undefined;
   #failures = 0;
-  /** Versions offered in the last hello. */
+  /** The protocol versions that this link offered in its last handshake. */
   #offer: Versions;
   #sweepsSilent = 0;
   #sweepsIdle = 0;
@@ -141,8 +142,8 @@ export class TcpLink {
     if (this.#state !== 'open' || socket === undefined) return;
     while (this.#queue.length > 0 && socket.writable) {
       const roomBytes = this.#options.limits.handoverBytes - socket.writableLength;
-      // Stop only if a `drain` event will follow. A socket emits `drain` only after reaching its high-water mark, which may exceed
-      // handoverBytes.
+      // Stop writing only if the socket will emit `drain`, because that event resumes the writing. A socket emits `drain` only after
+      // reaching its high-water mark, which may be higher than handoverBytes.
       if (roomBytes <= 0 && socket.writableNeedDrain) return;
       this.#handOver(socket, roomBytes);
     }
@@ -231,7 +232,8 @@ export class TcpLink {
     const reason = refusal ?? 'other-member';
     this.#socket = undefined;
     socket.destroy();
-    // Retry with the maximum backoff. Refusals usually persist, but the peer may be upgraded or the address reassigned.
+    // Retry with the maximum backoff, because a refusal usually persists. Keep retrying, because the peer may be upgraded, or another
+    // member may take over its address.
     this.#failures = DOUBLINGS_MAX;
     this.#fail(`refused: ${reason}`);
     const why = reason === 'version' ? describeMismatch(this.#options.versions, speaks) : undefined;

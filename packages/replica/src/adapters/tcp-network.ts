@@ -48,7 +48,7 @@ export interface TcpNetworkOptions {
   readonly random: Random;
   readonly trace?: Tracer | undefined;
   readonly limits?: Partial<TcpLimits> | undefined;
-  /** Protocol versions of this member; default VERSIONS. */
+  /** The protocol versions that this member supports. Default: VERSIONS. */
   readonly versions?: Versions | undefined;
 }
 
@@ -65,7 +65,7 @@ export interface TcpNetworkStats {
   readonly peers: readonly PeerStats[];
   /** Number of inbound connections that are currently open. */
   readonly inboundConnections: number;
-  /** Number of inbound connections closed because of a refused or missing hello, or a corrupt, oversized or malformed frame. */
+  /** Number of inbound connections closed because of a refused or missing handshake, or a corrupt, oversized or malformed frame. */
   readonly badConnections: number;
   /** Number of frames dropped before queueing, for example because the recipient is unknown or the frame exceeds frameBytesMax. */
   readonly undeliverableFrames: number;
@@ -134,13 +134,13 @@ export class TcpNetwork implements Network {
     const listening = outcomes.flatMap((outcome) => (outcome.status === 'fulfilled' ? [outcome.value] : []));
     this.#servers = listening.flatMap(({ servers }) => servers);
     const failed = outcomes.find((outcome) => outcome.status === 'rejected');
-    // close() may have run meanwhile, which TypeScript does not know.
+    // close() may have changed the state during the await. The cast is needed because TypeScript assumes that the state is unchanged.
     if (failed !== undefined || (this.#state as string) === 'closed') {
       for (const server of this.#servers) server.close();
       throw failed === undefined ? new Error('closed while starting') : (failed.reason as Error);
     }
     const [{ port } = { port: 0 }] = listening;
-    // Advertise the host name unresolved: it may resolve differently on other machines.
+    // Advertise the host name rather than its IP address, because the name may resolve differently on other machines.
     if (this.#address === '') this.#address = formatAddress({ host: listenHost, port });
     this.#sweeper = repeatedly(() => this.#sweep(), this.#limits.keepaliveMs).unref();
     for (const peer of this.#peers.values()) for (const link of peer.links.values()) dialUnlessOnDemand(link);
@@ -173,7 +173,7 @@ export class TcpNetwork implements Network {
   send(to: number, channel: Channel, chunks: readonly Uint8Array[]): void {
     const peer = this.#peers.get(to);
     const bytes = frameBytes(chunks);
-    // Empty frames are dropped too, because they are reserved for keepalives.
+    // An empty frame is also undeliverable, because the receiver would take it for a keepalive.
     if (peer === undefined || bytes > this.#limits.frameBytesMax || bytes === 0 || this.#sweeper === undefined) {
       this.#undeliverableFrames += 1;
       if (peer !== undefined) this.#trace.event('network.undeliverable', { peer: to, channel, bytes });
@@ -285,25 +285,27 @@ export class TcpNetwork implements Network {
   /**
    * Refuses members of other clusters, removed members, and connections meant for another member.
    *
-   * Unknown ids are accepted, because this member's configuration may be old. The peer could be a recently added leader, which must be able
-   * to send the entries that record its own addition. Raft decides whether to accept that peer's messages.
+   * A peer with an unknown member id is accepted, because this member's configuration may be out of date. For example, a recently added
+   * member may have become the leader, and must be able to send the entries that add it. Raft decides whether to accept that peer's
+   * messages.
    */
   #judge(hello: Hello): RefusalReason | undefined {
     if (hello.clusterId !== this.#options.clusterId) return 'other-cluster';
-    // If the peer claims this member's id, the peer must be running on a copy of this member's data folder.
+    // Also refuse a peer that claims this member's own id. Such a peer can only be running on a copy of this member's data folder.
     if (hello.to !== this.#options.memberId || hello.from === hello.to) return 'other-member';
     return this.#options.isRemoved(hello.from) ? 'removed' : undefined;
   }
 
   #accepted(inbound: TcpInbound, hello: Hello): PeerCounters {
-    // Close the previous connection, which may be half-open: its late frames must not arrive after newer ones.
+    // Close this peer's previous connection on the same channel, which may be half-open. Late frames from the old connection must not be
+    // delivered after frames from the new one.
     for (const other of this.#inbound) {
       const same = other.hello?.from === hello.from && other.hello.channel === hello.channel;
       if (same && other !== inbound) other.close('replaced by a newer connection');
     }
     const counters = this.#countersOf(hello.from);
     this.#input?.introduced({ id: hello.from, address: hello.address }, hello.speaks.highest);
-    // The peer is evidently up, so skip the backoff and dial it now.
+    // The peer has just connected, which shows that it is up. Dial the peer now instead of waiting out the backoff.
     const peer = this.#peers.get(hello.from);
     if (peer !== undefined) for (const link of peer.links.values()) dialUnlessOnDemand(link);
     return counters;
@@ -316,8 +318,8 @@ export class TcpNetwork implements Network {
   }
 
   /**
-   * Disconnects removed members, which learn of their removal when they reconnect. A removed member that is still in the peer list stays
-   * connected, so that it can receive outstanding replies.
+   * Disconnects removed members, which learn of their removal when they reconnect. A removed member stays connected as long as it is in the
+   * peer list, so that it can receive outstanding replies.
    */
   #closeRemoved(): void {
     for (const inbound of this.#inbound) {

@@ -1,5 +1,5 @@
 /**
- * Membership queries, which a process with a new data folder uses to get a peer's view of the cluster. Both running and bootstrapping
+ * Membership queries: a process with a new data folder asks a peer for that peer's view of the cluster. Both running and bootstrapping
  * members respond. A response reveals no more than `GET /cluster/members` does.
  */
 import type { Server, Socket } from 'node:net';
@@ -66,7 +66,10 @@ export class QueryListener {
   readonly #servers: Server[] = [];
   readonly #sockets = new Set<Socket>();
 
-  /** `onHello` is called when a peer attempts a member handshake, which shows that the peer considers this process a member. */
+  /**
+   * `onHello` is called when a peer starts the handshake used between members. That handshake shows that the peer already considers this
+   * process a member.
+   */
   constructor(
     platform: Platform,
     view: () => Uint8Array,
@@ -79,7 +82,7 @@ export class QueryListener {
     this.#transport = transport;
   }
 
-  /** Rejects with an Error that names the address. */
+  /** Starts listening at the address. On failure, rejects with an Error that names the address. */
   async listen(at: HostPort): Promise<void> {
     const create = (): Server => this.#transport.server((socket) => this.#accept(socket), TCP_LIMITS.connectionsMax);
     const { servers } = await listenAt(create, at);
@@ -117,7 +120,7 @@ export class QueryListener {
         if (complete.side === 'hello') {
           const hello = decodeHello(this.#platform, complete.body, VERSIONS);
           if ('from' in hello) this.#onHello(hello);
-          // Close without an answer, so that the member dials again.
+          // This process is not a member yet. Close without answering the handshake, so that the peer dials again later.
           socket.destroy();
           return;
         }

@@ -15,7 +15,7 @@ import type { TlsCredentials } from './tls-credentials.js';
 import { tlsReason } from './tls-errors.js';
 import { REVOKED, serialsOf } from './tls-rules.js';
 
-/** Maximum number of concurrent handshakes. There are few peers, but anyone can connect to the port. */
+/** Maximum number of concurrent handshakes. A limit is needed although there are few peers, because anyone can connect to the port. */
 const HANDSHAKES_MAX = 32;
 /** First byte of a TLS connection: the record type of a handshake. */
 const TLS_HANDSHAKE = 0x16;

@@ -9,7 +9,7 @@ export const forget: typeof clearTimeout = clearTimeout;
 
 const RESOLVED = Promise.resolve();
 
-/** Calls `run` in a microtask, which is much cheaper than process.nextTick() or queueMicrotask(). */
+/** Calls `run` in a microtask. Using a resolved promise for this is much cheaper than process.nextTick() or queueMicrotask(). */
 export function next(run: () => void): void {
   void RESOLVED.then(run);
 }

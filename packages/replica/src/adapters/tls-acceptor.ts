@@ -1,8 +1,8 @@
 /**
  * Turns accepted sockets into TLS connections, and closes those whose certificate is refused.
  *
- * A handshake takes about two milliseconds of the main thread. After a restart all clients come at once, so concurrent handshakes are
- * limited and the rest are queued. A stalled handshake gives up its slot after one second.
+ * A handshake blocks the main thread for about two milliseconds, and after a restart all clients reconnect at once. So only a limited
+ * number of handshakes run concurrently, and the rest are queued. A stalled handshake stops counting toward that limit after one second.
  */
 import type { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
@@ -17,13 +17,13 @@ import { commonNameOf, isIssuedFor, mayComeFrom, REVOKED, refusalOf, serialsOf }
 export interface Certified {
   /** The certificate's common name; undefined without a certificate or a name. */
   readonly name: string | undefined;
-  /** Whether the certificate would also be accepted on the peer port. */
+  /** True if the certificate would also be accepted for connections between members. */
   readonly isMember: boolean;
 }
 
 export interface TlsAcceptorOptions {
   readonly credentials: TlsCredentials;
-  /** The peer port's credentials. Certificates valid for that port are accepted on this one too. */
+  /** Credentials for connections between members. A certificate that is valid for those connections is accepted on this port too. */
   readonly members?: TlsCredentials | undefined;
   /** Time limit for a handshake in milliseconds, counted from when the connection is accepted. */
   readonly handshakeTimeoutMs: number;
@@ -36,7 +36,7 @@ export interface TlsAcceptorOptions {
   readonly onRefused: (reason: string, remote: string) => void;
 }
 
-/** Time after which an unfinished handshake releases its concurrency slot. */
+/** Milliseconds after which an unfinished handshake no longer counts toward the limit on concurrent handshakes. */
 const PLACE_MS = 1000;
 
 interface Waiting {
@@ -183,8 +183,8 @@ function judge(
 ): Certified | string {
   const ofMembers = members !== undefined && socket.authorized && isIssuedFor(socket, members);
   const isMember = ofMembers && mayServe(certificate) && refusalOf(socket, certificate, members) === undefined;
-  // A certificate is foreign if its CA is trusted only for connections between members. If the CA is also trusted for clients, the
-  // certificate is checked like any client certificate.
+  // `isForeign` means that the certificate's CA is trusted for connections between members, but not for clients. If the CA is trusted for
+  // both, the certificate is checked like any client certificate.
   const isForeign = ofMembers && !isIssuedFor(socket, credentials);
   if (isForeign) return isMember || !credentials.requiresCertificate ? { name: undefined, isMember } : ONLY_CLIENTS;
   return (
@@ -195,9 +195,9 @@ function judge(
   );
 }
 
-/** Whether the certificate allows server authentication. This distinguishes members from clients when one CA signs both. */
+/** Whether the certificate may be used by a TLS server. When one CA signs for both members and clients, this property tells them apart. */
 function mayServe(certificate: X509Certificate | undefined): boolean {
-  // `keyUsage` is Node.js's name for the extended key usage. A certificate without it may be used for everything.
+  // Node.js calls the extended key usage `keyUsage`. A certificate without that extension may be used for any purpose.
   const purposes = certificate?.keyUsage as readonly string[] | undefined;
   return purposes?.includes(SERVER_AUTH) ?? true;
 }

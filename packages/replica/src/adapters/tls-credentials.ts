@@ -144,7 +144,7 @@ export class TlsCredentials {
 
 const NONE: ReadonlySet<string> = new Set();
 
-/** The files in the order that readAll() expects. */
+/** Lists the paths of the configured TLS files, in the order that readAll() expects. */
 function filesOf({ certFile, keyFile, clientCertFile, clientKeyFile, caFile, crlFile }: TlsOptions): readonly string[] {
   return [certFile, keyFile, clientCertFile ?? certFile, clientKeyFile ?? keyFile, caFile ?? '', crlFile ?? ''].filter(
     (file) => file !== '',

@@ -7,12 +7,12 @@ const WARN_BEFORE_MS = 14 * DAY_MS;
 
 export interface Expiry {
   readonly file: string;
-  /** Time in ISO 8601. */
+  /** Expiry time of the certificate, in ISO 8601 format. */
   readonly expireAt: string;
   readonly isOver: boolean;
 }
 
-/** Returns a function that ends the warnings. */
+/** Calls `warn` whenever a check finds that a certificate expires soon or has expired. Returns a function that stops the checks. */
 export function watchExpiry(credentials: TlsCredentials, warn: (expiry: Expiry) => void): () => void {
   const look = (): void => {
     const { file, atMs } = credentials.expiry;

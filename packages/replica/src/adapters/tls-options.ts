@@ -20,7 +20,7 @@ export interface TlsOptions {
   /** Allowed host names. A certificate must be valid for one of them. Default: any host. */
   readonly allowedHosts?: readonly string[];
   /**
-   * Whether an inbound connection must come from an IP address or host listed in the remote certificate. A certificate that lists none is
+   * If true, an inbound connection must come from an IP address or host name listed in its certificate. A certificate that lists neither is
    * accepted from anywhere. Default: false.
    */
   readonly checkSource?: boolean;

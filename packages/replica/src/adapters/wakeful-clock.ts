@@ -3,8 +3,8 @@ import type { Clock } from '../seams/index.js';
 import { systemClock } from './system.js';
 
 /**
- * Threshold for detecting that the machine was suspended. Between two readings, the wall clock must advance this many milliseconds more
- * than the monotonic clock. Smaller differences may be drift or clock adjustments.
+ * The machine counts as having been suspended if the wall clock gains more than this many milliseconds on the monotonic clock between two
+ * readings. Smaller gains may be drift or clock adjustments.
  */
 const LEAP_MS = 1_000;
 const wallMs = Date.now.bind(Date);

@@ -1,8 +1,8 @@
 /**
- * Notices changes of small files, such as certificates, that other programs replace.
+ * Detects changes to small files, such as certificates, that other programs replace.
  *
  * Watches the parent folders rather than the files, because tools replace a file by renaming, and Kubernetes swaps a symbolic link. Also
- * polls once a minute, because some file systems report no changes and links may point into other folders.
+ * polls once a minute, because some file systems report no changes, and because a symbolic link may point into an unwatched folder.
  */
 import { type FSWatcher, watch } from 'node:fs';
 import path from 'node:path';
@@ -31,7 +31,7 @@ export class WatchedFiles {
       watcher.on('error', () => watcher.close());
       this.#watchers.push(watcher);
     } catch {
-      // The system may have run out of watchers. Polling once a minute still detects changes.
+      // Ignore the error: the system may have run out of file watchers. Polling once a minute still detects changes.
     }
   }
 

@@ -65,12 +65,15 @@ type Field = 'prefix' | 'from' | 'to';
 /** The property names of a type, or `never` for `any` and for types with an index signature. */
 type Known<Given> = string extends keyof Given ? never : keyof Given;
 
-/** The names of those range bounds (`prefix`, `from`, `to`) that the given type requires. Optional bounds are checked at run time. */
+/** The range bounds (`prefix`, `from`, `to`) that are required properties of `Given`. Optional bounds are checked at run time. */
 type Present<Given> = {
   [Name in Known<Given> & Field]-?: object extends Pick<Given, Name> ? never : Name;
 }[Known<Given> & Field];
 
-/** Turns invalid range() options into compile errors: undefined bounds, `prefix` together with `from` or `to`, and unknown names. */
+/**
+ * Makes these mistakes in the options of range() compile errors: a bound that is undefined, `prefix` combined with `from` or `to`, and an
+ * unknown option.
+ */
 export type Selecting<Given> = RangeOptions & { readonly [Name in Present<Given>]: Bytes } & {
   readonly [Name in 'prefix' extends Present<Given> ? 'from' | 'to' : never]?: undefined;
 } & { readonly [Name in Exclude<Known<Given>, keyof RangeOptions>]: never };
@@ -144,16 +147,19 @@ export interface MemberInfo {
 /** Adds a member by its URLs alone, as `etcdctl member add` does. Its name is empty until it has started. */
 export interface AddByUrls {
   readonly peerUrls: readonly string[];
-  /** Whether to add the member as a learner. Default: false, so the member counts toward the quorum even before it has started. */
+  /**
+   * Whether to add the member as a learner. Default: false, which adds a voter. A voter counts toward the quorum even before its process
+   * has started.
+   */
   readonly isLearner?: boolean;
-  /** Default false. See RemoveOptions. */
+  /** Applies etcd's safety checks, like `RemoveOptions.isStrict`. Default false. */
   readonly isStrict?: boolean;
 }
 
 export interface RemoveOptions {
   /**
-   * Applies etcd's safety checks: a quorum of the remaining members must have started and been connected for five seconds. Otherwise the
-   * change fails with `not-enough-started` or `unhealthy`.
+   * Applies etcd's safety checks before removing a voter. The removal fails with `not-enough-started` unless a quorum of the remaining
+   * voters has been started. Removing a live voter also fails, with `unhealthy`, unless such a quorum has been connected for five seconds.
    */
   readonly isStrict?: boolean;
 }
@@ -163,9 +169,9 @@ export interface JoinRequest {
   readonly peerAddress: string;
   readonly clientAddress?: string;
   /**
-   * Random id of the joining member's data folder. If an existing member joins again with a different `instance`, it has lost its data.
-   * The cluster then replaces its member id with a new one, in a single configuration change. Without `instance`, members are matched by
-   * name and address.
+   * Random id of the joining member's data folder. An existing member that joins again with a different `instance` has lost its data. The
+   * cluster then gives that member a new member id, in a single configuration change. Without `instance`, members are matched by name and
+   * address.
    */
   readonly instance?: string;
 }
@@ -214,9 +220,9 @@ export interface MemberStatus {
   readonly logBytes: number;
   readonly snapshotIndex: number;
   readonly members: readonly MemberInfo[];
-  /** The highest command version allowed in the log. Release 0.1.0 does not send this field. */
+  /** The cluster version: log entries may use commands up to this version. Release 0.1.0 does not send this field. */
   readonly clusterVersion?: number;
-  /** The addresses (host:port) that this member currently uses to reach the members, by member id. Early releases omit this field. */
+  /** The host:port at which this member currently reaches each member, by member id. Early releases omit this field. */
   readonly reachedAt?: Readonly<Record<number, string>>;
   /** Index of the last log entry that each member has stored, by member id. Only the leader reports these indexes. */
   readonly matchIndex: Readonly<Record<number, number>>;
@@ -307,7 +313,10 @@ export interface StateSnapshot {
 export interface PutWaiter {
   /** The put was applied at this revision. */
   put(revision: number): void;
-  /** Receives the result whenever put() is not called: a failure, or the full response, which may be that of a successful put. */
+  /**
+   * Receives any result that put() does not receive. The result is either a failure or the store's full response. A successful put can also
+   * be reported this way.
+   */
   done(result: Result<StoreResponse>): void;
 }
 
@@ -319,7 +328,10 @@ export interface PutWaiter {
  */
 export interface MemberDoor {
   readonly header: DoorHeader;
-  /** Executes any command, including lease and alarm commands. Followers forward it to the leader, which fills in any timestamp. */
+  /**
+   * Executes any command, including lease and alarm commands. A follower forwards the command to the leader. If the command has a
+   * timestamp, the leader sets it.
+   */
   execute(command: Command, done: (result: Result<StoreResponse>) => void): void;
   /** Like execute(), but takes a put command that is already encoded with encodeCommand(). */
   put(command: Uint8Array, waiter: PutWaiter): void;
@@ -331,14 +343,16 @@ export interface MemberDoor {
   /** The current state of this member. */
   store(): StoreReader;
   /**
-   * Returns the users, roles and permissions. A server needs them to check its clients' access, because `member.door` has full rights.
+   * Returns the users, roles and permissions. `member.door` itself has full rights, so a server must use this data to check its clients'
+   * access.
    *
-   * Commands sent through directDoor() are the exception. While authentication is enabled, they need an `author` who has permission.
+   * Commands sent through directDoor() do not get full rights. While authentication is enabled, they must name an `author` who has
+   * permission.
    */
   rights(): StoreRights;
   /**
-   * Watches a range of keys. The sink is always called asynchronously, and only until the member stops (see onStop()). Throws `busy` if
-   * `canWatch` is false.
+   * Watches a range of keys. `sink` is always called asynchronously, and never after the member has stopped (see onStop()). Throws `busy`
+   * if `canWatch` is false.
    */
   watch(options: WatchOptions, sink: WatchSink): Watcher;
   /** False if the member has reached its watcher limit. */
@@ -403,7 +417,7 @@ export interface MemberMetrics {
   /** Compactions applied since the start, both manual and automatic. */
   readonly compactions: number;
   readonly leasesGranted: number;
-  /** Number of lease renewals that this member served without a log entry, plus those that it committed as the leader. */
+  /** Number of lease renewals that this member served without a log entry, plus the renewals that it committed to the log as the leader. */
   readonly leasesRenewed: number;
   readonly leasesRevoked: number;
   readonly leasesExpired: number;
@@ -419,7 +433,7 @@ export interface MemberMetrics {
   readonly snapshotsTaken: number;
   /** Seconds per sync of the log. */
   readonly walSyncSeconds: HistogramSnapshot;
-  /** Seconds per turn of the member's event loop; all other work waits meanwhile. */
+  /** Seconds per turn of the member's event loop. A long turn delays all other work. */
   readonly turnSeconds: HistogramSnapshot;
   /** Number of event loop turns that took longer than 50 ms. Each is also reported as a `slow-turn` trace event. */
   readonly slowTurns: number;
@@ -439,7 +453,9 @@ export interface WorkMetrics {
   readonly slowApplies: number;
   /** Seconds spent applying commands, per event loop turn. */
   readonly batchSeconds: HistogramSnapshot;
-  /** Seconds spent delivering events to watchers, per event loop turn. The next field divides that time by the number of events. */
+  /**
+   * Seconds spent delivering events to watchers, per event loop turn. `watchEventSeconds` is the same time divided by the number of events.
+   */
   readonly watchSeconds: HistogramSnapshot;
   readonly watchEventSeconds: HistogramSnapshot;
   readonly walWriteSeconds: HistogramSnapshot;
@@ -453,18 +469,20 @@ export interface WorkMetrics {
   readonly versionsFreed: number;
   /** Time of the last compaction in milliseconds since 1970, or undefined if none has run since the member started. */
   readonly lastCompactionMs: number | undefined;
-  /** Seconds per step of the sweep that frees memory after a compaction. The next field measures the whole sweep. */
+  /** Seconds per step of the background sweep that frees memory after a compaction. `sweepSeconds` measures the whole sweep. */
   readonly sweepSliceSeconds: HistogramSnapshot;
   readonly sweepSeconds: HistogramSnapshot;
   /** Number of point-in-time views of the store that are open for snapshots, backups or hashing. */
   readonly openViews: number;
-  /** Number of revisions not yet delivered to slow watchers, summed over those watchers. */
+  /** Number of revisions that a slow watcher has yet to receive, summed over all slow watchers. */
   readonly watchRevisionsPending: number;
-  /** Seconds spent encoding a local snapshot. The next two fields measure the final sync and the whole snapshot. */
+  /**
+   * Seconds spent encoding a local snapshot. `snapshotSyncSeconds` measures the final disk sync, and `snapshotSeconds` the whole snapshot.
+   */
   readonly snapshotEncodeSeconds: HistogramSnapshot;
   readonly snapshotSyncSeconds: HistogramSnapshot;
   readonly snapshotSeconds: HistogramSnapshot;
-  /** Seconds spent on the final sync of a snapshot received from a leader. The next field measures the whole transfer. */
+  /** Seconds spent on the final disk sync of a snapshot received from a leader. `receivedSeconds` measures the whole transfer. */
   readonly receivedSyncSeconds: HistogramSnapshot;
   readonly receivedSeconds: HistogramSnapshot;
   readonly isReceivingSnapshot: boolean;
@@ -480,7 +498,7 @@ export interface AppliedMetrics {
 export interface PeerMetrics {
   readonly id: number;
   readonly isConnected: boolean;
-  /** Connections lost. */
+  /** Number of connections to this peer that were lost. */
   readonly disconnects: number;
   /** Number of dropped messages plus failed connection attempts. */
   readonly sendFailures: number;

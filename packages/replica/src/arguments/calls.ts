@@ -20,8 +20,8 @@ const READ: Shape<ReadOptions> = { ...CALL, consistency: optional(oneOf('lineari
 const GET: Shape<GetOptions> = { ...READ, revision: optional(integer(0)) };
 
 /**
- * Validators for a write's `limits` option. Extra fields are allowed, so that callers can pass their own settings object. A typo is still
- * caught, because a required field is then missing.
+ * Validators for a write's `limits` option. Extra fields are allowed, so that callers can pass their own settings object. A misspelled
+ * field is still caught, because all three fields are required.
  */
 export const LIMITS: Shape<Limits> = { keyBytesMax: integer(0), valueBytesMax: integer(0), keysMax: integer(0) };
 

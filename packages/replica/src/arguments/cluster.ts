@@ -40,7 +40,10 @@ const JOIN: Shape<JoinRequest> = {
   instance: optional(text),
 };
 
-/** Adds the leader's check of lengths, because a request that is too long for a frame would never reach the leader. */
+/**
+ * Extends a validator with the limits on field lengths. The leader checks the same limits, but a request that is too long for a network
+ * frame would never reach the leader.
+ */
 function limited<Request extends JoinRequest>(check: Check<Request>): Check<Request> {
   return (name, value) => {
     const request = check(name, value);

@@ -120,7 +120,7 @@ const OPERATIONS: Checks<AnyOperation> = {
   },
 };
 
-/** Accepts operations of the given kinds. */
+/** Builds a validator that accepts only operations of the given kinds. */
 function operationOf<T extends AnyOperation>(...kinds: readonly T['kind'][]): Check<T> {
   const known = oneOf(...kinds);
   const checks = new Map(kinds.map((one) => [one, record(OPERATIONS[one] as unknown as Shape<T>)]));
@@ -165,12 +165,12 @@ const command: Check<Command> = record<Omit<Command, 'author'>>({
 export function commandOf(given: unknown): Command {
   try {
     const { operation, limits } = command('', given);
-    // Encode the command as a final check: anything that the codec rejects could not be read back from the log.
+    // As a final check, make sure that the command can be encoded. A command that the codec rejects could not be read back from the log.
     encodeCommand(nodePlatform, { operation, limits });
     return { operation, limits };
   } catch (error) {
     if (error instanceof QuorateError) throw error;
-    // The command cannot be encoded: for example a cyclic transaction, or `limits` on an operation that takes none.
+    // The command cannot be encoded. Examples: a transaction that contains itself, or `limits` on an operation that takes no limits.
     throw invalidArgument(`this is no command: ${error instanceof Error ? error.message : String(error)}`, error);
   }
 }

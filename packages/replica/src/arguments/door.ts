@@ -47,7 +47,10 @@ export class CheckedDoor implements MemberDoor {
   readonly header: DoorHeader;
   readonly #door: MemberDoor;
   readonly #store: StoreReader;
-  /** Caches the last copied event array, because watchers of the same range receive the same array in succession. */
+  /**
+   * The most recent array of watch events and its copy. Watchers of the same range receive the same array one after another, so they can
+   * share one copy.
+   */
   #copied: { readonly from: readonly WatchEvent[]; readonly events: readonly WatchEvent[] } | undefined;
 
   constructor(door: MemberDoor) {
@@ -184,7 +187,8 @@ export class CheckedDoor implements MemberDoor {
 }
 
 /**
- * Returns a version of `member.door` that neither validates nor copies. It is meant for servers that need the lowest latency.
+ * Returns a version of the callback API `member.door` that neither validates arguments nor copies bytes. It is meant for servers that need
+ * the lowest latency.
  *
  * The caller must pass arguments of the right types, and must not modify the bytes afterwards. Responses point into the store's memory and
  * must not be modified or retained.

@@ -90,7 +90,7 @@ export function listOf<T>(item: Check<T>, allowed: string): Check<readonly T[]> 
 
 export const urls: Check<readonly string[]> = listOf(text, 'a list of URLs');
 
-/** An address or URL that goes into the member directory. */
+/** Validates an address or URL that will be stored in the cluster's member list. */
 export const publishedAddress: Check<string> = kind(
   `a text of at most ${URL_CHARS_MAX} characters`,
   (value) => typeof value === 'string' && value.length <= URL_CHARS_MAX,
@@ -169,7 +169,10 @@ export const bytesOnly: Check<Uint8Array> = (name, value) => {
   throw invalidArgument(`${name} is ${kindOf(value)}; allowed: a Uint8Array`);
 };
 
-/** Refuses a Uint8Array whose memory was transferred to another thread: it would look like an empty value. */
+/**
+ * Checks for a usable Uint8Array. An array whose memory was transferred to another thread fails the check, because it would look like an
+ * empty value.
+ */
 function isBytes(value: unknown): value is Uint8Array {
   return types.isUint8Array(value) && (value.length > 0 || !isDetached(value.buffer));
 }

@@ -13,7 +13,7 @@ export const closeOptions: (given?: CloseOptions) => CloseOptions = optionsOf<Cl
 });
 
 export class CheckedMember implements Member {
-  /** This object is not wrapped, because its class (StoreKv) already validates its arguments. */
+  /** Needs no validating wrapper, because StoreKv already validates its arguments. */
   readonly kv: Kv;
   readonly cluster: Cluster;
   readonly door: MemberDoor;

@@ -23,8 +23,8 @@ const HEAP_RESERVE_BYTES: number = 64 * MiB;
 const HEAP_BYTES_MIN: number = 8 * MiB;
 const HEAP_SHARE = 0.45;
 /**
- * If the store already exceeds the default quota, the quota may grow to this fraction of memory. The smaller headroom is rarely a problem:
- * memory runs short only if a snapshot arrives while memory is badly fragmented.
+ * If the store already exceeds the default quota, the quota may grow to this fraction of memory. This leaves less memory free, which is
+ * rarely a problem: memory runs short only if a snapshot arrives while memory is badly fragmented.
  */
 const GROWN_SHARE = 0.75;
 
@@ -36,7 +36,8 @@ export interface Memory {
 }
 
 export function memoryThere(): Memory {
-  // Not all runtimes have constrainedMemory(). Without a memory limit, the function returns 0 or more than the machine's total memory.
+  // Not all runtimes have constrainedMemory(). If the process has no memory limit, that function returns either 0 or a value above the
+  // machine's total memory.
   const constrained = (process as Partial<NodeJS.Process>).constrainedMemory?.() ?? 0;
   const { heap_size_limit: heapBytes } = getHeapStatistics();
   return {

@@ -41,7 +41,7 @@ export interface PeerOptions {
 
 /** Return value of the `join` callback when no cluster exists yet. */
 export interface NewCluster {
-  /** The cluster to create: `alone` for a single-member cluster, or a static member list as in the `cluster` option. */
+  /** The cluster to create: `alone` for a single-member cluster, or a static member list in the format of open()'s `cluster` option. */
   readonly found: 'alone' | StaticCluster;
 }
 
@@ -61,9 +61,9 @@ export interface Tuning {
   /** Milliseconds after which a request without an answer fails. Default 20,000. */
   readonly requestTimeoutMs: number;
   /**
-   * How the leader confirms reads.
-   * - `safe` (default): it asks a quorum, once per batch of reads.
-   * - `lease`: it relies on its lease. All members' clocks must then run at nearly the same rate.
+   * How the leader confirms that it is still the leader before serving a read.
+   * - `safe` (default): the leader asks a quorum, once per batch of reads.
+   * - `lease`: the leader relies on its lease. All members' clocks must then run at nearly the same rate.
    *
    * In `lease` mode, a leader may serve stale data after its machine was suspended, because suspension stops the clock.
    */
@@ -94,7 +94,7 @@ export interface Tuning {
   readonly historyRetentionMs: number;
   /** Number of revisions to keep when `historyMode` is `revision`. Default 1,000. */
   readonly historyRetentionRevisions: number;
-  /** Memory limit for history in bytes, in every mode. Default: 64 MiB or a quarter of the quota, whichever is smaller. */
+  /** Memory limit for history in bytes, whatever the `historyMode`. Default: 64 MiB or a quarter of `quotaBytes`, whichever is smaller. */
   readonly historyBytesMax: number;
   /** Minimum growth of the log between snapshots, in bytes. Default 32 MiB. */
   readonly snapshotLogBytesMin: number;
@@ -104,15 +104,17 @@ export interface Tuning {
   readonly segmentBytes: number;
   /**
    * Whether the main thread may wait for the disk.
-   * - `brief` (default): it does small log writes itself, as long as the disk is fast and at most one request is in flight.
+   * - `brief` (default): the main thread does small log writes itself, as long as the disk is fast and at most one request is in flight.
    * - `never`: other threads do all writes.
    *
    * The default saves a thread switch, but lets a hung disk block the main thread.
    */
   readonly awaitDisk: 'brief' | 'never';
   /**
-   * Caps the cluster version while this member is in the cluster. Set it during an upgrade to keep a rollback possible: after the cluster
-   * version has risen, members cannot return to the older release. Default: the highest version that this release supports.
+   * Upper limit for the cluster version while this member is in the cluster. Default: the highest version that this release supports.
+   *
+   * Set this option during an upgrade to keep a rollback possible. Once the cluster version has risen, members cannot return to the older
+   * release.
    */
   readonly clusterVersionMax: number;
 }
@@ -153,10 +155,11 @@ export interface OpenOptions extends Partial<Tuning> {
    * Callback that finds a cluster when the data folder is empty. Without the callback, the member creates a new cluster.
    * The callback returns one of these values:
    * - The result of calling `cluster.join(request)` on an existing member.
-   * - `{ found }`, to create a cluster. If the listed members cannot reach each other within ten seconds, the callback runs again.
+   * - A NewCluster, to create that cluster. If its members cannot reach each other within ten seconds, the callback runs again.
    * - undefined, to create a cluster after a short wait.
    *
-   * If an existing cluster connects during the short wait, open() fails, because that cluster has already added this member.
+   * A connection from an existing cluster during that short wait shows that the cluster has already added this member. open() then fails
+   * instead of creating a second cluster.
    */
   readonly join?: (request: JoinRequest) => Promise<JoinResult | NewCluster | undefined>;
   /**
@@ -196,8 +199,8 @@ const DEFAULTS: Omit<Tuning, 'historyBytesMax'> = {
 };
 
 /**
- * Minimum number of ticks per heartbeat. Election timeouts are whole numbers of ticks, so short ticks make it less likely that two
- * members time out together.
+ * Minimum number of ticks per heartbeat. Randomised election timeouts are whole numbers of ticks. Shorter ticks allow more distinct
+ * timeouts, so two members are less likely to time out together.
  */
 const TICKS_PER_HEARTBEAT_MIN = 5;
 
@@ -209,12 +212,16 @@ export interface MemberSettings extends Omit<OpenOptions, keyof Tuning>, Tuning,
   readonly requestTimeoutTicks: number;
 }
 
-/** Throws a QuorateError `invalid-argument` that names the option, its value and what is allowed. */
+/**
+ * Validates the options of open() and fills in the defaults. Throws a QuorateError `invalid-argument` that names the wrong option, its
+ * value and what is allowed.
+ */
 export function memberSettings(given: OpenOptions): MemberSettings {
   const options = { ...DEFAULTS, ...openOptions(given) };
   const { heartbeatMs, electionMs, requestTimeoutMs } = options;
   integer(5 * heartbeatMs, 600_000)('electionMs', electionMs);
-  // Round the tick down to whole milliseconds. Timers truncate fractions, which would skew timeouts counted in ticks.
+  // Round the tick interval down to whole milliseconds. Timers drop fractions of a millisecond, which would make timeouts counted in ticks
+  // inaccurate.
   const tickMs = Math.floor(heartbeatMs / TICKS_PER_HEARTBEAT_MIN);
   integer(tickMs, 3_600_000)('requestTimeoutMs', requestTimeoutMs);
   const quota = quotaOptions(options.quotaBytes, memoryThere());
@@ -319,7 +326,9 @@ const OPEN: Shape<OpenOptions> = {
 
 const checked = record(OPEN);
 
-/** Validates each option in isolation and returns a copy. Throws the same errors as memberSettings(). */
+/**
+ * Validates the options of open() one by one, but not against each other, and returns a copy. Throws the same errors as memberSettings().
+ */
 export function openOptions(given: OpenOptions | undefined): OpenOptions {
   return checked('', given ?? {});
 }

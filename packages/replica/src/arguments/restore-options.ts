@@ -27,7 +27,7 @@ export interface RestoredMember {
   /** Id of the member. Default: a random id, which works only for a single-member cluster. */
   readonly id?: number;
   readonly name: string;
-  /** host:port for other members; '' for a cluster of one that opens no port. */
+  /** host:port at which other members reach this one; '' for a single-member cluster that opens no port. */
   readonly peerAddress: string;
   readonly clientAddress?: string;
   readonly peerUrls?: readonly string[];
@@ -106,7 +106,10 @@ export interface RestorePlan {
   readonly requireDigest: boolean;
 }
 
-/** Throws a QuorateError `invalid-argument` if an option is wrong or the members do not make a cluster. */
+/**
+ * Validates the options of restore() and fills in the defaults. Throws a QuorateError `invalid-argument` if an option or the member list is
+ * invalid.
+ */
 export function planRestore(given: RestoreOptions): RestorePlan {
   const options = restoreOptions('', given);
   const { source, dir, name = 'default', bumpRevision = 0, segmentBytes = SEGMENT_BYTES_DEFAULT } = options;
@@ -135,7 +138,7 @@ export function planRestore(given: RestoreOptions): RestorePlan {
 }
 
 function recordOf({ id: given = randomId(), clientAddress = '', ...rest }: RestoredMember): RecordedMember {
-  // Leave `instance` empty: it identifies a member's data folder, and those folders do not exist yet.
+  // Leave `instance` empty. That field is the id of the member's data folder, which does not exist yet.
   return { ...rest, id: given, clientAddress, instance: '', promoteWhenCaughtUp: false };
 }
 

@@ -19,8 +19,8 @@ export interface StaticCluster {
   /** All members, including this one under its own name. */
   readonly members: readonly StaticMember[];
   /**
-   * `new` means that the members create the cluster together. `existing` means that a running cluster has already added a member with this
-   * member's peer URLs.
+   * `new`: the listed members create the cluster together.
+   * `existing`: the cluster is already running, and this member's peer URLs have been added to it.
    */
   readonly state: 'new' | 'existing';
 }
@@ -35,7 +35,7 @@ export const staticCluster: Check<StaticCluster> = foreignRecord({ ...LISTED, st
 
 const listed = foreignRecord<Pick<StaticCluster, 'token' | 'members'>>(LISTED);
 
-/** Ids of a static cluster and its members. Each member computes the same ids from the list, as in etcd. */
+/** Computes the ids of a static cluster and its members. As in etcd, every member derives the same ids from the member list. */
 export function staticIds(cluster: Pick<StaticCluster, 'token' | 'members'>): StaticIds {
   const { token, members: given } = listed('', cluster);
   const members = given.map(({ name, peerUrls }) => {

@@ -1,6 +1,6 @@
 /**
- * Creates the users and roles declared in open()'s `auth` option. Every step is idempotent, so members can run this concurrently and the
- * next open() completes an interrupted run. If nothing has changed, existing tokens stay valid.
+ * Creates the users and roles declared in open()'s `auth` option. Every step is idempotent: several members can do this concurrently, and
+ * the next open() completes an interrupted run. If nothing has changed, existing authentication tokens stay valid.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { isPassword } from '../adapters/passwords.js';
@@ -16,7 +16,10 @@ const RETRY_MS = 100;
 const AUTH_VERSION = 3;
 const TRANSIENT: ReadonlySet<string> = new Set(['no-leader', 'not-leader', 'outcome-unknown', 'timeout', 'busy']);
 
-/** Rejects a role that lists the same keys twice, in any notation: the second grant would replace the first. */
+/**
+ * Rejects a role that has two permissions for the same key range, even if the range is written differently. The second permission would
+ * replace the first.
+ */
 export function checkRanges({ roles = [] }: AuthOptions): void {
   for (const [at, { permissions }] of roles.entries()) {
     if (new Set(permissions.map((keys) => JSON.stringify(rangeOf(keys)))).size < permissions.length) {
@@ -43,8 +46,8 @@ export async function declareAuth(member: Member, options: AuthOptions, versionW
       if (!(error instanceof QuorateError)) throw error;
       if (error.code === 'configuration-refused') refusal = error;
       else if (!TRANSIENT.has(error.code)) throw error;
-      // At the deadline, give up if the cluster version is still too old for authentication. Do so even after a transient error: the other
-      // members may have given up too, and then a quorum would never come.
+      // Give up at the deadline if the cluster version is still too old for authentication, even if the last error was transient. The other
+      // members may already have given up and stopped, so this member could wait for a quorum forever.
       const lacksVersion = error === refusal || (member.cluster.status().clusterVersion ?? 0) < AUTH_VERSION;
       if (lacksVersion && performance.now() >= deadlineMs) throw refusal ?? error;
     }
@@ -55,7 +58,7 @@ export async function declareAuth(member: Member, options: AuthOptions, versionW
 async function apply(member: Member, { rootPassword, roles = [], users = [] }: AuthOptions): Promise<void> {
   const auth = new MemberAuth(member);
   const declared = [{ name: 'root', password: rootPassword, roles: ['root'] }, ...users];
-  // Validate against the current users first, so that a rejected declaration changes nothing.
+  // Check the declared passwords against the existing users before any write, so that a rejected `auth` option changes nothing.
   await auth.status();
   for (const { name, password } of declared) if (password !== undefined) changeableHashOf(member, name);
   for (const { name, permissions } of roles) {
@@ -76,7 +79,8 @@ async function apply(member: Member, { rootPassword, roles = [], users = [] }: A
     for (const role of user.roles ?? []) await auth.grantRole(user.name, role);
   }
   await auth.enable();
-  // Do a linearizable read, so that this member already enforces the permissions when open() resolves.
+  // status() is a linearizable read, so it waits until this member has applied the changes above. The member then enforces the permissions
+  // by the time open() resolves.
   await auth.status();
 }
 
@@ -101,7 +105,10 @@ async function updatePassword(member: Member, auth: MemberAuth, { name, password
   if (!(await isPassword(password, changeableHashOf(member, name)))) await auth.changePassword(name, password);
 }
 
-/** Returns the user's password hash, or undefined for an unknown user. Throws if the user cannot have a password. */
+/**
+ * Returns the user's password hash, or undefined for an unknown user. Throws if the user was added without a password, because such a user
+ * cannot be given one.
+ */
 function changeableHashOf(member: Member, name: string): string | undefined {
   const hash = directDoor(member.door).rights().auth.users.get(toKey('name', name))?.passwordHash;
   if (hash === '') {

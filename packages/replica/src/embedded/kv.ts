@@ -1,6 +1,6 @@
 /**
- * The `kv` API of an in-process member. Calls with basic options go directly to the member and throw the member's errors. All other calls
- * use the generic Kv implementation.
+ * The `kv` API of an in-process member. Calls with only basic options take a fast path: they go directly to the member and throw the
+ * member's errors. All other calls go through the generic Kv class of @quorate/recipes.
  */
 import {
   type Backend,
@@ -54,7 +54,8 @@ export class MemberKv extends Kv {
     return this.#within(options, 'rejected', (given) => this.#calls.get(key, given) as Promise<KeyValue | undefined>);
   }
 
-  // The first overload repeats the signature of Member's kv.range(), so that TypeScript can call range() on a union of the two types.
+  // The first overload repeats the signature of `Member.kv.range()`. TypeScript needs that to allow calling range() on a value that is
+  // either this class or a `Member.kv`.
   override range<Given extends MemberSelecting<Given>>(options?: Given): Promise<RangeResult>;
   override range<Given extends Selecting<Given, RangeOptions>>(options?: Given): Promise<RangeResult>;
   override range(options?: RangeOptions): Promise<RangeResult> {
@@ -98,7 +99,7 @@ export class MemberKv extends Kv {
     return this.#within(options, 'unknown', (given) => this.#calls.execute(command, given));
   }
 
-  /** Enforces `deadlineMs`, which the fast path does not support itself. */
+  /** Runs `call` and enforces the `deadlineMs` option, which the member's own kv API does not support. */
   #within<Options extends CallOptions, Result>(
     options: Options | undefined,
     outcome: 'rejected' | 'unknown',

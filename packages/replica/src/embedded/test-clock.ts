@@ -16,7 +16,7 @@ export class TestClock implements Clock {
   readonly #expiry: { readonly nextMs: () => number; readonly expire: () => void };
   readonly #timers = new Set<Timer>();
   #nowMs = 0;
-  /** Incremented by every event that may trigger further asynchronous work. */
+  /** Counter that the clock uses to detect idleness. Every event that may trigger further asynchronous work increments the counter. */
   #activity = 0;
   #advancing: Promise<void>;
 

@@ -1,6 +1,6 @@
 /**
- * A simulated client process of a test store. It can be paused or killed, and its calls can be delayed or lose their responses. Delays and
- * losses are determined by the seed.
+ * A simulated client process of a test store. The process can be paused or killed, and its calls can be delayed or lose their responses. A
+ * random seed determines the delays and losses.
  */
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
 import {
@@ -147,7 +147,7 @@ export class TestProcess implements Backend {
     const travelling = async (): Promise<Result> => {
       await this.#travel();
       const result = isCarriedOut ? work() : undefined;
-      // The process may be paused or dead when the answer arrives.
+      // Wait for the result, but do not return it yet: the simulated process may be paused or killed before the answer arrives.
       await Promise.allSettled([result]);
       await this.#travel();
       this.#time.noteActivity();

@@ -121,7 +121,10 @@ class Mailbox {
     this.#wake();
   }
 
-  /** Ends the stream. If an error is given, the reader still receives the buffered batches first. Without an error, they are discarded. */
+  /**
+   * Ends the stream. With an error, the reader receives the buffered batches and then the error. Without an error, the buffered batches are
+   * discarded.
+   */
   end(error?: StoreError): void {
     if (error === undefined) this.#batches.length = 0;
     this.#end ??= { error };

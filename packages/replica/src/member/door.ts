@@ -22,11 +22,14 @@ import type { Watcher, WatchOptions, WatchSink } from '../watch/index.js';
 
 export interface DoorOptions extends FolderIds {
   readonly quotaBytes: number;
-  /** Receives errors thrown by listeners; the member goes on. */
+  /** Receives errors thrown by listeners. The member keeps running after such an error. */
   readonly faulted: (error: unknown) => void;
 }
 
-/** Passes a command's result to a PutWaiter. An object costs less memory than a closure, and thousands of puts can be in flight. */
+/**
+ * Passes a command's result to a PutWaiter. This is a class rather than a closure to save memory, because thousands of puts can be in
+ * flight.
+ */
 class PutAnswer implements CommandWaiter {
   readonly #waiter: PutWaiter;
 
@@ -133,7 +136,8 @@ export class ReplicaDoor implements MemberDoor {
 
   isCurrentLeader(): boolean {
     const { raft, state } = this.#replica;
-    // A new leader does not know which entries are already committed until it commits an entry of its own term.
+    // Also require an applied entry of the current term. Until a new leader commits such an entry, it does not know which earlier entries
+    // are committed.
     const hasAll = state.appliedTerm === raft.term && state.appliedIndex === raft.commit;
     return !this.#hasStopped && raft.role === 'leader' && hasAll;
   }
@@ -185,8 +189,8 @@ export class ReplicaDoor implements MemberDoor {
 }
 
 /**
- * Returns an error handler that passes each error to `onFault`, which rethrows by default. The call is deferred to a later event loop
- * turn, so that an exception cannot reach the handler's caller.
+ * Returns an error handler that passes each error to `onFault`. The default `onFault` rethrows the error. `onFault` runs in a later event
+ * loop turn, so its exceptions cannot reach the code that reported the error.
  */
 export function faultsTo(onFault: (error: unknown) => void = rethrow): (error: unknown) => void {
   return (error) => {

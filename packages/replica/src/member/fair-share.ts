@@ -16,8 +16,8 @@ export class FairShare {
   #others: Promise<void> | undefined;
 
   /**
-   * Await this before returning each result. Yields to the event loop if back-to-back calls have blocked the loop for too long
-   * (HELD_MS_MAX).
+   * Yields to the event loop if back-to-back store calls have blocked the loop for longer than HELD_MS_MAX. Await this method before
+   * returning each result to the application.
    */
   turn(): Promise<void> {
     const nowMs = systemClock.nowMs();

@@ -19,7 +19,7 @@ export class Histogram {
     this.#counts = Array.from({ length: bounds.length + 1 }, () => 0);
   }
 
-  /** Records a duration, optionally several times. */
+  /** Records `count` observations of the same duration. */
   observe(seconds: number, count = 1): void {
     let bucket = 0;
     while (bucket < this.#bounds.length && seconds > (this.#bounds[bucket] as number)) bucket += 1;

@@ -1,4 +1,4 @@
-/** Implements `member.kv` over a StoreOwner: translates between the caller's bytes and the store's commands. */
+/** Implements `member.kv`: translates the caller's keys and values into store commands, which a member (the StoreOwner) executes. */
 import { UPDATE_REFUSALS } from '@quorate/proto/updates';
 import {
   type Bytes,
@@ -36,7 +36,7 @@ import {
 } from '../store/index.js';
 import { slicedWork } from './sliced-work.js';
 
-/** The member behind a StoreKv: either replicated or standalone. */
+/** The member that executes a StoreKv's commands. It is either replicated or standalone. */
 export interface StoreOwner {
   /**
    * Applies a command, without retaining its buffers. Resolves with an error response if the store refuses the command, and rejects with
@@ -167,7 +167,10 @@ export async function inSlices(store: Store, operation: RangeOperation, signal?:
   return { revision, more: walk.more, count: walk.count, keyValues };
 }
 
-/** Builds a transaction that puts the value only if the key's create or mod revision equals `operand` (0 for a missing key). */
+/**
+ * Builds a conditional put: the transaction writes the value only if the key's `target` revision (create or mod) equals `operand`. Both
+ * revisions are 0 for a missing key.
+ */
 function putIf(key: Bytes, target: 'create' | 'mod', operand: number, value: Bytes): TxnOperation {
   const at = toKey('key', key);
   return {
@@ -214,7 +217,7 @@ function toKeyValue(stored: StoredKeyValue): KeyValue {
 export function boundsOf({ prefix, from = '', to }: RangeOptions): { readonly key: Key; readonly rangeEnd: Key } {
   const key = prefix === undefined ? toKey('from', from) : toKey('prefix', prefix);
   const rangeEnd = prefix === undefined ? (to === undefined ? '\0' : toKey('to', to)) : prefixEnd(key);
-  // Keys are never empty, so '\0' is the smallest.
+  // Keys are never empty, so '\0' is the smallest possible key.
   return { key: key === '' ? '\0' : key, rangeEnd };
 }
 

@@ -1,10 +1,13 @@
-/** Builds the `kv` API on a member's callback interface (MemberDoor), so that servers can restrict the API to one user's permissions. */
+/**
+ * Builds the `kv` API on top of a MemberDoor, the callback interface of a member. Servers use this to restrict the API to one user's
+ * permissions.
+ */
 import type { Kv, MemberDoor } from '../api/api.js';
 import { settler } from '../api/member-errors.js';
 import type { Store } from '../store/index.js';
 import { StoreKv } from './key-value.js';
 
-/** The same functions as `member.kv`, but every command and every read goes through `door`. */
+/** Returns the same API as `member.kv`, but sends every command and every read through the given callback interface (`door`). */
 export function kvThrough(door: MemberDoor): Kv {
   return new StoreKv({
     execute: (command) => new Promise((resolve, reject) => door.execute(command, settler(resolve, reject))),
@@ -15,7 +18,7 @@ export function kvThrough(door: MemberDoor): Kv {
           settler(() => resolve(), reject),
         ),
       ),
-    // The cast is safe: StoreKv only reads keys and ranges, which these stores support.
+    // The cast is safe: StoreKv only reads keys and ranges, and every StoreReader supports those reads.
     store: () => door.store() as Store,
   });
 }

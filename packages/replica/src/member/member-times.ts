@@ -4,7 +4,10 @@ import type { AppliedMetrics, MemberMetrics, WorkMetrics } from '../api/api.js';
 import type { CommandKind, Work, WorkListener } from '../replica/state/work-meter.js';
 import { doubling, Histogram } from './histogram.js';
 
-/** Buckets from 50 µs to 1.6 s. Under load, one turn of the replica's loop takes a few hundred microseconds. */
+/**
+ * Histogram buckets for one iteration of the replica's main loop, from 50 µs to 1.6 s. Under load, an iteration takes a few hundred
+ * microseconds.
+ */
 const TURN_BOUNDS_SECONDS = doubling(0.00005, 16);
 const APPLY_BOUNDS_SECONDS = doubling(0.0001, 20);
 /** A command counts as slow if applying it takes longer than this. */

@@ -1,8 +1,8 @@
 /**
  * Finds members whose address has changed.
  *
- * Normally a member announces its new address by connecting to the others. That fails between two members that have both moved.
- * So a member without a leader requests current addresses from every reachable member and from the `locate` callback.
+ * Normally a member announces its new address by connecting to the others. If two members have both moved, neither can reach the other. So
+ * a member without a leader asks every reachable member, and the `locate` callback, for the current addresses.
  */
 import { nodePlatform } from '../adapters/platform.js';
 import { askPeer } from '../adapters/tcp-query.js';
@@ -71,7 +71,7 @@ export class PeerFinder {
         member.address === undefined ? [] : [{ id: member.id, address: member.address }],
       );
     } catch {
-      // No member answers at this address.
+      // The query failed, so this peer contributes no addresses.
       return [];
     }
   }

@@ -7,7 +7,7 @@ import type { Tracer } from '../seams/index.js';
 
 export interface PeerTransport {
   readonly transport: Transport;
-  /** Stops watching the TLS files for changes, and the certificates for expiry. */
+  /** Stops watching the TLS files for changes, and stops checking for expiring certificates. */
   readonly close: () => void;
 }
 

@@ -12,9 +12,12 @@ import type { HistogramSnapshot } from '../api/api.js';
 import type { PeerAddress } from '../seams/index.js';
 import { doubling, Histogram } from './histogram.js';
 
-/** Milliseconds between probes. etcd uses the same interval. */
+/** Milliseconds between round-trip probes. etcd uses the same interval. */
 const INTERVAL_MS = 4_000;
-/** Milliseconds between probes over TLS. Each handshake stops the main threads of both members for several milliseconds. */
+/**
+ * Milliseconds between round-trip probes over TLS. These probes are rarer, because each handshake blocks the main threads of both members
+ * for several milliseconds.
+ */
 const SECURE_INTERVAL_MS = 30_000;
 const TIMEOUT_MS = 3_000;
 const BOUNDS_SECONDS = doubling(0.0001, 16);

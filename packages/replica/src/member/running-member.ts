@@ -24,12 +24,13 @@ import type { MemberTimes } from './member-times.js';
 import { PeerFinder } from './peer-finder.js';
 import { RoundTrips } from './round-trips.js';
 
-/** If the disk hangs, shutdown waits at least this long for it. */
+/** Minimum milliseconds that shutdown waits for a disk that hangs. */
 export const DISK_GRACE_MS = 2_000;
 /**
  * The member counts as busy if it has served more than this many serializable reads since the last log write. A busy member must not block
- * the main thread on a log write. Serializable reads need their own limit because they bypass the replica's loop, which measures all other
- * load.
+ * the main thread on a log write.
+ *
+ * The replica's main loop measures all other load. Serializable reads bypass that loop, so they are counted separately.
  */
 const READS_BESIDE_WRITE_MAX = 4;
 
@@ -71,7 +72,7 @@ export class RunningMember implements Member, StoreOwner {
   #settleStopped: (reason: Error | undefined) => void = () => {};
   #haltError: QuorateError | undefined;
   #closing: Promise<void> | undefined;
-  /** close() waits for in-flight requests. Calling this function ends the wait. */
+  /** Ends the wait of close() for in-flight requests. */
   #drained: () => void = () => {};
 
   private constructor(options: RunningOptions, folder: OpenFolder, recovered: RecoveredState, times: MemberTimes) {
@@ -143,7 +144,8 @@ export class RunningMember implements Member, StoreOwner {
       const execute = (isRepeated: boolean): void => {
         const authored = bySystem(this.store().auth, command);
         this.#driver.replica.execute(encoded(authored), (result) => {
-          // If authentication was enabled while the command was in flight, the store rejected the command as anonymous. Retry once.
+          // Authentication may have been enabled while the command was in flight. The store then rejects the command for having no author,
+          // so retry it once.
           const isUnsigned = result.ok && result.value.kind === 'error' && result.value.code === 'user-empty';
           if (isUnsigned && authored.author === undefined && !isRepeated) execute(true);
           else settler(resolve, reject)(result);
@@ -173,7 +175,8 @@ export class RunningMember implements Member, StoreOwner {
       ]);
       if (ended === 'ready') return;
       if (ended !== 'again') throw ended ?? new QuorateError('stopped', 'rejected', 'this member has stopped');
-      // Sleep before retrying. While there is no leader, readable() rejects immediately, so a tight loop would starve the election timer.
+      // Sleep before retrying. Without a leader, readable() rejects immediately, so a loop that never sleeps would keep the election timer
+      // from firing.
       await sleep(this.#options.tickMs);
     }
   }
@@ -204,7 +207,7 @@ export class RunningMember implements Member, StoreOwner {
     await this.#shutDown(undefined, timeoutMs - (systemClock.nowMs() - begunMs));
   }
 
-  /** Stops a member that cannot go on. */
+  /** Shuts the member down after its replica has halted, for example because the disk failed. */
   #halted(reason: HaltReason): void {
     const error = haltError(reason);
     this.#haltError = error;
@@ -218,12 +221,12 @@ export class RunningMember implements Member, StoreOwner {
     this.#peerFinder.close();
     this.#roundTrips.close();
     await within(Math.max(timeoutMs, DISK_GRACE_MS), this.#end());
-    // Close the ports here too, because #end() may be blocked on a hung disk.
+    // Close the network's ports here as well as in #end(), because #end() may be blocked on a hung disk.
     await this.#network?.close();
     this.#settleStopped(reason);
   }
 
-  /** Unlocks the folder only after the log has written everything. */
+  /** Stops the replica and the network. Unlocks the data folder last, after all log writes have finished. */
   async #end(): Promise<void> {
     await this.#stopDriver();
     await this.#network?.close();

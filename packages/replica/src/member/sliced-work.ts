@@ -8,11 +8,11 @@ import { systemClock } from '../adapters/system.js';
 import { soon } from '../adapters/timers.js';
 
 /**
- * Time budget for long-running tasks per event loop iteration. The budget is small because a client's write takes about three iterations,
- * and each of them can be delayed by this much.
+ * Milliseconds that long-running tasks may use per event loop iteration. The budget is small because it delays other requests: a client's
+ * write takes about three iterations, so it can be delayed by three times this budget.
  */
 const PASS_MS = 0.5;
-/** Maximum number of requests per event loop iteration that may run their first slice without queueing. */
+/** Maximum number of requests per event loop iteration that may run their first time slice of work at once, without queueing. */
 const FIRST_SLICES_MAX = 4;
 
 /** The client id under which all in-process calls are scheduled. */
@@ -22,7 +22,7 @@ const OWN_PROGRAM = 'own program';
 export type SlicedTask = () => boolean;
 
 export class SlicedWork {
-  /** The waiting tasks of each client. The first client has the next turn. */
+  /** The waiting tasks of each client. Clients are served round-robin, starting with the first one in the map. */
   readonly #tasks: Map<unknown, SlicedTask[]> = new Map();
   #firstSlices = 0;
   #isScheduled = false;
@@ -33,8 +33,8 @@ export class SlicedWork {
   }
 
   /**
-   * Whether a request may run its first time slice without queueing; most requests need only one slice. Returns false during a burst of
-   * requests, in which case the caller should do only a little work and queue the rest.
+   * Returns true if a request may run its first time slice at once; most requests need only one slice. Returns false during a burst of
+   * requests. The caller should then do only a little work and queue the rest.
    */
   mayBegin(): boolean {
     this.#firstSlices++;
