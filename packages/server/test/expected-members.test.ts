@@ -1,4 +1,7 @@
-/** Tests which members bootstrap the cluster when QUORATE_EXPECT members start with identical settings. */
+/**
+ * Tests which members bootstrap the cluster when all members start with identical settings, including the expected cluster size
+ * (QUORATE_EXPECT).
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { staticIds } from '@quorate/replica';

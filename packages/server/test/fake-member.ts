@@ -26,7 +26,7 @@ const toKey = (key: Bytes): string => Buffer.from(key as string).toString('latin
 
 export class FakeMember implements Member {
   trouble: Trouble = 'none';
-  /** Number of calls being delayed because `trouble` is 'slow'. */
+  /** Number of calls that the fake is holding back to simulate a slow member (`trouble` is 'slow'). */
   waiting = 0;
   /** Releases the most recently delayed call. */
   release: () => void = () => {};

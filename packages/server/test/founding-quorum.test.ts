@@ -1,4 +1,4 @@
-/** Tests whether a member may bootstrap a cluster, given the answers from all join addresses. */
+/** Tests how a member decides whether it may create a new cluster. The decision depends on what the peers at its join addresses answer. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Answer, judgeFounder } from '../src/run/founding-quorum.js';

@@ -1,4 +1,4 @@
-/** Client connections must leave enough file handles for the log. */
+/** Tests that client connections cannot use up the file handles that the write-ahead log needs. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';

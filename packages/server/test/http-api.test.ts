@@ -33,7 +33,10 @@ async function call(
 
 const entry = (key: string, value = 'b'): string => JSON.stringify({ key, value });
 
-/** Test cases. Each runs on a store that holds a=b, with the limits above. */
+/**
+ * Requests, each with its expected status and response body. Each request runs against a store with the limits in LIMITS, in which the key
+ * `a` has the value `b`.
+ */
 const LETTER: readonly (readonly [
   method: string,
   path: string,

@@ -298,7 +298,7 @@ test('a request that is refused whatever its body says is refused before that is
 
 test('answers announce a little less than the time after which an idle connection is closed', async (t) => {
   const { address } = await run(t, { keepAliveMs: 1000 });
-  // Mock timers do not affect socket timeouts, so this test reads the timeout and fires it directly.
+  // Mock timers do not affect socket timeouts. So this test checks the socket's timeout setting and then emits the 'timeout' event itself.
   const { mock } = t.mock.method(Socket.prototype, 'setTimeout');
   // Cover both parsers: one request takes the fast path, and node:http answers the other.
   for (const request of [get('/key/a'), get('/hello')]) {

@@ -56,8 +56,8 @@ async function install(name: string, what: string): Promise<string> {
 }
 
 /**
- * Fills the clone's node_modules with symlinks to this repository's third-party packages. The symlinks to workspace packages are copied
- * unchanged. They are relative, so the copies point into the clone.
+ * Fills a cloned repository's node_modules with symlinks to this repository's third-party packages. The symlinks to workspace packages are
+ * relative, so they are copied unchanged and then point to the clone's own packages.
  */
 function linkModules(to: string): void {
   const from = path.join(ROOT, 'node_modules');
@@ -70,8 +70,8 @@ function linkModules(to: string): void {
 }
 
 /**
- * Copies the original modification times to the clone's unchanged config files. Otherwise the compiler would rebuild everything, because
- * the configs would be newer than its output.
+ * Gives each unchanged config file in the clone the modification time of its original. Otherwise the config files would be newer than the
+ * build output, and the compiler would rebuild everything.
  */
 async function ageSettings(clone: string): Promise<void> {
   const listed = await run('git', ['ls-files', '*tsconfig*.json', '*package.json'], clone);
@@ -89,7 +89,7 @@ async function sources(): Promise<string> {
   const clone = path.join(folder, 'clone');
   await run('git', ['clone', '--quiet', '--depth', '1', pathToFileURL(ROOT).href, clone], folder);
   linkModules(path.join(clone, 'node_modules'));
-  // Reuse the existing build output: checking it against the clone's sources is much faster than recompiling.
+  // Reuse this repository's build output in the clone. Checking that the output is up to date is much faster than recompiling.
   for (const name of ['tools', ...readdirSync(path.join(ROOT, 'packages')).map((one) => path.join('packages', one))]) {
     cpSync(path.join(ROOT, name, 'dist'), path.join(clone, name, 'dist'), {
       recursive: true,

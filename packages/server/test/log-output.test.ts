@@ -1,7 +1,4 @@
-/**
- * Tests a log output that nobody reads, that is full, or that is closed. The program must keep running and report how many lines it
- * dropped.
- */
+/** Tests logging to an output that is unread, full or closed. The program must keep running and report how many lines it dropped. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -52,8 +49,8 @@ function fits(descriptor: number, bytes: Buffer): boolean {
 }
 
 /**
- * Starts a process that writes the given number of log lines, and one more line whenever it receives input. The process prints "goes
- * on" when it has dropped enough lines (`lostMin`) and has stopped dropping more.
+ * Starts a process that writes the given number of log lines, plus one line for each input that it receives. The process prints "goes on"
+ * once its count of dropped lines has reached `lostMin` and stopped growing.
  */
 function logging(
   t: TestContext,

@@ -1,4 +1,4 @@
-/** The programs must accept exactly the Node.js versions that the packages declare. */
+/** Tests that the executables accept exactly the Node.js versions that the packages declare. */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';

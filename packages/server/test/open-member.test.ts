@@ -1,4 +1,4 @@
-/** Tests opening real members from the server's settings. */
+/** Tests that the server's settings are used to open a real member. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';

@@ -1,4 +1,7 @@
-/** Simple key requests bypass node:http but must get the same answers. All other requests go to node:http. */
+/**
+ * Tests the fast path, which answers simple key requests without node:http. Its answers must match those of node:http, which handles all
+ * other requests.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { parsePlainRequest } from '../src/listen/plain-request.js';
@@ -122,7 +125,7 @@ describe('plain requests', () => {
       const connection = await RawConnection.open(address);
       connection.socket.setNoDelay(true);
       connection.write(whole.slice(0, cut));
-      // A round trip on another connection ensures that the server has read the first part.
+      // Make a round trip on another connection. By the time that finishes, the server has read the first part of the split request.
       await answerTo(await RawConnection.open(address), text(get('a')));
       assert.match(await answerTo(connection, whole.slice(cut)), / 201 /, `cut at ${cut}`);
     }

@@ -1,4 +1,4 @@
-/** Tests the build step that turns `#private` members into ordinary properties in the programs. */
+/** Tests the build step that turns `#private` class members into ordinary properties in the bundled executables. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runInNewContext } from 'node:vm';
@@ -9,7 +9,10 @@ const { withPlainMembers } = (await import(
   withPlainMembers: (code: string, file: string) => string;
 };
 
-/** Asserts that the script has the same result with and without private members. Returns the changed script. */
+/**
+ * Converts the script's `#private` members to ordinary properties, and asserts that its result stays the same. Returns the converted
+ * script.
+ */
 function changed(script: string): string {
   const plain = withPlainMembers(script, 'script.js');
   assert.equal(runInNewContext(plain), runInNewContext(script));

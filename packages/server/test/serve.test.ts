@@ -60,7 +60,7 @@ async function start(
 const ask = (address: string, path: string, method = 'GET', body?: unknown): ReturnType<typeof send> =>
   send({ address, method, path, body, timeoutMs: 5000 });
 
-/** A port where nobody listens. */
+/** A port on which no server listens. */
 async function nobodyAt(): Promise<string> {
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, 'localhost', resolve));

@@ -274,7 +274,7 @@ describe('quorate snapshot', () => {
     assert.ok(refused.err.includes(`${other} holds notes.txt; a state is restored into an empty one`), refused.err);
     assert.deepEqual(readdirSync(other), ['lost+found', 'notes.txt']);
     rmSync(path.join(other, 'notes.txt'));
-    // Restoring into the root of a file system must work.
+    // A folder that holds only lost+found, like the root of a file system, must be accepted as empty.
     assert.equal((await quorate('snapshot', 'restore', backup, '--data-dir', other)).code, 0);
     const refusals: readonly (readonly [RegExp, ...string[]])[] = [
       [/need each other/, '--bump-revision', '5'],

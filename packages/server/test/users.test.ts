@@ -123,7 +123,7 @@ describe('a token', () => {
       assert.equal(here.userOf(auth, token), 'anna');
     }
     assert.equal(there.userOf(auth, token), undefined);
-    // The token must still work when the signing key is replaced by an equal copy. That happens when a member installs a snapshot.
+    // A member that installs a snapshot replaces its signing key with an equal copy. Existing tokens must still work afterwards.
     assert.equal(here.userOf({ ...auth, tokenKey: Uint8Array.from(auth.tokenKey) }, token), 'anna');
     nowMs += 1001;
     assert.equal(here.userOf(auth, token), undefined);
@@ -230,8 +230,8 @@ test('failed logins make the next ones wait, for one user at one address only', 
   failures.failed('root', '10.0.0.1');
   assert.equal(failures.waitMs('root', '10.0.0.1'), 0);
   for (let attempt = 0; attempt < 30; attempt += 1) failures.failed(`user ${attempt}`, '10.0.0.1');
-  // After many failed logins from one address, further logins from it are delayed. They are not refused, because innocent users may share
-  // that address.
+  // After many failed logins from one address, the server delays further logins from that address. It does not refuse them, because
+  // innocent users may share the address.
   assert.deepEqual([failures.waitMs('root', '10.0.0.1'), failures.pauseMs('10.0.0.1')], [0, 1000]);
   assert.equal(failures.pauseMs('10.0.0.2'), 0);
 });

@@ -31,7 +31,7 @@ const TEST_SECONDS_MAX = 120;
 /** Seconds after which a run is considered hung. */
 const RUN_SECONDS_MAX = 60;
 
-/** Matches the error that an outdated mutant throws when it refers to an identifier that no longer exists. */
+/** Matches the error thrown by an outdated mutant, which refers to an identifier that no longer exists. */
 const BROKEN = /^(?:(?:ReferenceError|TypeError): )?\S+ is not (?:defined|a function)$/;
 const LOOK_MS = 250;
 
@@ -41,7 +41,7 @@ class WorkingClock {
   #seconds = 0;
 
   /**
-   * Returns the elapsed seconds. Call this method regularly (see LOOK_MS). After a long gap between calls, it assumes that the process was
+   * Returns the elapsed seconds. Call this method every LOOK_MS, because a much longer gap between calls is treated as time spent
    * suspended.
    */
   look(): number {
@@ -90,7 +90,7 @@ export async function simulate(folder: string, { firstSeed, runsMax, secondsMax 
   }
   const code = await exit;
   clearInterval(watch);
-  // The code has changed since the mutant was written.
+  // Such an error means that the mutant is outdated: it refers to code that no longer exists.
   if (found !== undefined && BROKEN.test(found.message)) throw new Error(`the mutant does not fit: ${found.message}`);
   if (found === undefined && runs < runsMax && code !== null) {
     throw new Error(`the simulator ended with code ${code} after ${runs} runs:\n${complaint}`);

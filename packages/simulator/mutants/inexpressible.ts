@@ -1,4 +1,4 @@
-/** Known bugs that the design rules out, each with the reason. */
+/** Known bugs that Quorate's design makes impossible, each with the reason. */
 import type { Inexpressible } from './mutant.js';
 
 export const inexpressible: readonly Inexpressible[] = [

@@ -39,7 +39,9 @@ const QUICK = { runs: '60', otherRuns: '20', seconds: '30' };
 
 interface Values {
   readonly wanted: readonly Mutant[];
-  /** Limits on the simulation runs per mutant. The run limit here is for mutants that break safety; for all others, see `otherRuns`. */
+  /**
+   * Limits on the simulation runs per mutant. The number of runs applies only to mutants that break safety; other mutants use `otherRuns`.
+   */
   readonly limits: Limits;
   readonly otherRuns: number;
   readonly jobs: number;

@@ -14,7 +14,7 @@ export interface Edit {
 type BugId = `B${number}`;
 
 export interface Mutant {
-  /** The bug's id in docs/known-bugs.md, or `own` for an actual or potential bug in Quorate itself. */
+  /** The bug's id in docs/known-bugs.md. The value `own` marks a bug that Quorate itself has had or could have. */
   readonly bug: BugId | 'own';
   /** A short, unique name for the mutant. */
   readonly name: string;
@@ -24,11 +24,14 @@ export interface Mutant {
   readonly edits: readonly Edit[];
   /** Path of a compiled test file that detects the mutant. */
   readonly test?: string;
-  /** The reason why the simulator cannot detect the mutant. If set, only the mutant's `test` is run. */
+  /**
+   * The reason why the simulator cannot detect the mutant. If a reason is given, the simulator is skipped and only the file in `test` is
+   * run.
+   */
   readonly outOfReach?: string;
 }
 
-/** A known bug that the design rules out. */
+/** A known bug that has no mutant, because Quorate's design makes the bug impossible. */
 export interface Inexpressible {
   readonly bug: BugId;
   readonly reason: string;

@@ -1,4 +1,4 @@
-/** Mutants whose bugs appear when an operator starts, moves, wipes or copies members in unexpected ways. */
+/** Mutants that are exposed only when an operator starts, moves, wipes or copies members in unexpected ways. */
 import { inReplica, type Mutant, replicaTest, serverTest } from './mutant.js';
 
 export const operators: readonly Mutant[] = [

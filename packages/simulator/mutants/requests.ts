@@ -121,8 +121,8 @@ export const requests: readonly Mutant[] = [
       'store: a loaded snapshot has the revision of the newest version that is left; and compaction drops the delete at the very revision that is still readable',
     kind: 'safety',
     edits: [
-      // This mutant also makes compaction drop the latest delete. With normal compaction the bug is harmless: the latest change always
-      // survives, so the snapshot yields the correct revision.
+      // This mutant also makes compaction drop the latest delete. With normal compaction, the bug would be harmless: the latest change
+      // always survives, so a snapshot still yields the correct revision.
       inReplica(
         'store/compaction',
         'versions.modRevision(head) < pass.trimRevision',

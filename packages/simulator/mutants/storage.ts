@@ -178,8 +178,8 @@ export const storage: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica('wal/log', 'this.#syncUnsynced((error) => {', '((next) => next(undefined))((error) => {'),
-      // The bug shows only if the log ends in unsynced data, which a correct member leaves only at shutdown. So this second edit makes the
-      // member append commit indexes without syncing them.
+      // The bug shows only if the log ends in unsynced data. A correct member has such data only at shutdown. To expose the bug, this
+      // second edit makes the member append commit indexes without syncing them.
       inReplica(
         'replica/persistence',
         'this.#lazyHardState = ready.hardState ?? this.#lazyHardState;',

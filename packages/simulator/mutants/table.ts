@@ -5,7 +5,7 @@ import type { Inexpressible, Mutant } from './mutant.js';
 
 export interface Verdict {
   readonly mutant: Mutant;
-  /** Undefined if the simulator cannot detect the mutant (Mutant.outOfReach). */
+  /** Undefined if the mutant is marked as undetectable by the simulator (see Mutant.outOfReach). */
   readonly hunt: Hunt | undefined;
   /** Name of the failing test, or undefined if the tests passed or were not run. */
   readonly failedTest: string | undefined;
@@ -15,7 +15,7 @@ export function isDetected({ hunt, failedTest }: Verdict): boolean {
   return hunt?.found !== undefined || failedTest !== undefined;
 }
 
-/** Marker lines that enclose the table in the Markdown file. */
+/** Marker lines that enclose the table of mutants in the Markdown file. */
 const BEGIN = '<!-- the table of mutants begins -->';
 const END = '<!-- the table of mutants ends -->';
 
@@ -43,7 +43,7 @@ export function describeTable(
   ].join('\n');
 }
 
-/** Replaces the table in the file. */
+/** Replaces the table of mutants in the Markdown file. */
 export function writeTable(file: string, table: string): void {
   const text = readFileSync(file, 'utf8');
   const [before, rest = ''] = text.split(`${BEGIN}\n`);
@@ -92,7 +92,7 @@ function linkTo(bug: string): string {
   return `[${bug}](known-bugs.md#${bug.toLowerCase()})`;
 }
 
-/** The changed source files, as package/folder/file. */
+/** Returns the source files that the mutant edits, each in the form package/folder/file. */
 function whereOf({ edits }: Mutant): string {
   const files = edits.map(({ file }) => file.replace(/^packages\/(.*)\/dist\/src\/(.*)\.js$/, '$1/$2'));
   return [...new Set(files)].join(', ');

@@ -1,4 +1,4 @@
-/** Maps each call that changes the store to its command, and to the response fields that the caller can see. */
+/** Describes each API call that changes the store: which command the call produces, and which response fields the caller can see. */
 import { op } from '@quorate/client';
 import {
   type AnyMethod,
@@ -46,7 +46,7 @@ const OPERATIONS_MAX = 128;
 /** Minimum lease TTL. A shorter lease could expire during a run. */
 const TTL_SECONDS_MIN = 10_000;
 
-/** The comparisons and operations added to each client transaction so far. */
+/** For each transaction that a client is building, the comparisons and operations added so far. */
 const transactions = new WeakMap<object, Record<'compare' | 'success' | 'failure', unknown[]>>();
 
 function keyOf(bytes: unknown): string {
@@ -141,8 +141,8 @@ function called(values: readonly unknown[]): Write | undefined {
 }
 
 /**
- * For each public function, a builder that returns the expected write. A builder returns undefined to skip a call whose result cannot be
- * compared with the model.
+ * Maps each public API function to a builder, which computes the write that a call should make. A builder returns undefined to skip a call
+ * whose result cannot be compared with the model.
  */
 const WRITES: Readonly<Record<string, (call: Call) => Write | undefined>> = {
   'replica.Kv.put': ({ values: [key, value, options] }) => ({
@@ -244,14 +244,14 @@ export function writeOf(name: string, call: Call): Write | undefined {
   try {
     const write = WRITES[name]?.(call);
     if (hasTimeToLive([call.values, write?.command])) return undefined;
-    // If structuredClone() throws, the call is skipped, because the journal could not store the command either.
+    // If structuredClone() throws, the call is skipped. The test's journal of writes could not store such a command either.
     return write && { ...write, command: structuredClone(write.command) };
   } catch {
     return undefined;
   }
 }
 
-/** Whether a value or any nested value has a TTL. A TTL would expire a key at a time that the model cannot predict. */
+/** Whether the value contains a TTL, at any depth. The model cannot predict when a key with a TTL expires. */
 function hasTimeToLive(value: unknown): boolean {
   if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return false;
   return ('ttlMs' in value && Number(value.ttlMs) > 0) || Object.values(value).some(hasTimeToLive);

@@ -10,7 +10,7 @@ const ROOT = fileURLToPath(new URL('../../../../../', import.meta.url));
 const PAGE = readFileSync(path.join(ROOT, 'docs', 'etcd-compatibility.md'), 'utf8');
 const STATES: ReadonlySet<string> = new Set(['full', 'partial', 'absent']);
 
-/** The cells of a chapter's table. */
+/** Returns the rows of the table under the given heading, each as a list of cells. */
 function rowsOf(chapter: string): string[][] {
   const [, text = ''] = PAGE.split(`\n## ${chapter}\n`);
   const [own = ''] = text.split('\n## ');

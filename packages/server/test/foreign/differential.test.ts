@@ -10,8 +10,8 @@ import { isToolThere, optionalTool } from './support/tools.js';
 /** Number of requests in this test. Use differential/bin.ts for longer runs. */
 const REQUESTS = 800;
 /**
- * The seed is fixed, because the test also checks how many requests are refused, and that number depends on the seed. differential/bin.ts
- * picks new seeds.
+ * A fixed seed, because the test checks the number of refused requests, which depends on the seed. To try new seeds, run
+ * differential/bin.ts.
  */
 const SEED = 1;
 

@@ -10,13 +10,13 @@ import { comparable, etcdctl, type Printed, RunningCommand } from './support/etc
 import { ForeignSystem } from './support/systems.js';
 import { isToolThere, optionalTool } from './support/tools.js';
 
-/** Command arguments, or a function that builds them for a given system. */
+/** Command arguments, or a function that builds them for the server under test (etcd or Quorate). */
 type Arguments = readonly string[] | ((system: ForeignSystem) => readonly string[]);
 
 interface Step {
   readonly args: Arguments;
   readonly stdin?: string;
-  /** Whether to sort the lines of the output, because the two systems order them differently. */
+  /** Whether to sort the lines of the output, because etcd and Quorate order them differently. */
   readonly isSorted?: boolean;
   readonly endpoints?: (system: ForeignSystem) => string;
 }
@@ -25,7 +25,7 @@ function words(line: string): Step {
   return { args: line.split(' ') };
 }
 
-/** Enough large values to exceed a gRPC client's default message size limit. */
+/** Number of large values. Together they exceed a gRPC client's default limit on message size. */
 const LARGE_VALUES = 6;
 
 /** Returns a table's lines in sorted order, with member names and numbers masked. */
@@ -77,7 +77,7 @@ describe('etcdctl', () => {
   });
   after(() => Promise.all(systems.map((system) => system.stop())));
 
-  /** Runs the steps in order on both systems and asserts that their outputs match. Returns the output for Quorate. */
+  /** Runs the steps in order against etcd and against Quorate, and asserts that the outputs match. Returns Quorate's output. */
   async function same(...steps: readonly Step[]): Promise<string> {
     let last = '';
     for (const step of steps) {
@@ -331,7 +331,7 @@ describe('etcdctl', () => {
         systems.map(async (system) => {
           const { exitCode, stdout, stderr } = await etcdctl(system, args);
           const table = comparable(system, stdout + stderr)
-            // Mask short hashes too, which the id pattern misses.
+            // Mask short hashes too. The pattern that masks ids matches only 8 to 16 digits.
             .replaceAll(/, (?:HEX|\d+)$/gm, ', HASH')
             .replaceAll(/[-+]{3,}/g, '---')
             .replaceAll(/ {2,}/g, ' ')
@@ -384,7 +384,7 @@ describe('etcdctl', () => {
         ]);
         const [, id = ''] = /^Member +([0-9a-f]+) added/.exec(printed.stdout) ?? [];
         added.set(system, id);
-        // Sort the members in ETCD_INITIAL_CLUSTER, because their order differs between the systems.
+        // Sort the members in ETCD_INITIAL_CLUSTER, because etcd and Quorate list them in different orders.
         const text = printed.stdout.replace(/^ETCD_INITIAL_CLUSTER="(.*)"$/m, (_, all: string) =>
           all.split(',').toSorted().join(','),
         );

@@ -1,4 +1,7 @@
-/** Slow readers and mass timeouts must not cause refused calls or lost watches. slow-readers/bin.ts runs the full-size version. */
+/**
+ * Tests that slow readers and mass timeouts cause no refused calls and no lost watches. slow-readers/bin.ts runs the same loads at full
+ * size.
+ */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { FLAGS, listAtOnce, timeOutTogether, watchSlowly } from './slow-readers/load.js';

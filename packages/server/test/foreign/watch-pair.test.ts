@@ -1,4 +1,4 @@
-/** Tests the watch comparison helper, using fake systems whose responses a test can delay. */
+/** Tests the helper that compares etcd's watch events with Quorate's. Uses fake servers whose responses a test can delay. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type MessageInit, WatchRequest, WatchResponse } from '@quorate/proto';
@@ -6,7 +6,9 @@ import { type OpenWatchStream, WatchPair } from './differential/watch-pair.js';
 
 const MARK = new TextEncoder().encode('mark');
 
-/** A fake system that confirms watch creations and cancellations at once, and sends only the events that the test supplies. */
+/**
+ * A fake etcd or Quorate server. It confirms watch creations and cancellations at once, and sends only the events that the test supplies.
+ */
 class ScriptedSystem {
   readonly requests: WatchRequest[] = [];
   tell: (response: MessageInit<WatchResponse>) => void = () => undefined;
@@ -48,7 +50,7 @@ describe('the comparison of watches', () => {
     }
     early.afterCreation = (watchId) => early.event(watchId, 6);
     const caughtUp = pair.caughtUp(MARK, 6);
-    // The fakes answer synchronously, so a premature cancellation would show up within one event loop turn.
+    // The fake servers answer synchronously. One event loop turn is therefore enough to reveal a watch that is cancelled too early.
     await new Promise((resolve) => setImmediate(resolve));
     assert.deepEqual(
       late.requests.filter((request) => request.cancelRequest !== undefined),

@@ -1,4 +1,4 @@
-/** Tests copies of a member's data folder that replace the original or run alongside it. */
+/** Tests starting a member from a copy of its data folder, either instead of the original or alongside it. */
 import assert from 'node:assert/strict';
 import { cpSync, rmSync } from 'node:fs';
 import path from 'node:path';
@@ -46,14 +46,15 @@ describe('a copy of a data folder', () => {
     const said = member.logLines(since).join('\n');
     assert.match(said, /empty folder/);
     assert.doesNotMatch(said, /\bat .*\.js:\d+/);
-    // Follow the advice in the error message.
+    // Do what the error message advises: restart the member with an empty data folder.
     member.wipe();
     member.start();
     await cluster.waitReady();
     expectStatus(await member.call({ method: 'GET', path: '/key/c' }), 200);
   });
 
-  // This test must run last, because the other members may end up using the copy's address instead of the original's.
+  // This test must run last. It starts a second process on a copy of a member's data folder, and the other members may keep using that
+  // process's address.
   it('that runs beside the original is named in the log of the others', async () => {
     await takeCopy();
     const [httpPort = 0, peerPort = 0] = await freePorts(2);

@@ -149,7 +149,10 @@ describe('three members', () => {
   });
 });
 
-/** Asserts that no accepted request was reset. Unanswered requests must have hit a refused or already closed connection. */
+/**
+ * Asserts that the server never reset a connection after accepting a request on it. A request may go unanswered only if its connection was
+ * refused or already closed.
+ */
 function expectNoneLost({ operations }: Workload): void {
   for (const operation of operations) {
     const { outcome, status, reason } = operation;

@@ -1,4 +1,4 @@
-/** A data folder belongs to one member, and to one process at a time. */
+/** Tests that a data folder can be used by only one member, and by only one process at a time. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import path from 'node:path';

@@ -1,4 +1,4 @@
-/** One cluster whose members are replaced, added and removed while clients write. */
+/** Tests replacing, adding and removing the members of one cluster while clients write. */
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, describe, it } from 'node:test';
 import type { ProcessCluster, ProcessMember } from '@quorate/replica/testing';
@@ -113,7 +113,7 @@ it('a cluster of one keeps its only member, and takes writes while a second vote
   }
 });
 
-/** Requests a change through etcd's API, and returns the message of the refusal. */
+/** Requests a membership change through etcd's API and expects a refusal. Returns the error message. */
 async function refusal(via: ProcessMember, path: string, body: unknown): Promise<string> {
   const answer = await via.call({ method: 'POST', path: `/v3/cluster/member/${path}`, body, timeoutMs: 20_000 });
   assert.ok(answer.kind === 'answer' && answer.status !== 200, JSON.stringify(answer));

@@ -17,7 +17,7 @@ import { judgeHistory, readHistory } from '@quorate/simulator';
 
 const QUORATE = fileURLToPath(new URL('../../programs/quorate.js', import.meta.url));
 
-/** The cluster counts as accepting writes once it has acknowledged this many new ones, through any of its members. */
+/** Number of new writes that must be acknowledged, by any members, to show that the cluster accepts writes. */
 const WRITES = 30;
 /** A light load on few keys, so that clients contend for each key but leave enough CPU for the members. */
 const LOAD = { keys: 10, thinkMs: 15 } as const;

@@ -1,4 +1,4 @@
-/** A member must start and accept writes even if its log output goes to a full pipe that nobody reads. */
+/** Tests that a member starts and accepts writes even if its log output goes to a full pipe that nobody reads. */
 import { execFileSync } from 'node:child_process';
 import { closeSync, constants, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';

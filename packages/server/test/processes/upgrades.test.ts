@@ -1,4 +1,4 @@
-/** Upgrades a mixed cluster from release 0.1.0 to the current code while clients write. */
+/** Tests a rolling upgrade from release 0.1.0 to the current code while clients write. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { ProcessCluster, ProcessMember, Workload } from '@quorate/replica/testing';
@@ -38,8 +38,8 @@ describe('a cluster of two releases', () => {
     const [one, two, three] = cluster.members as [ProcessMember, ProcessMember, ProcessMember];
     await underLoad(cluster, async (workload) => {
       for (const release of ['first', 'present'] as const) {
-        // Stop the old member gracefully. After a kill, the new release would wait ten seconds before it takes over the data folder. The
-        // restart after this loop tests the kill.
+        // Stop the old release gracefully here. If it were killed, the new release would wait ten seconds before taking over the data
+        // folder. The restart after this loop covers that case.
         await restart(two, release, workload, release === 'first' ? 'SIGKILL' : 'SIGTERM');
         assert.equal((await statusOf(three)).clusterVersion, 1);
       }

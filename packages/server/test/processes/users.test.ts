@@ -1,4 +1,4 @@
-/** Tokens must work on every member and after a restart, and no secret may be written anywhere. */
+/** Tests that auth tokens work on every member and after a restart, and that members never write a secret anywhere. */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';

@@ -30,7 +30,10 @@ import { require } from './violation.js';
 export const RIGHTS = 'rights';
 /** The keys and range bounds used in runs with authentication. */
 export const AUTH_KEYS = ['a', 'b', 'c', 'd', 'e', 'f'] as const;
-/** The keys on which the model checks permissions: each key in AUTH_KEYS, and one key that sorts directly after each of them. */
+/**
+ * The keys for which the model checks permissions. For each key in AUTH_KEYS, the list has that key and the next possible key in sort
+ * order.
+ */
 const POINTS = AUTH_KEYS.flatMap((key) => [key, `${key}\0`]);
 
 interface Mark {
@@ -117,7 +120,10 @@ export class AuthModel {
     );
   }
 
-  /** Applies an auth change. The model does not validate it, because every simulated change is either valid or has no effect. */
+  /**
+   * Applies a change to users, roles or other authentication settings. The model skips validation, because every simulated change is either
+   * valid or has no effect.
+   */
   #change(operation: AuthOperation): void {
     if (this.#changed(operation)) this.#authRevision += 1;
   }

@@ -34,13 +34,15 @@ export interface Seen {
   leader: MemberId;
   commit: number;
   lastIndex: number;
-  /** The last index at which the member's log was seen to agree with the committed entries. */
+  /** Highest index up to which the member's log is known to match the committed entries. */
   agreed: number;
   compacted: number;
   persisted: number;
   persistedId: number;
   snapshot: number;
-  /** The member's outgoing messages that wait for a disk write. The next field counts how many of them have been checked. */
+  /**
+   * The member's outgoing messages that are waiting for a disk write. `queueLength` is the number of these messages that have been checked.
+   */
   queue: readonly Message[];
   queueLength: number;
   readonly matches: Map<MemberId, number>;
@@ -56,8 +58,8 @@ export class Claims {
   #highestCommit = 0;
   readonly #writes = new Map<string, number>();
   /**
-   * For each member, the log index of a leader's removal or demotion that the member has acknowledged as committed. The member must not
-   * restart with a lower commit index.
+   * Maps each member to the log index of an entry that removes or demotes a leader. The member has confirmed that it knows this entry is
+   * committed, so it must not restart with a lower commit index.
    */
   readonly #farewells = new Map<MemberId, number>();
   /** Called when a leader has committed entries. */
@@ -80,7 +82,7 @@ export class Claims {
     const told = this.#farewells.get(id) ?? 0;
     require(raft.commit >= told, 'farewell', () =>
       `member ${id} has said that it knows ${told} to be committed, and starts with ${raft.commit}`);
-    // The founder's first entry commits without acknowledgements, because the founder is the only member.
+    // The cluster's first entry commits without acknowledgements, because the member that creates the cluster is its only member.
     if (this.#highestCommit === 0) this.#commits(raft, 0);
     this.#checkCommit(id, raft);
     checkConfig(id, replica);
@@ -203,7 +205,10 @@ export class Claims {
     });
   }
 
-  /** Checks that the member has dropped no committed entry. Comparing one index suffices: logs that match there also match before it. */
+  /**
+   * Checks that the member has not dropped a committed entry. Comparing one index is enough: two logs that match at an index also match at
+   * all earlier indexes.
+   */
   #checkAgreed(id: MemberId, seen: Seen, raft: Raft): void {
     const { agreed } = seen;
     if (raft.lastIndex < agreed) {
@@ -217,8 +222,10 @@ export class Claims {
   }
 
   /**
-   * Checks the leader's match indexes against the followers' disks. Skips followers in a later term, because they may be overwriting
-   * entries that they acknowledged. After a crash, such a disk can hold the old entries or the new ones.
+   * Checks the leader's match indexes against the followers' disks.
+   *
+   * Followers in a later term are skipped, because they may be overwriting entries that they acknowledged. After a crash, their disks can
+   * hold either the old or the new entries.
    */
   #checkMatches(id: MemberId, { matches }: Seen, raft: Raft): void {
     const { peers, progress } = raft.core;
@@ -289,7 +296,10 @@ export class Claims {
   }
 }
 
-/** Checks that the core and the state machine have the same configuration, except while a received snapshot awaits installation. */
+/**
+ * Checks that the Raft core and the state machine have the same cluster configuration. Skips the check while a received snapshot is waiting
+ * to be installed.
+ */
 function checkConfig(id: MemberId, { raft, state }: Replica): void {
   const { config } = state.position;
   if (raft.config === config || raft.appliedIndex !== state.appliedIndex) return;

@@ -61,17 +61,18 @@ interface Watched {
   revision: number;
   commitSeen: number;
   stepsUnchecked: number;
-  /** The configuration as of the previous step. */
+  /** The cluster configuration after the member's previous step. */
   config: ConfigState;
 }
 
 /**
- * Limits checkState() to reading this many log entries per step, on average. Each call reads every entry in memory, so a log of 800
- * entries is checked about every 100 steps.
+ * Average number of log entries that checkState() may read per step. Each call reads every entry in memory, so calls must be spaced out.
+ * Example: a log of 800 entries is checked about every 100 steps.
  */
 const FULL_CHECK_ENTRIES = 8;
 /**
- * A command's fingerprint consists of its length, its checksum and this many of its first bytes. Fingerprints detect duplicate commands.
+ * Number of leading bytes of a command that go into its fingerprint, along with its length and checksum. Fingerprints are used to detect
+ * duplicate commands.
  */
 const FINGERPRINT_BYTES = 40;
 
@@ -106,7 +107,7 @@ export class ClusterRules {
     return this.#lastDecided;
   }
 
-  /** The highest index at which any member has applied a configuration. */
+  /** Log index of the latest cluster configuration that any member has applied. */
   get lastConfig(): number {
     return this.#lastConfig;
   }
@@ -159,9 +160,11 @@ export class ClusterRules {
   }
 
   /**
-   * Called when a member's process ends. If `withinCall` is true, the member crashed in the middle of a step, so its disk may hold more
-   * than the checker has recorded. Entries applied during that step count as committed even if no other member applies them, because
-   * clients and watchers may have seen them.
+   * Called when a member's process ends. `withinCall` means that the member crashed in the middle of a step, so its disk may hold more than
+   * the checker has recorded.
+   *
+   * Entries applied during that step count as committed, even if no other member applies them. Clients and watchers may already have seen
+   * those entries.
    */
   forget(id: MemberId, withinCall: boolean): void {
     const watched = this.#watched.get(id);

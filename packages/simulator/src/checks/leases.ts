@@ -48,9 +48,11 @@ export class LeaseRules {
   /** Leases that have expired. */
   readonly #expired = new Map<LeaseId, Extended>();
   /**
-   * Used to detect that cluster time runs too fast. A command's "lead" is how many milliseconds its timestamp is ahead of the fastest
-   * possible clock. This field holds the smallest lead that any command had at the time of its request. When a later command is applied,
-   * its lead must not exceed this value.
+   * Used to detect command timestamps that advance too fast. A command's "lead" is its timestamp minus the time on the fastest possible
+   * clock, in milliseconds.
+   *
+   * This field holds the smallest lead so far, measured when each command was requested. The lead of a later command, measured when that
+   * command is applied, must not be larger.
    */
   #leastLead = Number.POSITIVE_INFINITY;
 
@@ -100,7 +102,10 @@ export class LeaseRules {
     return askedMs + (ttlSeconds * MS) / this.#rateMax;
   }
 
-  /** Checks that cluster time runs no faster than the fastest clock. This is inequality (1) in cluster-time.ts of @quorate/replica. */
+  /**
+   * Checks that the timestamps in commands advance no faster than the fastest member clock. See inequality (1) in cluster-time.ts of
+   * @quorate/replica.
+   */
   #checkStamp({ question, nowMs, command }: AppliedCommand, stampMs: number): void {
     const leadMs = stampMs - nowMs * this.#rateMax;
     require(leadMs <= this.#leastLead + ROUNDING_MS, 'cluster time', () => {

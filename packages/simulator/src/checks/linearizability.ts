@@ -20,7 +20,7 @@
  */
 import type { Operation } from './history.js';
 
-/** Maximum number of configurations explored per completed operation. Beyond that, the verdict is `undecided`. */
+/** Maximum number of search states to explore per completed operation. If the search needs more, its verdict is `undecided`. */
 const CONFIGURATIONS_MAX = 100_000;
 const HASH_PRIME = 0x01000193;
 
@@ -29,31 +29,38 @@ export type KeyVerdict =
   | { readonly kind: 'violation'; readonly at: Operation }
   | { readonly kind: 'undecided' };
 
-/** The search maps values to numbers. This number means that the key does not exist. */
+/** The search represents each value of a key as a number. This special number means that the key does not exist. */
 const ABSENT = 0;
-/** A special value for Step.leaves. It means that the operation does not change the key. */
+/** A special value for the field Step.leaves, meaning that the operation does not change the key. */
 const KEEPS = -1;
-/** Sentinel that matches no value, so that a self-contradictory response fails the check. */
+/**
+ * A sentinel that matches no value of the key. An operation whose response contradicts itself is made to expect this value, so the check
+ * fails.
+ */
 const NOTHING = -2;
 
-/** An operation in the form that the search uses. */
+/** A client operation, converted for the linearizability search. */
 interface Step {
   readonly operation: Operation;
   readonly isKnown: boolean;
-  /** The value that the key must have before the operation. If undefined, any value except `findsNot` is allowed. */
+  /**
+   * The value that the key must have before the operation. If this field is undefined, the key may have any value except the one in
+   * `findsNot`.
+   */
   readonly finds: number | undefined;
   readonly findsNot: number | undefined;
   /** The value after the operation. */
   readonly leaves: number;
   /**
-   * A label shared by interchangeable steps of unknown outcome. The search tries only one step per label. All other steps have no label.
+   * A label that marks interchangeable operations of unknown outcome. The search tries only one operation per label. Undefined for all
+   * other operations.
    */
   readonly alike: string | undefined;
 }
 
 /**
- * A search state: the key's value and the pending steps that have taken effect. One sorted list holds the steps whose outcome is known,
- * and another holds the rest.
+ * A search state, also called a configuration: the key's value and the pending steps that have taken effect. Steps with a known outcome and
+ * steps with an unknown outcome are kept in separate sorted lists.
  */
 interface Configuration {
   readonly value: number;
@@ -70,8 +77,10 @@ export function checkKey(history: readonly Operation[]): KeyVerdict {
 interface Moment {
   readonly atMs: number;
   /**
-   * Breaks ties between simultaneous events. Steps start (0) before any step ends (1), so two operations that merely touch count as
-   * concurrent. Steps of unknown outcome are discarded last (2), so that none is discarded too early.
+   * Sort order for events that happen at the same time:
+   * - 0: an operation starts. Starts come before ends, so two operations that merely touch count as concurrent.
+   * - 1: an operation ends.
+   * - 2: an operation with an unknown outcome is discarded. This comes last, so that the other events can still use the operation.
    */
   readonly order: 0 | 1 | 2;
   readonly position: number;
@@ -84,7 +93,7 @@ function inTime(a: Moment, b: Moment): number {
 class Search {
   readonly #steps: readonly Step[];
   readonly #moments: readonly Moment[];
-  /** Positions of the pending steps, ordered by start time. */
+  /** The operations in progress, as indexes into #steps, ordered by start time. */
   readonly #known: number[] = [];
   readonly #unknown: number[] = [];
   #configurations: readonly Configuration[] = [{ value: ABSENT, known: [], unknown: [] }];
@@ -127,7 +136,10 @@ class Search {
     return this.#steps[position] as Step;
   }
 
-  /** Handles the end of a step. Returns the configurations in which the step has taken effect, or undefined if the search is too large. */
+  /**
+   * Handles the end of an operation. Returns the search states in which the operation has taken effect. Returns undefined if there are too
+   * many states to explore.
+   */
   #finish(ending: number): readonly Configuration[] | undefined {
     const seen = new Antichains();
     const survivors = new Antichains();
@@ -145,7 +157,7 @@ class Search {
     return survivors.all();
   }
 
-  /** Discards a step of unknown outcome once no remaining step can have observed its value. */
+  /** Discards a write with an unknown outcome, once no remaining operation can have seen its value. */
   #forget(position: number): void {
     if (!this.#configurations.some(({ unknown }) => unknown.includes(position))) return;
     const left = new Antichains();
@@ -155,7 +167,7 @@ class Search {
     this.#configurations = left.all();
   }
 
-  /** Applies every pending read-only step that is consistent with the current value. */
+  /** Applies every pending read-only operation whose response is consistent with the key's current value. */
   #withFittingReads(configuration: Configuration): Configuration {
     const { value, known } = configuration;
     let advanced = known;
@@ -168,8 +180,8 @@ class Search {
   }
 
   /**
-   * Returns the configurations that result from applying one more pending operation whose outcome is known. The operation's response may
-   * require a different value of the key. The search then first applies writes of unknown outcome to produce that value.
+   * Returns the search states that result from applying one more pending operation whose outcome is known. If the key's current value
+   * contradicts the operation's response, the search first applies writes of unknown outcome to produce a suitable value.
    */
   #continuations(current: Configuration): readonly Configuration[] {
     const next: Configuration[] = [];
@@ -186,7 +198,8 @@ class Search {
   }
 
   /**
-   * Applies steps of unknown outcome to a configuration. Returns the resulting configurations whose value meets the `wanted` condition.
+   * Finds the ways in which writes of unknown outcome can give the key a value that satisfies `wanted`. Returns the resulting search
+   * states.
    */
   #provided(from: Configuration, wanted: Pick<Step, 'finds' | 'findsNot'>): readonly Configuration[] {
     const found: Configuration[] = [];
@@ -199,7 +212,8 @@ class Search {
         tried.add(step.alike);
       }
       const unknown = inserted(from.unknown, position);
-      // Recurse, because a swap may depend on another unknown step for its expected value. No step is used twice.
+      // The step may be a compare-and-swap that needs another write of unknown outcome to supply its expected value. Recurse to find that
+      // write. No step is used twice.
       const before = fits(step, from.value) ? [{ ...from, unknown }] : this.#provided({ ...from, unknown }, step);
       for (const configuration of before) found.push({ ...configuration, value: step.leaves });
     }
@@ -207,13 +221,13 @@ class Search {
   }
 }
 
-/** A set of configurations that drops any configuration subsumed by another (see canDoAll()). */
+/** A set of search states that keeps only the useful ones. A state is dropped if another state makes it redundant (see canDoAll()). */
 class Antichains {
-  /** The configurations, grouped by a hash of their value and their steps of known outcome. */
+  /** The search states, grouped by hash. The hash covers the key's value and the applied operations whose outcome is known. */
   readonly #byHash = new Map<number, Configuration[]>();
   added = 0;
 
-  /** Adds the configuration. Returns false if an existing configuration subsumes it. */
+  /** Adds a search state. Returns false, without adding it, if a state in the set makes the new one redundant. */
   add(configuration: Configuration): boolean {
     const hash = hashOf(configuration);
     const others = this.#byHash.get(hash);
@@ -241,9 +255,12 @@ function hashOf({ value, known }: Configuration): number {
 }
 
 /**
- * Whether `one` subsumes `other`, which means that the search can drop `other`. Both must have the same value and must have applied the
- * same steps of known outcome. Also, `other` must have applied every step of unknown outcome that `one` has applied. Any step that is
- * still available to `other` is then available to `one` too.
+ * Whether search state `one` makes `other` redundant. That is the case if:
+ * - both states have the same value,
+ * - both have applied the same steps of known outcome, and
+ * - `one` has applied a subset of the steps of unknown outcome that `other` has applied.
+ *
+ * Any step that `other` can still apply is then available to `one` too.
  */
 function canDoAll(one: Configuration, other: Configuration): boolean {
   if (one.value !== other.value || one.known.length !== other.known.length) return false;
@@ -317,8 +334,8 @@ function knownStep(operation: Operation, numberOf: (value: string | null) => num
 }
 
 /**
- * Returns a function that computes when a step of unknown outcome can be discarded. The step is needed until the end of the last operation
- * that may have observed it.
+ * Returns a function that gives the time at which the search can discard a write with an unknown outcome. That time is the end of the last
+ * operation that may have seen the written value.
  */
 function neededUntil(steps: readonly Step[]): (step: Step) => number {
   let anyMs = Number.NEGATIVE_INFINITY;

@@ -62,7 +62,7 @@ export class Oracle {
   readonly questions: Questions = new Questions();
   readonly #options: OracleOptions;
   readonly #leases: LeaseRules;
-  /** All events in order. */
+  /** All watch events that the model has produced, in order. */
   readonly #events: ModelEvent[] = [];
   /** Summaries of the model's state, keyed by log index (starting at 1). */
   readonly #marks: (Mark | undefined)[] = [];
@@ -75,7 +75,7 @@ export class Oracle {
     this.#leases = new LeaseRules(options);
   }
 
-  /** The last entry that the model has applied. */
+  /** Log index of the last entry that the model has applied. */
   get index(): number {
     return this.#index;
   }

@@ -36,7 +36,7 @@ export class PastReads {
   }
 
   /**
-   * Records what a client sees in a member's current state. `before` is the last revision that the client saw from the same server
+   * Records a client's read of a key from a member's current state. `before` is the last revision that the client saw from the same server
    * process.
    */
   present(who: string, key: string, store: Store, before: number): void {

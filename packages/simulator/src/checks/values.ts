@@ -22,7 +22,10 @@ export class Values {
   readonly #byName = new Map<number, Known>();
   readonly #byText = new Map<string, Known>();
 
-  /** Creates a value such as `3.17.xxxx` for client 3 and number 17, padded to at least `length` bytes. Returns its short form. */
+  /**
+   * Creates a unique value, padded with "x" to at least `length` bytes. Example: `3.17.xxxx` for client 3 and number 17. Returns the
+   * value's short form, here `3.17.(4)`.
+   */
   make(client: number, number: number, length: number): string {
     const beginning = `${client}.${number}.`;
     const padding = length - beginning.length;
@@ -33,7 +36,7 @@ export class Values {
     return text;
   }
 
-  /** Expands a short form from make() to the full value. Any other text is encoded as is. Do not modify the result. */
+  /** Returns the bytes of the full value for an abbreviation from make(). Any other text is encoded as is. Do not modify the result. */
   bytesOf(text: string): Uint8Array {
     const known = this.#byText.get(text);
     if (known === undefined) return bytesOf(text, text.length);
@@ -41,7 +44,7 @@ export class Values {
     return known.bytes;
   }
 
-  /** Returns the value's short form, or its full text if no client wrote it (for example, if it is corrupt). */
+  /** Returns the abbreviated form of a value that a client wrote. Any other value, such as a corrupt one, is returned as its full text. */
   textOf(value: Uint8Array): string {
     const known = this.#byName.get(nameOf(value));
     const bytes = known?.bytes;

@@ -43,7 +43,7 @@ export class WatchRecord {
     this.#checked = this.#through;
   }
 
-  /** The first revision not received yet, from which the watch resumes after reconnecting. */
+  /** The next revision that the watcher expects. After a reconnect, the watch resumes from this revision. */
   get next(): number {
     return this.#through + 1;
   }
@@ -74,7 +74,7 @@ export class WatchRecord {
     this.#checked = revision;
   }
 
-  /** Checks a compaction error: the watcher's next revision must really have been compacted. */
+  /** Checks that a "compacted" error is justified: the next revision that the watcher needs must really have been compacted. */
   compacted(via: string, compactRevision: number): void {
     require(this.next < compactRevision, RULE, () => {
       return `${this.#name} needs ${this.next} next, and is told by ${via} that it is compacted at ${compactRevision}`;

@@ -122,7 +122,10 @@ async function simulate(values: Values, io: SimulateIo): Promise<number> {
   return totals.failures === 0 ? 0 : 1;
 }
 
-/** Runs one seed with the given recipe. Without a recipe, only the simulator's built-in clients run. */
+/**
+ * Runs the simulation for one seed. If a recipe (such as a lock or a queue) is given, the clients exercise that recipe. Otherwise only the
+ * simulator's built-in clients run.
+ */
 function runOne(recipe: RecipeName | undefined, options: RunOptions): RunResult | Promise<RunResult> {
   return recipe === undefined ? run(options) : runRecipe(recipe, options);
 }
@@ -152,7 +155,7 @@ interface Values {
   readonly runs: number;
   readonly minutes: number | undefined;
   readonly without: readonly string[];
-  /** Recipes to cycle through, one per seed. Empty for runs without recipes. */
+  /** Client recipes to test, such as locks or queues. Each seed uses the next recipe in the list. Empty if no recipes are tested. */
   readonly recipes: readonly RecipeName[];
   readonly change: Partial<Scenario>;
   readonly lines: number;

@@ -26,10 +26,10 @@ export class Group implements HostOwner {
   readonly cuts: Set<string> = new Set<string>();
   /** Additional latency of frames in milliseconds. */
   slowMs = 0;
-  /** True during the storm, the phase of a run in which faults are injected. */
+  /** True while faults are being injected. This phase of a run is called the storm. */
   isStorm = true;
   crashes = 0;
-  /** Maps each snapshot object of the Raft test harness to the serialized state of the user's machine. */
+  /** The serialized state of the user's machine for each snapshot. The keys are the snapshot objects that the Raft test harness uses. */
   readonly #snapshots = new WeakMap<MachineState, Uint8Array>();
   /** The first response computed for each log index. All other members must compute the same response. */
   readonly #responses = new Map<number, Uint8Array>();
@@ -120,7 +120,7 @@ export class Group implements HostOwner {
     this.#snapshots.set(state, snapshot.slice());
   }
 
-  /** Returns a snapshot's bytes, or undefined for the group's initial state. */
+  /** Returns a snapshot's bytes. Returns undefined if `state` is the initial state, for which no snapshot was taken. */
   snapshotOf(state: MachineState): Uint8Array | undefined {
     return this.#snapshots.get(state)?.slice();
   }

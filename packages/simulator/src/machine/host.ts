@@ -24,7 +24,7 @@ interface Pending {
   readonly done: (answer: Answer) => void;
 }
 
-/** The group that a host belongs to. */
+/** The interface through which a simulated member (Host) uses its group. */
 export interface HostOwner {
   readonly scenario: MachineScenario;
   readonly tested: MachineUnderTest;
@@ -37,7 +37,7 @@ export interface HostOwner {
   /** Sends the messages that the host's core has produced. Snapshot messages carry the machine's current state. */
   flush(host: Host): void;
   keep(state: MachineState, snapshot: Uint8Array): void;
-  /** Returns a snapshot's bytes, or undefined for the group's initial state. */
+  /** Returns a snapshot's bytes. Returns undefined if `state` is the initial state, for which no snapshot was taken. */
   snapshotOf(state: MachineState): Uint8Array | undefined;
   /** Checks that the entry at `index` produces the same response on every member, including after restarts. */
   responded(host: Host, index: number, response: Uint8Array): void;
@@ -128,8 +128,8 @@ export class Host {
   // ---- inputs ----------------------------------------------------------------------------------------------------
 
   /**
-   * Runs a callback in the member's process. If the process is paused, the callback is delayed until the process resumes. The `life`
-   * argument says which process the callback is for. If that process has crashed, the callback is dropped.
+   * Runs a callback in the member's process, which `life` identifies across restarts. The callback waits while that process is paused, and
+   * is dropped if that process has crashed.
    */
   enter(run: () => void, life: number = this.#life): void {
     if (life !== this.#life || !this.isRunning) return;
@@ -151,8 +151,8 @@ export class Host {
         done({ kind: 'refused', leader: this.member.raft.leader });
         return;
       }
-      // An earlier proposal at this index gets no answer, so its outcome is unknown. A refusal would be wrong: another member may still
-      // have that entry, become leader and commit it.
+      // This proposal may replace an earlier one at the same index. The earlier proposal then gets no answer, so its outcome stays unknown.
+      // Refusing it would be wrong: another member may still have its entry, become leader and commit that entry.
       this.#pending.set(result.index, { term: result.term, done });
     });
     return true;
@@ -191,7 +191,7 @@ export class Host {
     this.#turnRequested = false;
     const { schedule, cluster, scenario, isStorm } = this.#owner;
     const ready = cluster.take(this.member.id);
-    // Flush first: a snapshot message must capture the state before further entries are applied.
+    // Send the outgoing messages first, because a snapshot message must capture the machine's state before further entries are applied.
     this.#owner.flush(this);
     const received = this.member.writing.at(-1)?.state;
     if (received !== undefined) {
@@ -247,7 +247,7 @@ export class Host {
     log.note('trace', this.name, `snapshot at ${snapshot.metadata.index}`);
   }
 
-  /** Refuses the proposal pending at `index`, if any, because a different entry has taken that index. */
+  /** Refuses the proposal that is waiting for log index `index`, if there is one. A different entry has taken that index. */
   #refuse(index: number): void {
     const pending = this.#pending.get(index);
     this.#pending.delete(index);

@@ -1,4 +1,7 @@
-/** Scenarios for simulating a user's state machine. They are drawn from the seed and omit the settings specific to Quorate's store. */
+/**
+ * Scenarios for simulating a user's state machine. Each scenario is generated from the seed and has no settings specific to Quorate's
+ * store.
+ */
 import type { SeededRandom } from '../world/random.js';
 import { drawChanceScenario, type FaultName, type Scenario } from '../world/scenario.js';
 

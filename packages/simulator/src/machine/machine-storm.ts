@@ -7,7 +7,7 @@ import { MACHINE_FAULTS, type MachineFault } from './machine-scenario.js';
 export class MachineStorm {
   readonly #group: Group;
   readonly #random: Stream;
-  /** Functions that end the current faults. */
+  /** One cleanup function per active fault. Calling the function ends the fault. */
   readonly #ends = new Set<() => void>();
   readonly counts: Map<MachineFault, number> = new Map<MachineFault, number>();
 
@@ -45,7 +45,7 @@ export class MachineStorm {
     return this.#random.between(0, 2 * this.#group.scenario.faultDurationMs);
   }
 
-  /** Ends the fault when its duration has elapsed or fault injection stops. */
+  /** Schedules the end of a fault. `end` is called after a random duration, or earlier if fault injection stops. */
   #during(end: () => void): void {
     const once = (): void => {
       if (this.#ends.delete(once)) end();
@@ -89,7 +89,7 @@ export class MachineStorm {
     }
   }
 
-  /** Crashes the victim, or all members at once. */
+  /** Crashes the given member or, one time in ten, all running members. */
   #crash(victim: Host): void {
     const crashed = this.#random.chance(0.1) ? this.#group.up : [victim];
     for (const host of crashed) {

@@ -10,11 +10,11 @@ export interface Answer {
   readonly reply: JsonValue | undefined;
 }
 
-/** Fields that describe the cluster itself. */
+/** Response fields whose values differ from cluster to cluster. */
 const OWN_FIELDS: ReadonlySet<string> = new Set(['cluster_id', 'member_id', 'raft_term']);
 /** Matches the Go gRPC library's error for malformed messages, whose wording differs from ours. */
 const MALFORMED = /^grpc: error unmarshalling request: .*$/s;
-/** A lease's remaining time is rounded down to whole seconds, so the two systems may differ by one second. */
+/** A lease's remaining time is rounded down to whole seconds, so etcd and Quorate may report times that differ by one second. */
 const TTL_TOLERANCE_SECONDS = 1;
 
 export function answerOf(method: Method<unknown, unknown>, outcome: Outcome<unknown>): Answer {
@@ -30,13 +30,16 @@ export function masked(value: JsonValue): JsonValue {
   return Object.fromEntries(kept.map(([name, field]) => [name, masked(field)]));
 }
 
-/** Whether two answers are equivalent. `name` is the method's name. */
+/** Whether two answers to the gRPC method `name` are equivalent. */
 export function isSame(name: string, one: Answer, other: Answer): boolean {
   if (name === 'LeaseTimeToLive') return isDeepStrictEqual(...timeToLivePair(one, other));
   return isDeepStrictEqual(one, other);
 }
 
-/** Treats remaining TTLs as equal if they differ by a second. Also sorts each lease's keys, because etcd 3.4 returns them unordered. */
+/**
+ * Normalizes two LeaseTimeToLive answers for comparison. Remaining TTLs that differ by one second count as equal. The lease's keys are
+ * sorted, because etcd 3.4 returns them unordered.
+ */
 function timeToLivePair(one: Answer, other: Answer): [Answer, Answer] {
   const first = one.reply as JsonObject | undefined;
   const second = other.reply as JsonObject | undefined;

@@ -2,7 +2,7 @@
 import { METHODS_BY_PATH } from '@quorate/proto';
 import type { GrpcClient, Status } from '../support/grpc-client.js';
 
-/** Methods that never answer an empty request, as in etcd. */
+/** Methods that block on an empty request instead of answering, both in Quorate and in etcd. */
 const WAITING: ReadonlySet<string> = new Set(['/v3lockpb.Lock/Lock', '/v3electionpb.Election/Campaign']);
 
 /** Allowed differences: methods that etcd 3.4 lacks, and answers that newer versions have changed. */

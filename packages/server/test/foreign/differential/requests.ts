@@ -17,13 +17,18 @@ import {
 } from '@quorate/proto';
 import type { Random } from '../support/random.js';
 
-/** The revisions that both systems have reported so far. The generator uses them to pick realistic revisions for later requests. */
+/**
+ * The current and compacted revisions, as reported by the servers under test. The request generator uses them to pick realistic revisions.
+ */
 export interface Known {
   revision: number;
   compactRevision: number;
 }
 
-/** A call with its request. `path` and `bytes` replace the method's path and the encoded request. */
+/**
+ * A gRPC call to make: a method and its request. For malformed calls, `path` overrides the method's path and `bytes` overrides the encoded
+ * request.
+ */
 export interface Call {
   readonly method: Method<unknown, unknown>;
   readonly request: MessageInit<unknown>;
@@ -55,8 +60,8 @@ const VALUES: readonly Uint8Array[] = [
 const LEASES: readonly bigint[] = [1n, 2n, 3n, 4n, 2n ** 62n, -5n];
 const UNKNOWN_LEASE = 999n;
 /**
- * This TTL is so long that no lease expires during a run. Each lease adds a multiple of the large step below, so that the order of the
- * deadlines does not depend on timing.
+ * A TTL so long that no lease expires during a run. Each lease adds a multiple of TTL_STEP_SECONDS. The leases' deadlines are then far
+ * apart, and their order does not depend on timing.
  */
 const TTL_BASE_SECONDS = 1_000_000;
 const TTL_STEP_SECONDS = 10_000;
@@ -247,7 +252,8 @@ export class RequestSource {
     // Leave the latest revisions uncompacted, so that requests can still read older revisions.
     const usual = compactRevision + this.#random.below(Math.max(1, revision - compactRevision - 20));
     const drawn = isUsual ? usual : this.revision();
-    // Allowed difference: etcd's compacted revision starts at -1, so etcd accepts a first compaction at revision 0 as a no-op.
+    // Allowed difference: only etcd accepts a first compaction at revision 0, so use revision 1 instead. etcd accepts that request as a
+    // no-op, because its compacted revision starts at -1.
     const first = compactRevision === 0 && drawn === 0 ? 1 : drawn;
     return { revision: first, physical: this.#random.oneIn(2) };
   }
@@ -267,7 +273,8 @@ export class RequestSource {
     const random = this.#random;
     const ID = random.pick(LEASES);
     if (random.oneIn(15)) return { ID, TTL: TTL_TOO_LARGE_SECONDS };
-    // A lease with the minimum TTL would expire during the run, so the session revokes it at once on both systems.
+    // A lease with such a short TTL would expire during the run. To prevent that, session.ts revokes the lease at once on etcd and on
+    // Quorate.
     if (random.oneIn(6)) return { ID: 0n, TTL: random.pick([0, -1, 1, 2, 3]) };
     this.#ttls += 1;
     return { ID, TTL: TTL_BASE_SECONDS + (this.#ttls % TTL_STEPS) * TTL_STEP_SECONDS };
@@ -285,7 +292,7 @@ export class RequestSource {
     if (draw === 2) return { ...call(KV.Range, {}), path: '/etcdserverpb.Nothing/Range' };
     if (draw === 3) return { ...call(KV.Put, {}), bytes: new Uint8Array([0x0a, 0x05, 0x61]) };
     if (draw === 4) return { ...call(KV.Txn, {}), bytes: new Uint8Array([0x12, 0x02, 0x0a, 0x07]) };
-    // Both systems skip unknown fields.
+    // A put with an unknown protobuf field, which etcd and Quorate both skip.
     return { ...call(KV.Put, {}), bytes: new Uint8Array([0x0a, 0x01, 0x61, 0x12, 0x01, 0x62, 0xfa, 0x06, 0x01, 0x63]) };
   }
 }

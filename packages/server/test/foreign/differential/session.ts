@@ -1,6 +1,8 @@
 /**
- * Sends the same random requests to a real etcd and to Quorate, one at a time, and compares every answer. Later requests depend on earlier
- * answers as well as on the seed. So a seed reproduces a run only up to the first answer that differs between the two systems.
+ * Sends the same random requests to a real etcd and to Quorate, one at a time, and compares every answer.
+ *
+ * Requests are generated from the seed and from earlier answers. Once the two servers have answered differently, the seed no longer
+ * reproduces the rest of the run.
  */
 import { type MessageInit, type ResponseHeader, SERVICES, type WatchCreateRequest } from '@quorate/proto';
 import { GrpcClient, type Outcome } from '../support/grpc-client.js';
@@ -46,7 +48,7 @@ export class DifferentialSession {
   readonly #differences: string[] = [];
   #refused = 0;
 
-  /** Both systems must be new, with one member and without keys. */
+  /** etcd and Quorate must each be a newly created single-member cluster without keys. */
   constructor(etcdEndpoint: string, quorateEndpoint: string, options: DifferentialOptions) {
     const etcd = new GrpcClient(etcdEndpoint);
     const quorate = new GrpcClient(quorateEndpoint);
@@ -99,7 +101,7 @@ export class DifferentialSession {
     if (granted.every((ID) => ID !== undefined)) await this.#giveBack(step, granted);
   }
 
-  /** Revokes a lease whose id was chosen by the server. Each of the two systems has its own id for the lease. */
+  /** Revokes a lease whose id was chosen by the server. `ids` holds two ids, because etcd and Quorate each chose their own. */
   async #giveBack(step: number, ids: readonly bigint[]): Promise<void> {
     const outcomes = await Promise.all(
       this.#clients.map((client, i) => client.call(LEASE.LeaseRevoke, { ID: ids[i] ?? 0n })),

@@ -1,4 +1,6 @@
-/** Opens the same watches on etcd and Quorate, with one stream per system. Both must deliver the same events in the same order. */
+/**
+ * Opens the same watches on etcd and Quorate, with one stream to each server. Both servers must deliver the same events in the same order.
+ */
 import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { type JsonValue, type MessageInit, type WatchCreateRequest, WatchRequest, WatchResponse } from '@quorate/proto';
@@ -12,10 +14,10 @@ const ASKED_SHOWN = 8;
 
 type WatchStream = Pick<GrpcStream<WatchRequest, WatchResponse>, 'send' | 'cancel'>;
 
-/** Opens the stream that carries a system's watches. */
+/** Opens the gRPC stream that carries all watches on one server. */
 export type OpenWatchStream = (receive: (response: WatchResponse) => void) => WatchStream;
 
-/** The events of one system, in order, for each watch. */
+/** Records the events that one server (etcd or Quorate) delivers, in order, for each watch. */
 class WatchLog {
   readonly stream: WatchStream;
   readonly lines = new Map<number, JsonValue[]>();
@@ -36,7 +38,7 @@ class WatchLog {
     }
     const { events, ...rest } = response;
     const { events: told, ...shown } = WatchResponse.toJson(response);
-    // The server decides how many revisions one response has, so only the events are compared.
+    // Compare only the events, not the responses that carry them. Each server may batch revisions into responses differently.
     if (Array.isArray(told)) lines.push(...told);
     if (rest.created) this.#newest = rest.watchId;
     if (rest.watchId === this.#newest) this.#told += events.length;
@@ -45,7 +47,7 @@ class WatchLog {
     lines.push(masked(shown));
   }
 
-  /** Ignores the events of earlier watches: only a watch that is created after this call counts. */
+  /** Starts counting the events of the next watch to be created. Events of existing watches are not counted. */
   awaitNextWatch(): void {
     this.#newest = -1;
     this.#told = 0;
@@ -59,7 +61,7 @@ class WatchLog {
 
 export interface WatchDifference {
   readonly watchId: number;
-  /** The latest requests, oldest first. */
+  /** The latest watch requests, oldest first. */
   readonly asked: readonly JsonValue[];
   readonly etcd: readonly JsonValue[];
   readonly quorate: readonly JsonValue[];
@@ -78,13 +80,15 @@ export class WatchPair {
     return this.#created;
   }
 
-  /** Sends a request to both systems, and waits until both have confirmed it. */
+  /** Creates a watch on etcd and on Quorate, and waits until both have confirmed it. */
   async create(request: MessageInit<WatchCreateRequest>): Promise<void> {
     this.#created += 1;
     await this.#ask({ createRequest: request });
   }
 
-  /** Cancels a watch on both systems. Set `isKnown` to false if the watch does not exist, because no reply will come in that case. */
+  /**
+   * Cancels a watch on etcd and on Quorate. For a watch that does not exist, pass `isKnown` as false, because the servers will not reply.
+   */
   async cancel(watchId: number, isKnown: boolean): Promise<void> {
     await this.#ask({ cancelRequest: { watchId } }, isKnown);
   }
@@ -98,7 +102,10 @@ export class WatchPair {
     return [...this.#logs[0].lines].filter(([id, lines]) => id >= 0 && !isEnded(lines)).map(([id]) => id);
   }
 
-  /** Waits until both systems have sent the same events. Returns the first difference if they never agree. */
+  /**
+   * Waits until etcd and Quorate have sent the same watch events. If their events still differ when polling ends, returns the first
+   * difference.
+   */
   async agree(): Promise<WatchDifference | undefined> {
     for (let polls = 0; ; polls += 1) {
       const difference = this.#difference();
@@ -121,8 +128,10 @@ export class WatchPair {
   }
 
   /**
-   * Waits until all watches that started at past revisions have caught up, so that a compaction cannot cancel them. This takes time,
-   * because etcd updates such watches only every 100 ms. Pass the key and revision of the latest change.
+   * Waits until every watch that started at a past revision has caught up. Otherwise a compaction could cancel the watch. The wait takes
+   * time, because etcd updates lagging watches only every 100 ms.
+   *
+   * `key` and `revision` must identify the latest change in the store.
    */
   async caughtUp(key: Uint8Array, revision: number): Promise<void> {
     for (const log of this.#logs) log.awaitNextWatch();

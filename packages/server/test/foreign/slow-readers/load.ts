@@ -82,7 +82,9 @@ export interface Timeouts {
   readonly timeoutMs: number;
 }
 
-/** Pauses the other members, so that one member's reads time out. A watch on the same connection must survive. */
+/**
+ * Makes many reads on one member time out together, by pausing all other members. A watch on the same connection as the reads must survive.
+ */
 export async function timeOutTogether(system: ForeignSystem, { reads, timeoutMs }: Timeouts): Promise<ProbeResult> {
   const [member, ...others] = system.members as [ForeignMember, ...ForeignMember[]];
   const client = new EtcdClient(member.endpoint);

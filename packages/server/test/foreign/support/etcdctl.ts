@@ -99,7 +99,8 @@ export function comparable(system: ForeignSystem, text: string): string {
         'N',
       )
       .replaceAll(/(?<="(?:ClusterID|MemberID|RaftTerm|Leader|RaftIndex|DBSize|Hash)" ?: ?)\d+/g, 'N')
-      // Mask the hexadecimal ids of members, clusters and leases. Mask their padding too, because an id may be shorter than etcd's.
+      // Mask the hexadecimal ids of members, clusters and leases. Also mask the spaces before each id, because shorter ids get more
+      // padding.
       .replaceAll(/ *\b[0-9a-f]{8,16}\b/g, (id) => (id.startsWith(' ') ? ' HEX' : 'HEX'))
       .replaceAll(/\b3\.\d+\.\d+\b/g, 'VERSION')
       .replaceAll(/\b[\d.]+ (?:kB|MB|B)\b/g, 'SIZE')

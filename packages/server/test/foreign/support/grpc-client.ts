@@ -4,8 +4,8 @@ import { GRPC_PREFIX_BYTES, type MessageInit, type Method } from '@quorate/proto
 
 const CALL_TIMEOUT_MS = 30_000;
 /**
- * A generous memory limit for the HTTP/2 session, because Node.js drops responses above the limit. Refused calls use up this memory
- * with data that was never sent.
+ * Memory limit of the HTTP/2 session. It is generous, because Node.js drops responses once the limit is exceeded. The unsent data of
+ * refused calls also counts toward the limit.
  */
 const SESSION_MEGABYTES = 4_096;
 /** Default flow-control window, large enough that it never delays a test. */
@@ -89,7 +89,7 @@ export class GrpcStream<Request, Reply> {
     this.status = new Promise((resolve, reject) => {
       onStatus(stream, resolve, reject);
     });
-    // Prevents an unhandled rejection if nobody asks for the status.
+    // Prevents an unhandled rejection if the caller never awaits the stream's status.
     this.status.catch(() => {});
   }
 

@@ -15,15 +15,15 @@ export interface Guarded {
   readonly byPassword: string;
   /** URL of a member that also asks for a client certificate. The certificate's common name identifies the user. */
   readonly byCertificate: string;
-  /** Certificate of a user who may read and write below `jobs/`. */
+  /** Certificate of a user who may read and write the keys under `jobs/`. */
   readonly worker: Issued;
-  /** Certificate of a user who may read below `jobs/`. */
+  /** Certificate of a user who may only read the keys under `jobs/`. */
   readonly viewer: Issued;
-  /** A store with full access to the `byCertificate` member. */
+  /** A client store with full permissions, connected to the member at `byCertificate`. */
   readonly store: ClientStore;
 }
 
-/** Starts two members, each a cluster of its own. They stop after the test. */
+/** Starts two independent single-member clusters, which are stopped after the test. */
 export async function guarded(t: TestContext): Promise<Guarded> {
   const ca = new TestCa(t);
   const server = ca.issue('server', 'server');

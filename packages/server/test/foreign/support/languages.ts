@@ -17,7 +17,7 @@ const QUICK_JAVA = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'];
 const COPY_JARS = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies';
 
 interface Start {
-  /** The program and its arguments, except for the CA file. */
+  /** The program and its arguments. The path of the CA file is appended when the program is started. */
   readonly command: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -56,12 +56,12 @@ export const JAVA: Language = {
 export const GO: Language = {
   tools: ['go'],
   install: async (folder) => {
-    // Build in a copy, because Go modifies its module files.
+    // Build in a copy of the source folder, because Go modifies the module files.
     await cp(path.join(SOURCES, 'go'), folder, { recursive: true });
     const program = path.join(folder, 'program');
     await run('go', ['build', '-mod=mod', '-o', program, '-gcflags=all=-N -l', '-ldflags=-s -w', '.'], {
       cwd: folder,
-      // Without these flags, the build takes 50% longer.
+      // CGO_ENABLED=0 and the flags above speed up the build, which otherwise takes 50% longer.
       env: { ...process.env, CGO_ENABLED: '0' },
     });
     return { command: [program] };
@@ -84,7 +84,7 @@ export class ClientProgram {
     this.#child.once('close', (code) => this.#lost(new Error(`${program} ended with ${code}:\n${this.#errors}`)));
   }
 
-  /** Rejects if the program ends before it answers. */
+  /** Sends one line to the program and resolves with its answer. Rejects if the program exits first. */
   ask(line: string): Promise<string> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ resolve, reject });

@@ -15,7 +15,7 @@ const LOG_LINES = 20;
 
 export class ForeignMember {
   readonly name: string;
-  /** host:port for clients. */
+  /** The member's client address, as host:port. */
   readonly endpoint: string;
   readonly peerUrl: string;
   readonly #process: ProcessMember;
@@ -69,7 +69,7 @@ export class ForeignMember {
 
 export interface SystemOptions {
   readonly size?: number;
-  /** Further flags, the same for both systems. */
+  /** Extra command-line flags, the same for etcd and Quorate. */
   readonly flags?: EtcdFlags;
 }
 
