@@ -115,7 +115,7 @@ describe('unusual names and addresses', () => {
     StaticMembers.use(2, async (members) => {
       const [first, second] = (await members.startAll()) as [Member, Member];
       await published(first, 2);
-      // These full-width digits resolve to 127.0.0.1.
+      // Write the host with full-width Unicode digits. It still resolves to 127.0.0.1.
       const url = String(members.list[1]?.peerUrls[0]).replace('127', '\uff11\uff12\uff17');
       await first.cluster.update(second.cluster.status().id, [url]);
       await second.kv.put('a', '1');
@@ -274,7 +274,7 @@ describe('a static cluster', () => {
       await cluster.stop('node1');
       const severed = await cluster.start('node1', { force: true });
       await severed.kv.put('of', 'node1');
-      // The remaining members keep contacting node1, at least once per second.
+      // The other two members still regard node1 as a peer, and contact it at least once per second. Wait long enough for that to happen.
       await waitUntil(() => second.cluster.status().leaderId !== 0, 'the others have a leader');
       await delay(1_500);
       await third.kv.put('of', 'the others');

@@ -33,7 +33,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 
 type Answer = ReturnType<VirtualMember['execute']>;
 
-/** Tracks one lease at a time: when it was last granted or renewed, and how long it must therefore exist. */
+/** Tracks one lease at a time. Records when the lease was last granted or renewed, to check that it does not expire early. */
 class Follower {
   readonly #cluster: VirtualCluster;
   #lease = 1n;

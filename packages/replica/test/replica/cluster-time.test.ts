@@ -1,4 +1,4 @@
-/** [L1] Checks the proof in cluster-time.ts on a model with arbitrary leader changes and delays in whole seconds. */
+/** [L1] Checks the proof in cluster-time.ts against a model. The model changes leaders at random, and delays steps by whole seconds. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import * as fc from 'fast-check';
@@ -118,7 +118,8 @@ describe('ClusterTime', () => {
     time.follow(1_000, false);
     clock.now += 5_000;
     assert.equal(time.nowMs, 6_000);
-    // The next leader repeats the timestamp 1,000. This happens if it stamps a command within a millisecond of applying the previous one.
+    // The next leader sends the timestamp 1,000 again. A leader does so if it timestamps a command within a millisecond of applying the
+    // previous command.
     time.follow(1_000, false);
     assert.equal(time.nowMs, 1_000);
   });

@@ -1,4 +1,7 @@
-/** The cluster version rises once all members support the next version. No command from that version enters the log earlier. */
+/**
+ * Tests that the cluster version rises only when all members support the next version. Until then, no command that needs the next version
+ * may enter the log.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { nodePlatform } from '../../src/adapters/platform.js';

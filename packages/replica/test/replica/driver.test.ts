@@ -10,15 +10,16 @@ function ticksOf({ replica }: VirtualMember): number {
 }
 
 /**
- * Returns after how many rounds of the event loop a turn runs. The first round brings `first` writes, and each of the next `further`
- * rounds brings one more.
+ * Counts the event loop iterations that pass before the member processes its pending writes. `first` writes arrive in the first iteration.
+ * One more write arrives in each of the next `further` iterations.
  */
 function roundsUntilTurn(first: number, further: number, roundMs: number): number {
   const cluster = new VirtualCluster(1);
   const member = cluster.theLeader;
   const replica = member.replica ?? assert.fail();
   const write = (): unknown => member.execute(putOf('key', Buffer.from('value')));
-  // A turn with several entries ends the calm state, in which turns never wait.
+  // Under light load, the member processes each input at once. Send two writes together, so that the member switches to batching its
+  // inputs.
   const answers = [write(), write()] as { result?: unknown }[];
   cluster.until(() => answers.every(({ result }) => result !== undefined));
   member.turnDelayMs = roundMs;

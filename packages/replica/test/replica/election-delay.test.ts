@@ -7,8 +7,9 @@ import { randomOf } from './virtual-cluster.js';
 const config = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
 /**
- * Returns 50 pairs of election delays for two voters that share a time slot. A slot depends on the voter's position and on the term of its
- * last applied entry. Slots normally differ, but here the terms are chosen to make them collide.
+ * Returns 50 pairs of election delays for two voters that have been assigned the same time slot. Voters normally get different slots,
+ * computed from their position in the voter list and the term of their last applied entry. Here the terms are chosen so that the slots
+ * collide.
  */
 function draws(electionTicks: number, hasLeader: boolean): readonly (readonly [one: number, other: number])[] {
   const random = randomOf(1);

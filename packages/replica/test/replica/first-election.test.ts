@@ -17,7 +17,9 @@ function electionOf(self: number, met: ReadonlySet<number>): FirstElection {
   return new FirstElection(self, HEARTBEAT_TICKS, (id) => met.has(id));
 }
 
-/** Returns the first tick, starting at `nowTick`, at which the election is due; undefined if that takes over a hundred ticks. */
+/**
+ * Returns the first tick, from `nowTick` on, at which the election is due. Returns undefined if no election is due within a hundred ticks.
+ */
 function dueTick(
   election: FirstElection,
   view: ElectionView,

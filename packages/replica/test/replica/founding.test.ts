@@ -1,4 +1,7 @@
-/** Tests whether a member with an empty folder may start (judgeFounding, judgeJoining), and the log entries that bootstrap a cluster. */
+/**
+ * Tests whether a member with an empty data folder may create or join a cluster (judgeFounding, judgeJoining). Also tests the log entries
+ * that bootstrap a cluster.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import {

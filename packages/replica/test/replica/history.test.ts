@@ -1,4 +1,4 @@
-/** How much history is kept: by time, by count, and within a budget of memory. */
+/** Tests the limits on how much history is kept: by age, by number of revisions, and by memory use. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type HistoryOptions } from '../../src/replica/common/options.js';

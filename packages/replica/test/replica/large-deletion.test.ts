@@ -55,7 +55,7 @@ describe('a large deletion', () => {
     cluster.until(() => deletion.result !== undefined && put.result !== undefined);
     assert.ok(cluster.nowMs - beganMs < 100, `${cluster.nowMs - beganMs} ms`);
     assert.equal(cluster.leader, leader);
-    // After a restart, this member replays the deletion from its log and builds a differently shaped tree.
+    // Restart one member. It replays the deletion from its log, so its key tree gets a different shape, but its contents must be the same.
     other.kill();
     other.start();
     cluster.run(500);
@@ -117,7 +117,7 @@ const lists = (limit: number): Operation[] => [rangeOf('k', 'l', { limit: 500 })
 const txn = (...success: Operation[]) => ({ kind: 'txn', compares: [], success, failure: [] }) as const;
 
 describe('a command whose output would not fit into the heap', () => {
-  /** This quota holds the keys, but allows only 1,000 results or events. */
+  /** A memory quota that is large enough for the stored keys, but limits a command to 1,000 results or events. */
   const SMALL_HEAP = { heapQuotaBytes: 1_000 * RESULT_HEAP_BYTES };
   const put = putOf('a', Buffer.from('x'));
 

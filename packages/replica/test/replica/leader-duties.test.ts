@@ -47,7 +47,7 @@ describe('a request about the membership', () => {
     const asked = askAll(leader, follower);
     cluster.until(() => leader.replica?.raft.leader === 0);
     cluster.until(() => asked.every(({ answer }) => answer !== undefined));
-    // The leadership transfer may have succeeded without this member hearing of it.
+    // The outcome of the leadership transfer is unknown: it may have succeeded while this member was cut off.
     assert.deepEqual(answersOf(asked), [
       'outcome-unknown/unknown',
       'configuration-refused/rejected',

@@ -7,7 +7,10 @@ import { type LeaseId, putOf, renewalSlackMs } from '../../src/store/index.js';
 import { ELECTION_MS, VirtualCluster, type VirtualMember } from './virtual-cluster.js';
 
 const LEASE: LeaseId = 77n;
-/** A lease may outlive its deadline by PROMPT_MS, the time for a tick and a round trip. LATE_MS adds the grace period of a new leader. */
+/**
+ * PROMPT_MS is how long a lease may outlive its deadline: one tick plus one round trip. LATE_MS is the same limit after a leader change,
+ * when leases get an extra grace period.
+ */
 const PROMPT_MS = 100;
 const LATE_MS = 2 * ELECTION_MS + PROMPT_MS;
 

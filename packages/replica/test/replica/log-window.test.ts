@@ -1,4 +1,4 @@
-/** How much of the log stays in memory. */
+/** Tests how much of the Raft log is kept in memory. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { LOG_MEMORY_BYTES, LOG_MEMORY_BYTES_MAX, LOG_MEMORY_STEP_BYTES } from '../../src/replica/common/limits.js';
@@ -6,7 +6,10 @@ import { LogWindow } from '../../src/replica/upkeep/log-window.js';
 
 const NOBODY = Number.POSITIVE_INFINITY;
 
-/** Returns a window filled with the given number of bytes. The entries are numbered from 1, and each has LOG_MEMORY_STEP_BYTES bytes. */
+/**
+ * Returns a LogWindow that has recorded `bytes` bytes of log entries. The entries are numbered from 1, and each has LOG_MEMORY_STEP_BYTES
+ * bytes.
+ */
 function filled(bytes: number): LogWindow {
   const window = new LogWindow();
   for (let index = 1; index <= bytes / LOG_MEMORY_STEP_BYTES; index++) window.appended(index, LOG_MEMORY_STEP_BYTES);

@@ -24,7 +24,7 @@ function cluster(
     self?: number;
     /** Members that were added but have not started yet, so they have an id but no name. */
     unstarted?: number[];
-    /** Learners that become voters when they have caught up. */
+    /** Learners that are to be promoted to voters once they have caught up. */
     toVote?: number[];
     /** Members that have been connected for a long time. */
     settled?: number[];

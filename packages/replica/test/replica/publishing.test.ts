@@ -1,4 +1,4 @@
-/** A member publishes its own name and addresses. */
+/** Tests how a member publishes its own name and addresses to the cluster. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Directory, type DirectoryMember } from '../../src/replica/members/directory.js';

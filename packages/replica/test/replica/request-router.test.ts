@@ -49,8 +49,8 @@ function leader(propose: () => number): RequestRouterOwner['raft'] {
 }
 
 /**
- * Returns the leader's replies to a forwarded request. The leader must send the full response, because the forwarding member receives no
- * log entries and cannot apply the command itself.
+ * Returns the leader's replies to a forwarded request. In this test the forwarding member receives no log entries, so it cannot compute the
+ * response itself. The leader therefore has to send the full response.
  */
 function answerOf(valueCount: number, kind: keyof typeof FORWARD_KINDS): readonly ForwardReply[] {
   const sent: PeerMessage[] = [];

@@ -36,7 +36,7 @@ function chunksOf(state: StateMachine): number {
   return chunks;
 }
 
-/** A sender and a receiver, joined by two lists of messages that a test can change. */
+/** A snapshot sender and a receiver. Their messages pass through two arrays, one per direction, which a test can modify. */
 class Pair {
   readonly state = machine();
   readonly toReceiver: PeerMessage[] = [];
@@ -323,8 +323,8 @@ describe('a snapshot that is being sent', () => {
     const outcomes: string[] = [];
     const sent: [number, PeerMessage][] = [];
     const sender = new SnapshotSender({
-      // The rate is so low that one chunk takes longer than the resend interval (RESEND_TICKS). A naive sender would spend all its
-      // bandwidth on resending to the silent member.
+      // Set the rate so low that sending one chunk takes longer than the resend interval (RESEND_TICKS). A naive sender would then spend
+      // all its bandwidth on resending chunks to a member that does not answer.
       bytesPerTickMax: CHUNK_BYTES / 40,
       chunkBytes: CHUNK_BYTES,
       firstTransferId: 7,

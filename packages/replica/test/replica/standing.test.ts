@@ -1,4 +1,4 @@
-/** Tests when a member must stop itself: after its removal from the cluster, or after it has lost its record of how it voted. */
+/** Tests when a member must stop itself: after it was removed from the cluster, or after it has lost its stored vote. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type ConfigState, EMPTY_CONFIG } from '@quorate/raft';
@@ -39,7 +39,7 @@ function stateOf(config: ConfigState, ids: readonly number[] = [1], instance = '
   return { appliedIndex: 9, appliedTerm: 3, config, directory };
 }
 
-/** Calls isGivenUp() with an election timeout of ten ticks. */
+/** Whether a member stops when the peers in `reporters` say that it was removed. Uses an election timeout of ten ticks. */
 function isStopped(voters: readonly number[], reporters: readonly number[], leaderlessTicks = 0): boolean {
   return isGivenUp(configOf(voters), new Set(reporters), leaderlessTicks, 10);
 }
@@ -119,7 +119,8 @@ describe('a member that is alone in its cluster', () => {
     member.start();
     cluster.until(() => member.replica !== undefined);
     const replica = member.replica as Replica;
-    // Send an entry from a different log, whose previous index and term happen to match this member's last entry.
+    // Send an append message from a member with an unrelated log. The message's previous index and term happen to match this member's last
+    // entry.
     const { index: previousIndex, term: previousTerm } = replica.state.position;
     const append = {
       type: 'append',

@@ -1,4 +1,4 @@
-/** A member does not run a turn of its main loop for an input that creates no work. */
+/** Tests that a member's main loop does not run for an input that creates no work. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MemoryEndpoint } from '../../src/testing/memory-network.js';

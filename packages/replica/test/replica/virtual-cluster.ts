@@ -228,7 +228,10 @@ export class VirtualMember {
     this.#isPaused = true;
   }
 
-  /** Resumes a paused member. As in a real event loop, inputs run first, then the turns they request, then timers. */
+  /**
+   * Resumes a paused member. As in a real event loop, pending inputs run first, then the main loop iterations that they request, and then
+   * the timers.
+   */
   release(): void {
     this.#isPaused = false;
     for (const run of this.#backlog.splice(0)) run();

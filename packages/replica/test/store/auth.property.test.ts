@@ -102,7 +102,9 @@ function guarded(permissions: readonly Permission[]): Store {
   return store;
 }
 
-/** The sample keys. They include every boundary of the ranges in this file, so a check of these keys covers all possible keys. */
+/**
+ * Keys at which permissions are checked. They include every range boundary used in this file, so any other key behaves like one of them.
+ */
 const POINTS = KEYS.flatMap((key) => [key, `${key}\0`]).concat('e', 'z');
 
 function contains({ key, rangeEnd }: KeyRange, point: string): boolean {

@@ -1,4 +1,7 @@
-/** Tests that the history records which user made each change. The records survive a snapshot, and take no space if there are no users. */
+/**
+ * Tests that the history remembers which user made each change. This information must survive a snapshot, and must take no space if there
+ * are no users.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Authors } from '../../src/store/auth/authors.js';
@@ -67,7 +70,8 @@ test('without authentication a snapshot has nothing about the users of changes',
   change(store, { change: 'disable' });
   const disabled = serialise(store.freeze()).length;
   store.apply({ operation: putOf('a', new Uint8Array(0)), limits: undefined });
-  // With authentication disabled, the put adds only its own 7 bytes to the snapshot (key, revision and record), and none for an author.
+  // With authentication disabled, the snapshot does not record who made the put. The snapshot grows by just 7 bytes: key, revision and
+  // record.
   assert.deepEqual([disabled - before, serialise(store.freeze()).length - disabled], [0, 7]);
 });
 
@@ -103,8 +107,8 @@ test('many changes of users are found again, the oldest are dropped, and blocks 
 
 test('the oldest entry left may be one without a user', () => {
   const authors = new Authors(platform);
-  // This user name is long enough to fill a block of the author history, so each entry with this user ends a block. Every block after the
-  // first therefore holds an entry without a user, followed by an entry with this user.
+  // The history of authors is stored in blocks, and this user name is long enough to fill one. Entries alternate between this user and no
+  // user, so every block after the first begins with an entry that has no user.
   const anna = { user: 'a'.repeat(4096), revision: 1 };
   const last = 1200;
   for (let revision = 2; revision <= last; revision += 1) authors.note(revision, revision % 2 === 0 ? anna : SYSTEM);

@@ -1,4 +1,4 @@
-/** Tests that leases keep their grant order, and little memory, while most of them end. */
+/** Tests the list of leases in grant order when most of the leases end. The remaining leases must stay in order and use little memory. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { GrantOrder } from '../../src/store/grant-order.js';

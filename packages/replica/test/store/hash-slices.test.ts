@@ -1,4 +1,4 @@
-/** The hash of a large state, computed in slices while the store changes. */
+/** Tests hashing a large store incrementally while the store keeps changing. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { type HashInSlices, Store } from '../../src/store/index.js';

@@ -108,7 +108,7 @@ function history(store: Store, keys: KeyRange, from: number): string[] {
 class Run {
   store: Store;
   readonly plain: Store;
-  /** Frozen views of both stores. */
+  /** Pairs of frozen views: one of the store that deletes ranges lazily, and one of the store that deletes key by key. */
   readonly views: { marked: ReturnType<Store['freeze']>; plain: ReturnType<Store['freeze']> }[] = [];
 
   constructor(content: Uint8Array) {
@@ -229,8 +229,8 @@ test('a large deletion touches a few nodes, and the rest in slices', () => {
     deleted: KEYS / 2,
     previous: [],
   });
-  // The store deletes lazily: a deleted key adds to the history size only when its tree node is next visited. So far, few nodes have been
-  // visited.
+  // The store deletes large ranges lazily. A deleted key counts towards the history size only once its tree node is visited again, and few
+  // nodes have been visited so far.
   assert.ok(store.historyBytes - before < 20_000, `${store.historyBytes - before} bytes`);
   store.checkInvariants();
   apply(store, put(name(8), 'again'));

@@ -1,4 +1,4 @@
-/** Ends large leases whose keys are interleaved with other keys, and checks that the store matches the reference model. */
+/** Tests ending a lease that has many keys, interleaved with unrelated keys. The store must match the reference model. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
@@ -31,7 +31,10 @@ function leaseOf(number: number): bigint {
   return [2n, 3n][number % 5] ?? 0n;
 }
 
-/** Writes the initial keys in batches. This keeps the number of revisions low, since the model copies its whole state for each one. */
+/**
+ * Operations that write the initial keys. Batching them keeps the number of revisions low, because the reference model copies its whole
+ * state for each revision.
+ */
 const FILLING: readonly Operation[] = [
   ...LEASES.map(grant),
   ...Array.from({ length: KEYS / 100 }, (_, batch) => {
@@ -119,8 +122,8 @@ class Run {
   }
 
   /**
-   * Applies an operation to the store and the model. Compares events only for keys in the `watched` range. If all keys were watched, the
-   * store could not delete lazily, because it would have to produce an event for each key.
+   * Applies an operation to both the store and the reference model, and compares their events for the keys in `watched`. Watching all keys
+   * would force the store to produce an event for each deleted key, so lazy deletion would go untested.
    */
   #apply(operation: Operation, watched: KeyRange): void {
     const command = { operation, limits: undefined };

@@ -114,7 +114,7 @@ function checkAll(read: (operation: RangeOperation) => Response, model: StoreMod
 
 interface Held {
   readonly frozen: FrozenStore;
-  /** A snapshot stream from which each test step reads one chunk. Meanwhile the store applies commands and frees old versions. */
+  /** A snapshot stream that is read slowly, one chunk per test step. Between reads, the store applies commands and frees old versions. */
   readonly paused: PausedStream;
   readonly model: StoreModel;
   readonly hash: number;
@@ -250,7 +250,7 @@ class Run {
     checkAll((operation) => copy.range(operation), model);
   }
 
-  /** Restarts the member from its own snapshot. */
+  /** Replaces the store with one loaded from its own snapshot, as a restart does. */
   #reload(chunkBytes: number): void {
     const frozen = this.store.freeze();
     const stream = serialise(frozen, chunkBytes);

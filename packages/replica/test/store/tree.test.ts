@@ -1,4 +1,4 @@
-/** Tests the tree with many keys, covering splits, merges, counts and frozen roots. */
+/** Tests the store's key tree with many keys: node splits and merges, key counts, and frozen (read-only) views. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';

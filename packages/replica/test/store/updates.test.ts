@@ -1,4 +1,7 @@
-/** Tests values that the store computes during a put, and keys with a TTL. store.property.test.ts covers combinations of the two. */
+/**
+ * Tests two features of a put: values that the store computes, and keys with a TTL. store.property.test.ts tests the two features in
+ * combination.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Command, decodeCommand, encodeCommand, Store, StoreCodecError } from '../../src/store/index.js';
@@ -44,7 +47,7 @@ test('a lease that was made for a key ends with the command that takes its last 
   for (const key of ['b', 'c']) store.apply({ operation: put(key, '', { lease: 5n }), limits: undefined });
   store.apply({ operation: del('a'), limits: undefined });
   assert.equal(store.leaseCount, 1, 'other keys have the lease');
-  // After a large deletion, the store detaches the keys from their lease lazily.
+  // The store detaches keys from their lease lazily after a bulk deletion. In this test, deleting two keys counts as a bulk deletion.
   store.apply({ operation: txn([], [del('b', 'd'), put('e', '', { lease: 5n })]), limits: undefined });
   store.apply({ operation: del('e'), limits: undefined });
   assert.equal(store.leaseCount, 0);

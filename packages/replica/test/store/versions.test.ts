@@ -1,4 +1,4 @@
-/** The version table reuses its rows and frees its pages, but never while a reader still needs them. */
+/** Tests that the table of key versions reuses and frees its memory, but never while a reader still needs that memory. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';

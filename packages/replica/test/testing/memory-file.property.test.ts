@@ -24,8 +24,8 @@ const sync = fc.constant({ do: 'sync' as const });
 const crash = fc.record({ do: fc.constant('crash' as const), keepsAll: fc.boolean() });
 
 /**
- * Returns a fake random generator that always yields the same extreme. The maximum makes a crash keep the latest sectors and file size.
- * The minimum makes a crash keep only what was synced.
+ * Returns a fake random generator that always yields its maximum or always its minimum. With the maximum, a simulated crash keeps all
+ * written sectors and the latest file size. With the minimum, a crash keeps only synced data.
  */
 function extreme(isMost: boolean): { integer(bound: number): number } {
   return { integer: (bound) => (isMost ? bound - 1 : 0) };

@@ -115,7 +115,7 @@ describe('a cluster of processes', () => {
   it('gives its members ports that no other process has', async () => {
     const ports = [...(await freePorts(20)), ...(await freePorts(20))];
     assert.equal(new Set(ports).size, 40);
-    // Simulate a concurrent test file that starts its search at the same block of ports.
+    // Simulate another test process that looks for free ports at the same time, starting from the same port.
     const module = new URL('../../src/testing/free-ports.js', import.meta.url).href;
     const script =
       `Object.defineProperty(process, 'pid', { value: ${process.pid} });` +

@@ -90,7 +90,7 @@ class Member {
   readonly #world: World;
   readonly #options: { readonly segmentBytes: number };
   #wal: Wal | undefined;
-  /** Position of the latest snapshot, which becomes durable before the log records it. */
+  /** Position of the latest snapshot. The snapshot file becomes durable before the log is reset to this position. */
   #snapshot: LogPosition = ORIGIN;
   /** The log's state after each append, starting with the last append known to be durable. */
   #states: LogState[] = [{ hardState: hardState(0, 0, 0), base: ORIGIN, entries: [] }];
@@ -219,8 +219,7 @@ class Member {
   }
 
   #restart(kind: 'crash' | 'kill'): void {
-    // Unsynced bytes survive when the process is killed, but not when the power is cut. Reading them in a restart does not make them
-    // durable.
+    // Unsynced bytes survive a killed process, but not a power cut. They remain unsynced even after the restarted process has read them.
     if (kind === 'crash') this.#written = this.#durable;
     this.#world.disk = kind === 'crash' ? this.#world.disk.crash() : this.#world.disk.kill();
     this.#start(this.#recover());
@@ -238,7 +237,8 @@ class Member {
       assert.deepEqual(describeState(found), candidates.map(describeState), 'none of the states that may be');
     assert.equal(recovered.lastIndex, lastOf(found).index);
     this.#wal = undefined;
-    // Until the reopened log has finished starting, a second crash may still restore the last durable state or any later one.
+    // The reopened log is not durable until it has finished starting. A second crash before then may recover the last durable state or any
+    // later state.
     this.#states = this.#states.slice(this.#durable);
     this.#written -= this.#durable;
     this.#durable = 0;
@@ -255,7 +255,7 @@ function isSame(a: LogState, b: LogState): boolean {
   return JSON.stringify(describeState(a)) === JSON.stringify(describeState(b));
 }
 
-/** A case that once failed: a crash leaves only the header of the second segment, and the snapshot is ahead of the log. */
+/** Regression case: a crash leaves only the header of the second segment, and the snapshot is ahead of the log. */
 const SNAPSHOT_BEYOND_A_BARE_SEGMENT: [number, number, Action[]] = [
   0,
   1024,

@@ -158,7 +158,7 @@ describe('write-ahead log: damage', () => {
   });
 });
 
-/** Returns the offset just past the last nonzero byte. Ignores the bytes at and after the cut. */
+/** Returns the offset just past the last nonzero byte before offset `cut`. */
 function lastUsed(bytes: Uint8Array, cut: number): number {
   let last = cut;
   while (bytes[last - 1] === 0) last -= 1;

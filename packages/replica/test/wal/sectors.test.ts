@@ -16,7 +16,7 @@ const piece = fc.oneof(
   fc.integer({ min: 1, max: 3 * SECTOR_BYTES }).map((size) => new Uint8Array(size).fill(size)),
   fc.constantFrom(SECTOR_DATA_BYTES - 1, SECTOR_DATA_BYTES, SECTOR_BYTES).map((size) => new Uint8Array(size).fill(7)),
 );
-/** Generates a series of byte chunks to write, and a patch that then overwrites their first bytes. */
+/** Generates a list of byte chunks to write, plus a patch that overwrites the start of the written data. */
 const run = fc.record({ pieces: fc.array(piece, { maxLength: 6 }), patch: fc.uint8Array({ maxLength: 40 }) });
 
 test('bytes are in their sectors, for any start and any pieces', () => {

@@ -29,8 +29,8 @@ function isWritten(world: World, offset: number, end: number): boolean {
 }
 
 /**
- * Cuts the power after the first write to the second segment, before that write is synced. Returns the world if only the sector with the
- * segment header survived, and otherwise undefined.
+ * Simulates a power cut before the first write to the second log segment is synced. Returns the simulated environment if only the sector
+ * with the segment header survived. Otherwise returns undefined.
  */
 function onlyHeaderSectorLeft(seed: number): World | undefined {
   const world = new World(seed);
@@ -107,7 +107,7 @@ describe('write-ahead log: a segment with only the header of its first write', (
 /** Makes the first write to the second segment fail after the given number of bytes. The member then restarts without a power loss. */
 function failedFirstWrite(bytes: number): World {
   const world = new World();
-  // The disk's first random number decides how many bytes the failed write stores.
+  // The simulated disk uses its first random number as the number of bytes that the failed write stores. Override that number.
   let draw = (bound: number): number => {
     draw = (next) => world.random.integer(next);
     return Math.min(bytes, bound - 1);
@@ -209,7 +209,8 @@ describe('write-ahead log: a sector that reads as zeros', () => {
     let shortened = 0;
     for (let index = 1; index <= 69; index += 1) {
       world.append(wal, { hardState: hardState(1, 1, index - 1), entries: entries(index, index, 1, 100) });
-      // Choose the sectors to damage in each segment: all of them after the final write, but only the first two after earlier writes.
+      // Choose which sectors to damage. After the final write, damage each sector of each segment. After earlier writes, damage only each
+      // segment's first two sectors.
       const within = index === 69 ? options.segmentBytes : 2 * SECTOR_BYTES;
       for (const path of world.disk.list('wal').map((name) => `wal/${name}`)) {
         for (let offset = 0; offset < within; offset += SECTOR_BYTES) {

@@ -6,7 +6,7 @@ import { entries, hardState, show, World } from './support.js';
 
 const FILE = 'wal/0000000000000001.log';
 const SECTOR_BYTES = 512;
-/** The test tears the write at sectors that are this far apart, and also at every sector where a frame starts or ends. */
+/** Distance, in sectors, between the points at which the test tears the write. The test also tears it at every frame boundary. */
 const SECTOR_STEP = 149;
 const OPTIONS = { segmentBytes: 1024 * 1024 };
 const ACKNOWLEDGED = entries(1, 3, 1, 200);
@@ -45,7 +45,7 @@ function reopen(bytes: Uint8Array, where: string): readonly Entry[] {
   return all;
 }
 
-/** The sectors in which frames start or end, and some others. */
+/** Returns the sectors at which to tear the write: those at frame boundaries, plus a sample of the others. */
 function sectorsOf({ from, to }: Written): readonly number[] {
   const sectors: number[] = [];
   for (let sector = Math.floor(from / SECTOR_BYTES); sector * SECTOR_BYTES < to; sector += 1) {

@@ -30,7 +30,7 @@ type Act = 'open' | 'close-self' | 'close-other' | 'resume-other' | 'poll';
 
 type Step =
   | { readonly do: 'apply'; readonly commands: readonly Command[] }
-  /** Steps whose events are delivered together. */
+  /** A group of test steps. The hub buffers their events and delivers them together. */
   | { readonly do: 'turn'; readonly steps: readonly Step[] }
   | {
       readonly do: 'watch';
@@ -125,7 +125,7 @@ class Client implements WatchSink {
   delivered = 0;
   /** Index of the first expected event that may still arrive. */
   received = 0;
-  /** The last revision that the hub has reported as complete. */
+  /** The last revision for which, according to the hub, this watcher has received all events. */
   revision: number;
   isPaused = false;
   isClosed = false;
@@ -317,7 +317,7 @@ class World {
         step satisfies never;
     }
     assert.ok(this.#isAwake || !this.hub.hasWork, 'work without a call of wake');
-    // Closing a watcher may have left the hub idle. In that case, expect another wake() call when new work arrives.
+    // Closing a watcher may have left the hub idle. An idle hub must call requestTurn() again when new work arrives.
     this.#isAwake &&= this.hub.hasWork;
     for (const client of this.clients) client.check();
   }

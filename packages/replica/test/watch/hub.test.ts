@@ -1,4 +1,4 @@
-/** The watch hub: one rule or known bug per test. */
+/** Tests the watch hub. Each test covers one rule or one known bug. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Store } from '../../src/store/index.js';
@@ -606,7 +606,7 @@ test('a watcher that is opened after a large deletion of the same turn misses no
   bench.apply(put('a', '1'));
   bench.apply(del('k', 'l'));
   const { revision } = bench.store;
-  // The first watcher starts one revision earlier, so it also needs the changes made just before the deletion.
+  // The first watcher starts one revision before the deletion, and the second watcher starts at the deletion.
   const watchers = [revision - 1, revision].map((startRevision) =>
     bench.watch(watchOf('k1500', 'k1502', { startRevision })),
   );

@@ -1,4 +1,4 @@
-/** The search for ranges that contain a key, compared with a search through all of them. */
+/** Tests finding the key ranges that contain a key, by comparing the results with a linear search. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';

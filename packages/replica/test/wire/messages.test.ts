@@ -303,7 +303,7 @@ describe('append messages', () => {
     const encoder = new PeerEncoder(platform);
     assert.throws(() => encoder.encode(appendOf([entry(5, 2, ''), entry(7, 2, '')])), RangeError);
     assert.throws(() => encoder.encode(appendOf([entry(5, 2, ''), entry(6, 1, '')])), RangeError);
-    // The encoder still works.
+    // The encoder must still work after it has thrown.
     const message = appendOf([entry(5, 2, '')]);
     assert.ok(Buffer.from(frameOf(message, encoder)).equals(frameOf(message)));
   });

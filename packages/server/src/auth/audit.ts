@@ -98,7 +98,7 @@ function partOf(request: unknown): unknown {
   const { ignoreLease } = request as { readonly ignoreLease?: unknown };
   const fields = Object.entries(request)
     .filter(([name]) => ABOUT.has(name))
-    // Omit two fields of a put: `lease` if ignore_lease is set, and `change` if it is the default (SET).
+    // Omit a put's `lease` field if ignore_lease is set. Omit its `change` field if that has the default value, SET.
     .filter(([name, value]) => !(name === 'lease' && ignoreLease === true) && !(name === 'change' && value === 'SET'))
     .map(([name, value]): readonly [string, unknown] => [name, partOf(value)])
     .filter(([, value]) => value !== undefined);
@@ -135,8 +135,8 @@ export class AuditLog implements Audit {
   #isFailing = false;
 
   /**
-   * The target is a file path or `stderr`. Throws if the file cannot be opened. The callback reports only the first error in each series
-   * of failed writes.
+   * `target` is a file path or `stderr`. Throws if the file cannot be opened. `failed` is called when a write fails, but only once for
+   * consecutive failures.
    */
   constructor(target: string, failed: (error: Error) => void) {
     this.#target = target;

@@ -153,15 +153,15 @@ export class Callers {
       const { auth } = this.#rights();
       if (!auth.isEnabled) return { outcome: 'disabled' };
       const hash = auth.users.get(user)?.passwordHash;
-      // Earlier logins may fail and trigger throttling while this one is still queued for hashing. In that case, skip the hashing and do
-      // not reveal whether the password was correct.
+      // While this login waits for its password to be hashed, earlier logins may fail and trigger throttling. If they do, skip the hashing,
+      // and do not reveal whether the password was correct.
       const isDue = (): boolean => !isThrottled() && isWanted?.() !== false;
       const isRight = await isPassword(password, hash, isDue).catch((error: unknown) => {
         if (!isThrottled()) throw error;
         return false;
       });
       if (isThrottled()) return { outcome: 'wait', waitMs };
-      // Retry if the password was changed during verification.
+      // Verify again if the user's password was changed during this verification.
       if (this.#rights().auth.users.get(user)?.passwordHash !== hash) continue;
       if (isRight) this.#failures.succeeded(user, host);
       else this.#failures.failed(user, host);

@@ -17,9 +17,12 @@ import {
 
 export interface JwtOptions {
   readonly method: string;
-  /** PEM of the public key; for HS methods, the shared secret. */
+  /** The public key in PEM format. For HMAC methods (such as HS256), the shared secret instead. */
   readonly publicKey: Uint8Array | undefined;
-  /** The private key in PEM format. Without it, this member can verify tokens but cannot issue them, except with an HS method. */
+  /**
+   * The private key in PEM format. A member without it can verify tokens but not issue them. HMAC methods (such as HS256) need no private
+   * key.
+   */
   readonly privateKey: Uint8Array | undefined;
   readonly ttlMs: number;
 }
@@ -31,7 +34,10 @@ export interface JwtClaims {
   readonly exp: number;
 }
 
-/** The curve that each ES method requires. Other JWT implementations reject tokens signed with a different curve. */
+/**
+ * The elliptic curve that each ECDSA method (such as ES256) requires. Other JWT implementations reject tokens signed with a different
+ * curve.
+ */
 const CURVES: Readonly<Record<string, string>> = { ES256: 'prime256v1', ES384: 'secp384r1', ES512: 'secp521r1' };
 const METHOD = /^(?:(?:RS|PS|ES|HS)(?:256|384|512)|EdDSA)$/;
 /** Maximum size of the cache of verified tokens. */

@@ -48,7 +48,8 @@ export class SignedTokens {
   /** Returns the token's user, or undefined if the token is invalid or expired. */
   userOf(auth: AuthState, token: string): string | undefined {
     if (auth.tokenKey !== this.#key) {
-      // Loading a snapshot replaces the key with an identical copy. So compare the bytes, and clear the cache only if they differ.
+      // Clear the token cache only if the signing key's bytes have changed. Loading a snapshot creates a new key object with the same
+      // bytes.
       if (this.#key === undefined || Buffer.compare(auth.tokenKey, this.#key) !== 0) this.#known.clear();
       this.#key = auth.tokenKey;
     }

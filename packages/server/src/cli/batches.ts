@@ -1,7 +1,7 @@
 /** Bulk writer: batches keys into transactions and runs several transactions concurrently. */
 import { ClientError, type ClientStore, op, StoreError } from '@quorate/client';
 
-/** Maximum keys per transaction. Servers accept 128 operations by default. */
+/** Maximum keys per transaction. Stays below the servers' default limit of 128 operations. */
 const KEYS_MAX = 100;
 const BYTES_MAX = 512 * 1024;
 const AT_ONCE_MAX = 8;

@@ -130,7 +130,7 @@ export function messageOf(answer: ClientResponse): string {
     const value: unknown = JSON.parse(answer.body);
     if (typeof value === 'object' && value !== null && 'message' in value) return plainMessage(String(value.message));
   } catch {
-    // The key API answers with a line of text.
+    // The body is not JSON. Quorate's HTTP key API reports errors as a line of text.
   }
   const line = printable(answer.body.trim());
   return line === '' ? `HTTP ${answer.status}` : line;

@@ -39,7 +39,7 @@ export class CommandProcesses {
     // Send SIGTERM only once. A process may react by starting cleanup commands, and a second SIGTERM would interrupt those.
     send(found, 'SIGTERM');
     const killAtMs = performance.now() + GRACE_MS;
-    // A scan can miss a process that is in the middle of fork or exec, so two scans in a row must be empty.
+    // Wait until two consecutive scans find no process. A single scan can miss a process that is in the middle of fork or exec.
     for (let emptyScans = found.length === 0 ? 1 : 0; emptyScans < 2; ) {
       await sleep(POLL_MS);
       const left = this.#find();
@@ -53,8 +53,8 @@ export class CommandProcesses {
   }
 
   /**
-   * Returns the process ids of the command and its descendants. The command comes first because it may be a script: if its child died
-   * first, the script could start its next step.
+   * Returns the process ids of the command and its descendants. The command is listed first, so that it is signalled first. Otherwise a
+   * shell script could see its child die and start its next step.
    */
   #find(): readonly number[] {
     const all = process.platform === 'linux' ? fromProc() : fromPs();
@@ -92,7 +92,7 @@ function fromProc(): readonly Entry[] {
   return names.flatMap((name) => {
     const read = (file: string): string => attempt(() => readFileSync(`/proc/${name}/${file}`, 'latin1')) ?? '';
     const stat = /^\d+$/.test(name) ? read('stat') : '';
-    // The program's name comes first, in parentheses, and may contain any character.
+    // Skip past the program's name in /proc/PID/stat. The name is in parentheses and may contain any character, so search for the last `)`.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
     if (stat === '' || fields[0] === 'Z') return [];
     return {

@@ -21,7 +21,7 @@ export const EXIT = {
   notFound: 3,
   /** No leader, or no endpoint answered. Nothing was changed. */
   unavailable: 4,
-  /** A change may or may not have been made. */
+  /** The outcome is unknown: the change may or may not have been made. */
   unknown: 5,
 } as const;
 

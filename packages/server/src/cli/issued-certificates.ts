@@ -34,8 +34,8 @@ export async function issuedIn(dir: string): Promise<ReadonlyMap<string, Issued>
         .map(hostOf) ?? [];
     const isOwn = !ca && (subject.replaceAll('\\', '') === `CN=${name}` || name === FOLDER_FILES.client);
     const isMember = files.includes(FOLDER_FILES.memberCertificate(name));
-    // A member is normally recognized by its peer certificate, but that file may be missing. So check the key usage too, or the member's
-    // server certificate would be mistaken for a client certificate.
+    // Classify the certificate by its key usage too. A member is normally recognized by having a peer certificate. If that file is missing,
+    // the member's server certificate must not be mistaken for a client certificate.
     const kind = isMember || keyUsage?.includes(SERVER_AUTH) ? 'member' : 'client';
     const isRenewable = issuer === `CN=${CA_NAME}` && (isMember || kind === 'client');
     const days = Math.max(1, Math.round((Date.parse(validTo) - Date.parse(validFrom)) / DAY_MS));

@@ -21,7 +21,7 @@ interface GatewayFailure {
 
 /** gRPC codes of definite rejections, such as an invalid request, a denied permission or a full store. */
 const REFUSALS: ReadonlySet<number> = new Set([3, 5, 6, 7, 8, 9, 11, 12, 15, 16]);
-/** gRPC code reported when a response did not come from the JSON gateway. */
+/** The gRPC code that the CLI substitutes if a response did not come from etcd's JSON gateway API. */
 const UNIMPLEMENTED = 12;
 
 /** Errors after which the request can be retried on another member. */

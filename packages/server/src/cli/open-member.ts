@@ -20,8 +20,8 @@ export async function loadMemberModules(): Promise<ServeModules> {
 }
 
 /**
- * Wraps open(), which by default creates a new cluster if the data folder is empty and there is no `join` callback. If this member must not
- * create a cluster, the wrapper supplies a `join` callback that always rejects.
+ * Wraps open() so that it creates a cluster only when this member is allowed to. By default, open() creates a cluster if the data folder is
+ * empty and there is no `join` callback. To prevent that, the wrapper supplies a `join` callback that always rejects.
  */
 export function openWith(open: (options: OpenOptions) => Promise<Member>): OpenMember {
   return ({ found, join: given, log, peer, place: _place, ...options }) => {

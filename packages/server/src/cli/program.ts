@@ -15,7 +15,7 @@ import { status } from './status.js';
 import { addStoreCommands } from './store-program.js';
 import { addUsers } from './users-program.js';
 
-/** Commands whose arguments may be any bytes. */
+/** Commands whose arguments may contain arbitrary bytes, including invalid UTF-8. */
 const TAKES_BYTES: ReadonlySet<string> = new Set(['put', 'get', 'del', 'ls', 'watch', 'history', 'export']);
 
 const EXIT_CODES = `
@@ -31,8 +31,8 @@ const INTRODUCTION = `Quorate ${QUORATE_VERSION}: a strongly consistent, replica
 `;
 
 /**
- * Runs one command line, without the program's name, and resolves with the exit code. `loadServe` provides the functions that open a
- * member.
+ * Runs one command line and resolves with the exit code. `argv` excludes the program's name. `loadServe` loads the functions that a server
+ * command needs to open a member.
  */
 export async function runCli(
   argv: readonly string[],
@@ -56,7 +56,8 @@ export async function runCli(
     await program.parseAsync([...argv], { from: 'user' });
     return exitCode;
   } catch (error) {
-    // Commander has already printed the error. It also throws after printing the help or the version.
+    // Print nothing: the argument parser (Commander) has already printed its error. Commander also throws after printing the help or the
+    // version, but with exit code 0.
     if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage;
     if (!(error instanceof CliFailure)) throw error;
     io.err(`quorate: ${error.message}\n`);
@@ -283,7 +284,9 @@ async function valueFromInput(io: CliIo, command: Command): Promise<Buffer> {
   return valueFrom(io, input);
 }
 
-/** Rejects arguments that are not valid UTF-8. Decoding would alter such an argument, so it would name a different file or member. */
+/**
+ * Rejects arguments that are not valid UTF-8. Decoding replaces the invalid bytes, so the command could act on the wrong file or member.
+ */
 function requireText(command: Command): void {
   const given = [...command.args, ...Object.values(command.opts())].flat();
   const foreign = given.find((value) => typeof value === 'string' && !isText(value));

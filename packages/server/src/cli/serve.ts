@@ -23,7 +23,7 @@ export interface ServeOptions {
   readonly envFile: string | undefined;
   readonly printConfig: boolean;
   readonly json: boolean;
-  /** Only a command-line flag can set this option. In a config file, it would force a new cluster at every restart. */
+  /** This option exists only as a command-line flag. If a config file could set it, every restart would force a new cluster. */
   readonly forceNewCluster: boolean;
 }
 
@@ -107,13 +107,14 @@ export async function runServer(
     log.fatal(errorFields(error), 'could not start');
     throw new CliFailure(EXIT.failed, reason, { cause: error });
   } finally {
-    // Keep the signal handlers after a shutdown request, because the signal may be delivered twice.
+    // After a shutdown request, keep the signal handlers installed. The same signal may arrive twice, and without a handler the duplicate
+    // would kill the process.
     if (!stop.signal.aborted) removeHandlers();
   }
 }
 
 /**
- * The automatic removal of absent members (QUORATE_REMOVE_ABSENT_AFTER) keeps at least this many members, unless QUORATE_EXPECT is set.
+ * Minimum cluster size for the automatic removal of absent members (QUORATE_REMOVE_ABSENT_AFTER). QUORATE_EXPECT overrides this minimum.
  */
 const KEPT_MEMBERS = 3;
 
@@ -144,7 +145,7 @@ async function runMember(
   return { error: await server.stopped, wasReady };
 }
 
-/** The configured connection limit, reduced if the limit on open files is low. */
+/** Returns the configured connection limit, or a lower one if the process may not open that many files. */
 function connectionsFor({ connectionsMax: wanted }: Config, log: Log): number {
   const handlesMax = handleLimit();
   const connectionsMax = connectionsWithin(wanted, handlesMax);

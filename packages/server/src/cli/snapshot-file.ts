@@ -12,7 +12,10 @@ import { CliFailure, EXIT } from './io.js';
 import type { SavedPosition } from './restore-plan.js';
 
 const DIGEST_BYTES = 32;
-/** Bytes per read or write. Each one waits for the thread pool, which takes longer than processing a small piece. */
+/**
+ * Bytes per file read or write. The size is large because each call waits for the thread pool, and that wait takes longer than processing a
+ * small chunk.
+ */
 const TRANSFER_BYTES = 1024 * 1024;
 /** Offset and value of the magic number in an etcd database (bbolt's `meta` page, after the page header). */
 const BOLT_MARK_AT = 16;

@@ -69,7 +69,8 @@ function withKeys(command: Command): Command {
 }
 
 /**
- * Builds the key range. The range is kept apart from the command's options, because the option `key` already holds the TLS private key.
+ * Builds the key range as a separate object. The range cannot be merged into the command's options, where the name `key` is taken by the
+ * TLS private key.
  */
 function keysOf(key: string, end: string | undefined, { prefix = false, fromKey = false }: KeyFlags): Keys {
   return { key, end, prefix, fromKey };

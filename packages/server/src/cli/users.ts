@@ -58,7 +58,7 @@ export async function enable(io: CliIo, options: ClientOptions): Promise<void> {
       await auth.enable();
     }
   });
-  // Explain both ways to log in, because the API does not reveal whether root has a password.
+  // Print both ways to log in as root (password and certificate), because the API does not reveal whether root has a password.
   const text =
     'authentication is enabled: add --user root:PASSWORD to commands\n' +
     'if root has no password, use a client certificate named root, at members with QUORATE_TLS_CLIENT_CERT_AUTH=true\n';

@@ -8,7 +8,7 @@ function isFault(error: unknown): boolean {
   if (!(error instanceof Error)) return true;
   const isOwn = [TypeError, RangeError, ReferenceError, SyntaxError].some((kind) => error instanceof kind);
   if (isOwn || error.message.startsWith('assertion failed:')) return true;
-  // A member that halts itself after an unexpected error reports the code `stopped`. So treat a fatal error with this code as a bug.
+  // Treat the code `stopped` as a bug. A member reports this code when it halts itself after an unexpected error.
   if ('code' in error && error.code === 'stopped') return true;
   return error.cause !== undefined && isFault(error.cause);
 }

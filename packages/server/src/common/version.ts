@@ -2,7 +2,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 
 /**
- * Reads the version from the nearest package.json above this file. A fixed path would not fit both the bundled and the unbundled build.
+ * Reads the version from the nearest package.json above this file. The path cannot be hard-coded, because it differs between the bundled
+ * and the unbundled build.
  */
 function packageVersion(): string {
   let folder = new URL('..', import.meta.url);

@@ -31,7 +31,7 @@ export function integer(unit: string, min: number, max: number): Kind<number> {
   };
 }
 
-/** Values are in milliseconds. */
+/** The type of a duration setting. Parsed values are in milliseconds. */
 export function duration(minMs: number, maxMs: number): Kind<number> {
   return {
     allowed: `a duration such as 500ms, 5s, 1m30s from ${formatDurationMs(minMs)} to ${formatDurationMs(maxMs)}`,

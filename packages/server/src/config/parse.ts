@@ -121,7 +121,7 @@ function readEnvFile(
   const { values: written, errors: wrongLines } = parseEnvFile(content);
   for (const problem of wrongLines) errors.push(`${path} ${problem}`);
   const values = new Map(Object.entries(written));
-  // Also accept lower-case names, which are unambiguous in Quorate's own env file.
+  // Also accept lower-case variable names. The env file belongs to Quorate, so they cannot be meant for another program.
   for (const [name, value] of Object.entries(written)) {
     const capital = name.toUpperCase();
     if (!values.has(capital)) values.set(capital, value);
@@ -171,8 +171,8 @@ function find(
 }
 
 /**
- * Chooses among several interpretations of a setting's text (see readings.ts). Applies only to the data folder and the member name. Picks
- * the interpretation that matches the data on disk, because a wrong guess would start a new, empty member.
+ * Chooses a value for a setting whose text can be parsed in several ways (see readings.ts). Only the data folder and the member name are
+ * chosen like this. The value that matches the data on disk wins, because a wrong guess would start a new, empty member.
  */
 function usedReading(
   key: SettingKey,
