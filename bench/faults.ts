@@ -23,14 +23,14 @@ const RESULTS = path.join(ROOT, 'bench', 'results');
 const GOAL_MS = 1500;
 const WRITE_EVERY_MS = 50;
 const WRITE_TIMEOUT_MS = 2000;
-/** A fault at the leader lasts for FAULT_MS. A period without faults follows and lasts for CALM_MS. */
+/** Each fault at the leader lasts FAULT_MS, and is followed by CALM_MS without faults. */
 const FAULT_MS = 3000;
 const CALM_MS = 1000;
 /** Shortest and longest time that a flapping link stays down or up. The default election timeout lies within this range. */
 const FLAP_MS_MIN = 100;
 const FLAP_MS_MAX = 1000;
 
-/** A set of broken links and how long they stay broken. */
+/** One phase of a fault scenario: which network links are broken, and for how long. */
 interface Phase {
   readonly cut: Cut;
   readonly ms: number;
@@ -41,7 +41,7 @@ type Draw = () => number;
 
 interface Row {
   readonly name: string;
-  /** Returns the phases of one round of faults, given the current leader. */
+  /** Returns one round of network faults as a list of phases. The faults may depend on which member is the leader. */
   round(leader: ProcessMember, members: readonly ProcessMember[], draw: Draw): readonly Phase[];
 }
 
@@ -49,7 +49,7 @@ interface Outcome {
   readonly name: string;
   readonly longestGapMs: number;
   readonly rounds: number;
-  /** Number of terms that began during the faults. */
+  /** Number of Raft terms that began while the faults were injected. */
   readonly terms: number;
   readonly writes: number;
 }

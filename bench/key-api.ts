@@ -226,7 +226,10 @@ async function warmedUp(start: () => Promise<Target>, stop: () => Promise<void>)
   }
 }
 
-/** Alternates between the systems, because machine speed drifts within minutes. Returns each system's results over all rounds. */
+/**
+ * Measures Quorate and etcd in alternating rounds, because the machine's speed drifts within minutes. Returns each system's results over
+ * all rounds.
+ */
 async function inTurns(systems: ReadonlyMap<string, Target>): Promise<Row[]> {
   const all = new Map([...systems.keys()].map((name) => [name, { sets: [] as number[], gets: [] as number[] }]));
   for (let round = 0; round < ROUNDS; round++) {

@@ -54,8 +54,8 @@ export class PeerLinks {
 
   #accept(near: Socket, to: ProcessMember): void {
     const far = connect({ host: HOST, port: Number(to.peerAddress.split(':').at(-1)), noDelay: true });
-    // The sender is unknown until its handshake arrives, and stays unknown if the connection carries only a query. An unknown sender could
-    // be any other member, so block its connection while any link to the receiver is cut.
+    // The handshake tells which member opened the connection. Until it arrives, the sender could be any other member, so a cut on any link
+    // to the receiver blocks the connection. A connection that carries only a query never identifies its sender.
     let senders = [...this.#advertised.keys()].filter((member) => member !== to);
     near.once('data', (hello: Buffer) => {
       const sender = senders.find((member) => hello.includes(this.#advertised.get(member) as string));

@@ -32,7 +32,10 @@ function keyOf(index: number): string {
   return `user/${mixed.toString(16).padStart(8, '0')}/${index.toString(10).padStart(KEY_BYTES - 14, '0')}`;
 }
 
-/** Size of the buffers that hold the encoded commands. A real member also gets commands as slices of larger buffers. */
+/**
+ * Size of each buffer into which the benchmark packs encoded commands. This imitates a real member, which receives commands as slices of
+ * larger buffers.
+ */
 const ARRIVAL_BYTES = 64 * 1024;
 let arrival = platform.allocate(ARRIVAL_BYTES);
 let arrived = 0;
@@ -103,8 +106,8 @@ row('put, existing keys', thousands(updates, putAll(store, 0, updates).ms), '>= 
 const gets = 1_000_000;
 const keys: string[] = [];
 for (let index = 0; index < gets; index++) {
-  // Decode each key from bytes, as a member does, to get a flat string. With a template string, V8 would do the flattening later, during
-  // the timed lookup.
+  // Decode each key from bytes, as a member does. A key built by concatenation would be a rope in V8, and flattening the rope would add to
+  // the measured lookup time.
   const bytes = Buffer.from(keyOf((index * 7919) % keyCount), 'latin1');
   keys.push(platform.latin1(bytes, 0, bytes.length));
 }

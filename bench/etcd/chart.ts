@@ -6,7 +6,7 @@ const LEFT = 330;
 const RIGHT = 70;
 const ROW_HEIGHT = 24;
 const TOP = 46;
-/** Ends of the logarithmic scale. */
+/** Smallest and largest ratio on the chart's logarithmic axis. */
 const RATIO_MIN = 0.5;
 const RATIO_MAX = 64;
 

@@ -18,7 +18,10 @@ const INSTALL = path.join(
   'install-test-tools.sh',
 );
 const STATUS = '/etcdserverpb.Maintenance/Status';
-/** Polling interval. Each poll opens a connection, so polling every 5 ms would slow a restart by 10%. */
+/**
+ * Interval between polls of a member. Each poll opens a connection, so frequent polls disturb the measurement: a 5 ms interval slows a
+ * restart by 10%.
+ */
 export const POLL_MS = 20;
 const GRPC_PREFIX_BYTES = 5;
 const CALL_TIMEOUT_MS = 1_000;
@@ -26,13 +29,13 @@ const REFUSED_PAUSE_MS = 50;
 const REFUSED_TIMEOUT_MS = 30_000;
 const LEADER_TIMEOUT_MS = 60_000;
 
-/** A member's answer to Status; undefined if the member does not answer. */
+/** Returns a member's response to the Status call, or undefined if the member does not answer. */
 export async function statusOf(origin: string): Promise<StatusResponse | undefined> {
   const reply = await callOnce(origin, STATUS, StatusRequest.encode({}));
   return reply && StatusResponse.decode(reply);
 }
 
-/** Whether the member's local copy of the key has at least this `version`. */
+/** Returns true if the member's own copy of the key has reached the given `version`. */
 export async function serves(member: SystemMember, key: Uint8Array, version = 1): Promise<boolean> {
   const reply = await callOnce(
     member.origin,
@@ -63,8 +66,8 @@ export async function callOnce(origin: string, rpc: string, message: Uint8Array)
 }
 
 /**
- * Retries a call until it succeeds. Both systems reject a membership change that comes too soon after the previous one. A new Quorate
- * cluster also rejects changes to users for a short time.
+ * Retries a call until it succeeds. Retries are needed because Quorate and etcd reject a membership change that closely follows another. A
+ * new Quorate cluster also rejects changes to users for a short time.
  */
 export async function untilDone(origin: string, rpc: string, message: Uint8Array): Promise<Uint8Array> {
   const giveUpAt = performance.now() + REFUSED_TIMEOUT_MS;

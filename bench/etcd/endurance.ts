@@ -98,7 +98,8 @@ try {
   const block = headerBlock(leader.origin, '/etcdserverpb.KV/Put');
   const value = new Uint8Array(256).fill(0x77);
   let i = 0;
-  // The stride is coprime with the key count, so it visits every key in a scattered order.
+  // Step through the keys with a large stride, to write them in a scattered order. Every key is visited if the stride and the key count are
+  // coprime.
   const next = (): { block: Buffer; framedMessage: Uint8Array } => {
     i = (i + 618_033) % keys;
     return { block, framedMessage: framed(PutRequest.encode({ key: spreadKey(i), value })) };

@@ -30,8 +30,8 @@ const REVOKE = '/etcdserverpb.Lease/LeaseRevoke';
 const SNAPSHOT = '/etcdserverpb.Maintenance/Snapshot';
 const LEASE = 7n;
 /**
- * Minimum duration of a measurement. A heavy read repeats for this long. A mass deletion runs once and is followed by a wait of this
- * length.
+ * Minimum duration of a measurement. A heavy read is repeated for this long. A mass deletion runs only once, and the measurement then
+ * continues for this long.
  */
 const HEAVY_MS_MIN = 2_000;
 /** Pause between two small requests. */
@@ -59,8 +59,8 @@ function one(name: string, rpc: string, message: Uint8Array): Heavy {
 }
 
 /**
- * Builds a heavy request that revokes a lease. The lease holds a tenth of all keys: with `step` = 10, every tenth key. If `stride` is
- * above 1, the setup writes the leased keys in shuffled order.
+ * Builds a request that revokes a lease holding a tenth of all keys. `step` is the spacing of the leased keys: 1 selects the first tenth,
+ * and 10 selects every tenth key. A `stride` above 1 makes the setup write these keys in shuffled order.
  */
 function revocation(name: string, step: number, stride = 1): Heavy {
   const prepare = async (origin: string, keys: number): Promise<void> => {

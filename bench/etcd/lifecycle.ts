@@ -36,8 +36,8 @@ import { SYSTEMS, System, type SystemMember, type SystemName } from './systems.j
 
 const RESULTS = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', 'results');
 /**
- * Maximum number of writes that a stopped follower misses. A gap this large forces etcd to send a snapshot, because etcd takes one
- * every 100,000 log entries and then keeps only the last 5,000 entries.
+ * Maximum number of writes made while a follower is stopped. After this many writes, etcd must send the follower a snapshot: etcd trims its
+ * log to the last 5,000 entries every 100,000 entries.
  */
 const MISSED_MAX = 100_000;
 
@@ -113,7 +113,7 @@ async function restartAll(system: System, last: Uint8Array): Promise<readonly nu
   const tookMs: number[] = [];
   for (const member of (await leaderFirst(system)).toReversed()) {
     tookMs.push(await restart(member, 'SIGTERM', last));
-    // Wait until this member follows the leader before the next one is stopped.
+    // Let the restarted member find the leader before stopping the next member.
     await leaderMember(system);
   }
   return tookMs;
@@ -130,8 +130,8 @@ async function catchUp(system: System): Promise<number> {
 }
 
 /**
- * Replaces a follower that has lost its folder. The follower has forgotten its votes, so both systems require a new member id.
- * Timing begins when the new member starts.
+ * Replaces a follower that has lost its data folder. Quorate and etcd both require a new member id, because the follower has forgotten its
+ * votes. Timing begins when the new member starts.
  */
 async function replaceWiped(system: System, last: Uint8Array): Promise<number> {
   const member = await follower(system);

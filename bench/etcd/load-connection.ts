@@ -138,7 +138,10 @@ export class LoadConnection {
     return id;
   }
 
-  /** Checks only the connection's flow-control window, because the messages always fit in a stream's window. */
+  /**
+   * Sends a DATA frame, or queues it if the connection's flow-control window is too small. The stream's own window is not checked, because
+   * the benchmark's messages always fit in it.
+   */
   #sendData(id: number, message: Uint8Array, flags: number): void {
     const data = frame(DATA, flags, id, message);
     if (this.#blocked.length > 0 || this.#sendWindow < message.length) {
@@ -216,7 +219,7 @@ export class LoadConnection {
         this.#unblock();
         break;
       case GOAWAY:
-        // The server is stopping gracefully, and still answers the calls in progress.
+        // A GOAWAY without an error means a graceful shutdown. The server will still answer the calls in progress.
         if (payload.readUInt32BE(4) === NO_ERROR) break;
         throw new Error(`the server sent GOAWAY: ${payload.subarray(8).toString('latin1')}`);
       default:

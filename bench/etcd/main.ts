@@ -3,13 +3,13 @@
  *
  *     make bench-etcd                     the short form, some minutes
  *     make bench-etcd FORM=long           the table in docs/benchmarks.md
- *     node bench/dist/etcd/main.js [--form short|long] [--rounds 3] [--seconds 4] [--rows put] [--with tls,users] [--write docs/benchmarks.md]
+ *     node bench/dist/etcd/main.js [--form short|long] [--rounds 3] [--seconds 4] [--rows put] [--with tls,users] [--write
+ *     docs/benchmarks.md]
  *
- * `--with tls` encrypts both ports of both systems, and `--with users` makes all calls as a user.
+ * `--with tls` encrypts client and peer traffic, and `--with users` makes all calls as an authenticated user. All load goes to the leader.
  *
- * Some benchmarks measure a system that has just started. In every round, each of these gets its own cluster with empty data folders. The
- * remaining benchmarks share one more cluster. They run first on its fresh store, and then on a store filled by a burst of writes. All
- * load goes to the leader.
+ * Each round starts three clusters per system, with empty data folders. The first cluster is measured in its first seconds, and the second
+ * in its first minute. The third runs all other benchmarks: first on a fresh store, and then after a burst of writes has filled the store.
  *
  * Prints a table, and writes bench/results/etcd.json and etcd.svg. `--write` also inserts the table, the machine and the versions between
  * the two `measured` comments in a Markdown page.

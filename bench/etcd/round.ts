@@ -21,9 +21,9 @@ export interface RoundOptions {
   readonly groups: readonly Group[];
   /** Number of warm-up calls before each group of benchmarks. */
   readonly warmUpCalls: number;
-  /** Number of puts in the burst. The burst runs after the benchmarks on a fresh store. */
+  /** Number of puts that fill the store between the phases `fresh` and `after the burst`. */
   readonly burst: number;
-  /** See SystemOptions. */
+  /** Module to preload into Quorate's processes, as in SystemOptions. */
   readonly preload?: string;
   readonly clone?: string | undefined;
   /** Default: neither TLS nor users. */
@@ -49,7 +49,7 @@ export async function runRound(name: SystemName, options: RoundOptions, runRow: 
       for (const row of group.rows) await runRow(row, system, leader);
     }
   };
-  // Cold-start benchmarks each need a new cluster that has not served any request.
+  // Each of the two cold-start phases needs its own new cluster, which has not served any request.
   for (const cold of ['first seconds after the start', 'first minute'] as const) {
     if (!wanted.has(cold)) continue;
     await onFreshCluster(name, options, async (system, leader) => {

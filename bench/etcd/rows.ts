@@ -40,7 +40,10 @@ export interface Row {
   readonly phase: Phase;
   /** Target ratio of Quorate's throughput to etcd's, if any. */
   readonly goal: number | undefined;
-  /** True if the benchmark makes no calls. Instead of calls per second, it reports how many idle members one CPU could run. */
+  /**
+   * True for the benchmark that measures an idle cluster. Its result is the number of idle members that one CPU could run, not calls per
+   * second.
+   */
   readonly isIdle?: boolean;
   run(origin: string, effort: Effort): Promise<LoadResult>;
 }
@@ -71,8 +74,8 @@ const MANY: Shape = { connections: 16, streams: 63 };
 const WARM_UP = 0.5;
 
 /**
- * Runs a measurement of roughly the requested duration. h2load takes a call count instead of a time, so two short trials estimate that
- * count.
+ * Runs h2load for roughly the requested time. h2load needs a number of calls instead of a duration, so two short trial runs estimate that
+ * number first.
  */
 async function timed(
   origin: string,
@@ -89,12 +92,12 @@ async function timed(
   return await measured(() => run(warm.perSecond * seconds));
 }
 
-/** A load that repeats one call. */
+/** A workload that sends the same request repeatedly. */
 interface Kind {
   readonly name: string;
   readonly rpc: string;
   readonly message: Uint8Array;
-  /** Goals for Quorate's throughput divided by etcd's, on a fresh store. There is one goal each for 1, 64 and 1,008 calls in flight. */
+  /** Target ratios of Quorate's throughput to etcd's on a fresh store. The three entries are for 1, 64 and 1,008 calls in flight. */
   readonly goals: readonly number[];
 }
 
@@ -128,7 +131,10 @@ function h2loadGroup(kind: Kind, phase: Phase): Group {
   return { phase, rows, warmUp };
 }
 
-/** Approximate throughput of both systems right after startup. The benchmark below multiplies it by `--seconds` to get a call count. */
+/**
+ * Approximate calls per second that Quorate and etcd handle right after startup. Multiplied by `--seconds`, this gives the number of calls
+ * that the benchmark below makes.
+ */
 const FIRST_CALLS_PER_SECOND = 1_000;
 
 /** Measures put requests right after startup, without any warm-up. */
@@ -142,7 +148,7 @@ const FIRST_PUTS: Row = {
   },
 };
 
-/** Call rate of a mostly idle application. Between such rare calls, the CPU caches go cold. */
+/** Call rate of a mostly idle application. At this rate, the CPU caches go cold between calls. */
 const LONE_CALLS_PER_SECOND = 2;
 const LONE_CALLS_MIN = 10;
 
@@ -197,7 +203,7 @@ const BESIDE_LISTS: Row = {
   },
 };
 
-/** Writes the one key that the read benchmarks request on a fresh store. */
+/** Writes the single key that the read benchmarks fetch while the store is otherwise empty. */
 export async function putFixedKey(origin: string): Promise<void> {
   if ((await callOnce(origin, PUTS.rpc, PUTS.message)) === undefined) throw new Error('the first put was refused');
 }
@@ -225,7 +231,7 @@ export async function fillStore(
   for (const connection of connections) connection.close();
 }
 
-/** Returns a generator of key numbers. It is deterministic, so both systems get the same keys in the same order. */
+/** Returns a generator of pseudo-random key numbers. The sequence is fixed, so Quorate and etcd get the same keys in the same order. */
 function draw(): () => number {
   let state = 0x2545f491;
   return () => {
@@ -366,8 +372,8 @@ const KEEP_ALIVES: Row = {
 };
 
 /**
- * All benchmarks, in running order. On a fresh store, reading is measured before writing, because a burst of writes slows down later
- * reads.
+ * All benchmarks, in the order in which they run. The read benchmarks on a fresh store come before the write benchmarks, because heavy
+ * writing slows down later reads.
  */
 export const GROUPS: readonly Group[] = [
   { phase: FIRST_PUTS.phase, rows: [FIRST_PUTS], warmUp: undefined },
@@ -387,7 +393,7 @@ export const GROUPS: readonly Group[] = [
       spreadRow('spread: compare and put', transactions),
       KEEP_ALIVES,
       BESIDE_LISTS,
-      // This benchmark runs last, because a server may still be sending watch events after the measurement.
+      // The watch benchmarks run last, because a server may still be sending watch events after their measurement ends.
       watchedRow(100),
       watchedRow(1_000),
     ],

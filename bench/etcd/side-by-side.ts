@@ -98,7 +98,7 @@ function ratioOf(own: readonly Figures[], base: readonly Figures[]): string {
   const ratio = `**${Math.exp(mean).toFixed(2)}**`;
   const t = T_VALUES[Math.min(rounds - 2, T_VALUES.length - 1)];
   if (t === undefined) return ratio;
-  // Use each round's mean as one sample. Measurements within a round share the same clusters, so they are not independent.
+  // Treat each round's mean as one sample. The measurements within a round are not independent, because they use the same clusters.
   const repeats = logs.length / rounds;
   const means = Array.from({ length: rounds }, (_, round) =>
     meanOf(logs.slice(round * repeats, (round + 1) * repeats)),
@@ -111,7 +111,7 @@ await requireTools();
 for (let round = 0; round < rounds; round++) {
   const runs = (round % 2 === 0 ? sides : sides.toReversed()).map(runSide);
   passOn();
-  // Let every cluster stop its processes before an error ends this program.
+  // Wait for all runs before rethrowing an error, so that every cluster can stop its processes first.
   await Promise.allSettled(runs);
   await Promise.all(runs);
 }

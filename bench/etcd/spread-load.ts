@@ -60,7 +60,7 @@ export async function spreadLoad(origin: string, next: () => Call, load: SpreadL
     for (;;) {
       let at = performance.now();
       if (load.perSecondMax !== undefined) {
-        // Measure latency from the call's scheduled start. If the call starts late, for example after a stall, that delay counts too.
+        // Measure latency from the time at which the call was due. A late start, for example after a stall, then counts as latency.
         const due = begin + (started * 1000) / load.perSecondMax;
         started += 1;
         if (due - at > 1) await new Promise((resolve) => setTimeout(resolve, due - at));

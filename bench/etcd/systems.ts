@@ -16,7 +16,7 @@ export const SYSTEMS: readonly SystemName[] = ['etcd', 'quorate'];
 
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
 const QUORATE_ETCD = path.join('packages', 'server', 'dist', 'programs', 'quorate-etcd.js');
-/** Path of the unbundled program. Its module paths let a profile attribute each function to a package. */
+/** Path of Quorate's unbundled server program. Profiling needs this version, because its file paths show the package of each function. */
 const QUORATE_ETCD_MODULES = path.join('packages', 'server', 'dist', 'src', 'etcd-bin.js');
 const PRELOAD_FLAG = '--import';
 const STATE_FLAG = '--initial-cluster-state=';
@@ -92,7 +92,7 @@ export class SystemMember {
     const args = given.map((arg) => (arg.startsWith(STATE_FLAG) ? `${STATE_FLAG}${state}` : arg));
     const log = openSync(this.#log, 'a');
     this.#process = spawn(program, args, {
-      // If the process preloads a module, open an IPC channel so that ask() can send messages to that module.
+      // Open an IPC channel if the member preloads a module. ask() uses the channel to send messages to that module.
       stdio: ['ignore', log, log, ...(args.includes(PRELOAD_FLAG) ? (['ipc'] as const) : [])],
       env: { ...process.env, ETCD_UNSUPPORTED_ARCH: os.arch() },
     });
@@ -149,7 +149,7 @@ function folderBytes(folder: string): number {
   let bytes = 0;
   for (const entry of readdirSync(folder, { withFileTypes: true })) {
     const at = path.join(folder, entry.name);
-    // Count allocated blocks, because both systems extend files in advance and a file's length may overstate its disk usage.
+    // Count allocated blocks. Quorate and etcd both extend files in advance, so a file's length may overstate its disk usage.
     bytes += entry.isDirectory() ? folderBytes(at) : statSync(at).blocks * 512;
   }
   return bytes;

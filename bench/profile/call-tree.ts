@@ -6,7 +6,7 @@
  */
 import type { Profiler } from 'node:inspector';
 
-/** The code areas ("rooms") of a profile, in the order in which a request passes through them. */
+/** The code areas ("rooms") to which a profile attributes CPU time. They are listed in the order in which a request passes through them. */
 export const ROOMS = [
   'grpc',
   'proto',
@@ -26,7 +26,9 @@ export const ROOMS = [
 ] as const;
 export type Room = (typeof ROOMS)[number];
 
-/** Maps a source file to its code area; the first match wins. A file in `adapters/` counts toward the code area that uses the file. */
+/**
+ * Patterns that assign each source file to a code area. The first match wins. A file in `adapters/` belongs to the area that uses the file.
+ */
 const ROOM_OF_FILE: readonly (readonly [RegExp, Room])[] = [
   [/\/grpc\/dist\//, 'grpc'],
   [/\/proto\/dist\//, 'proto'],
@@ -63,7 +65,7 @@ export interface Call {
 }
 
 export interface CallTree {
-  /** All samples except idle ones. */
+  /** Root of the call tree. It covers all samples except those taken while the thread was idle. */
   readonly root: Call;
   /** Number of samples taken while the thread waited for events. */
   readonly idle: number;

@@ -12,7 +12,7 @@ const FONT_WIDTH = 6.4;
 const BAR_MIN = 0.6;
 const LEGEND_COLUMN = 92;
 
-/** Gives neighbouring code areas clearly different hues. */
+/** Returns a code area's colour. Areas that are adjacent in ROOMS get clearly different hues. */
 function colour(room: Room): string {
   return `hsl(${(ROOMS.indexOf(room) * 137) % 360} 62% 74%)`;
 }

@@ -25,5 +25,5 @@ process.on(
   'message',
   (message) => void (message === 'begin' ? begin() : end()).then((answer) => process.send?.(answer)),
 );
-// The listener must not keep the process alive.
+// Unref the IPC channel, so that the message listener does not keep the process alive.
 process.channel?.unref();

@@ -6,7 +6,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { SystemMember } from '../etcd/systems.js';
 
-/** Module to preload into the members: see System.create(). */
+/** Path of the profiler module that System.create() preloads into each member's process. */
 export const SAMPLER: string = path.join(path.dirname(fileURLToPath(import.meta.url)), 'sampler.js');
 
 export interface Sampled {
@@ -33,7 +33,7 @@ export class Sampling {
   }
 
   static async begin(member: SystemMember): Promise<Sampling> {
-    // Exclude threads that the sampler starts.
+    // List the member's threads before sampling begins, to leave out any threads that the profiler starts.
     const own = threads(member.pid);
     await member.ask('begin');
     return new Sampling(member, new Map([...threads(member.pid)].filter(([id]) => own.has(id))));

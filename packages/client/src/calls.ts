@@ -44,7 +44,9 @@ export class Calls {
   readonly #leaseClock: LeaseClock;
   readonly #endpoints: Endpoints;
   readonly #tokens: Tokens;
-  /** Each call adds a listener to this controller's signal. The limit on concurrent calls (`callsMax`) also limits these listeners. */
+  /**
+   * Aborted when the client closes. Each call adds a listener to this controller's signal, so `callsMax` bounds the number of listeners.
+   */
   readonly #closing = new AbortController();
   #callCount = 0;
   #idle: (() => void)[] = [];
@@ -92,8 +94,8 @@ export class Calls {
   }
 
   /**
-   * Opens a stream within `openingMs`. If `options.deadlineMs` is finite, the time that is left also limits the open stream.
-   * Later errors are thrown when the caller reads from the stream.
+   * Opens a stream, and rejects if that takes longer than `openingMs`. A finite `options.deadlineMs` limits the whole call, including the
+   * time after opening. Errors after opening are thrown when the caller reads from the stream.
    */
   async stream<Request, Response>(
     method: Method<Request, Response>,
@@ -174,7 +176,7 @@ export class Calls {
         const isRenewed = renewals < TOKEN_RENEWALS_MAX && this.renewsToken(clientFailure);
         if (isRenewed) renewals += 1;
         const mayWorkElsewhere = this.#mayWorkElsewhere(clientFailure, options);
-        // A member that timed out may stay unresponsive, so the next call uses a different endpoint.
+        // After a timeout, switch endpoints for the next call, because the member may still be unresponsive.
         const timedOut = failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED;
         if ((mayWorkElsewhere || timedOut) && connection !== undefined) this.#endpoints.avoid(connection);
         const mayRepeat = isRenewed || (mayWorkElsewhere && (isRepeatable || isUnbegun(failure, clientFailure)));
@@ -209,7 +211,7 @@ export class Calls {
     } catch (error) {
       if (!(error instanceof AttemptFailure)) throw error;
       const { failure } = error;
-      // The token request failed before the original call was sent, so the original call cannot have been applied.
+      // The token request failed, so the call that needed the token was never sent and cannot have been applied.
       throw new AttemptFailure({ ...failure, stage: failure.stage === 'answered' ? 'answered' : 'unsent' }, connection);
     }
   }
@@ -229,10 +231,7 @@ export class Calls {
     }
   }
 
-  /**
-   * Throws if the call is canceled. The call may use a lease's abort signal, so this method aborts the signals of expired leases before it
-   * checks.
-   */
+  /** Throws if the call is canceled. First aborts the signals of all expired leases, because the call may be using one of those signals. */
   #checkBeforeSending({ cancellation }: Bounds, connection: Connection): void {
     this.#leaseClock.endExpired();
     if (!cancellation.isCanceled) return;
@@ -314,12 +313,12 @@ export class Calls {
 }
 
 /**
- * Maximum retries with a new auth token. Each change to the users can invalidate the token, so without a limit a call could retry
- * forever.
+ * Maximum number of times that a call is retried with a new auth token. Any change to the cluster's users can invalidate the token again,
+ * so a call could otherwise retry forever.
  */
 const TOKEN_RENEWALS_MAX = 3;
 
-/** Starts a request on a connection. The connection may have closed since it was chosen. */
+/** Starts a request on a connection. If the connection has closed in the meantime, throws a failure that marks the request as unsent. */
 function start<T>(connection: Connection, make: () => T): T {
   try {
     return make();

@@ -1,4 +1,4 @@
-/** connect(): the Store interface for a remote cluster. */
+/** Implements connect(), which returns a Store for a remote cluster. */
 import { STORE_CLOSED, Store } from '@quorate/recipes';
 import type { ClientOptions } from './arguments/client-options.js';
 import { Client } from './client.js';

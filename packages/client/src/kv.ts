@@ -22,8 +22,9 @@ import { runTxn, Txn } from './txn.js';
 
 export interface PutOptions extends CallOptions, PutSettings {
   /**
-   * Time to live of the key in milliseconds. Cannot be combined with `lease` or `keepLease`. An etcd server rejects this option. To get a
-   * TTL with etcd, use the store returned by connect(), which emulates the option.
+   * Time to live of the key in milliseconds. Cannot be combined with `lease` or `keepLease`.
+   *
+   * An etcd server rejects this option. With etcd, use connect() instead: the store that it returns emulates the option.
    */
   readonly ttlMs?: number;
 }

@@ -90,7 +90,8 @@ export class LeaseDeadlines implements LeaseClock {
       } else this.#firstEndMs = Math.min(this.#firstEndMs, deadline.endsMs);
     }
     this.#setTimer();
-    // Update the count before aborting the signals. An abort listener may send a request, and sending calls this method again.
+    // Update the count before aborting the signals, because this method can be re-entered: an abort listener may send a request, and every
+    // send checks for expired leases.
     this.#endedCount += ended.length;
     for (const id of ended) this.lose(id, 'the lease has not been renewed for its whole time to live');
     return this.#endedCount;
@@ -115,7 +116,8 @@ export class LeaseDeadlines implements LeaseClock {
     const waitMs = Math.min(Math.max(0, Math.ceil(this.#firstEndMs - performance.now())), DURATION_MAX_MS);
     this.#timer = setTimeout(() => {
       this.endExpired();
-      // Re-arm the timer: it may have fired slightly early, or its delay was capped at DURATION_MAX_MS.
+      // Set the timer again, in case it fired before the next expiry. A timer can fire slightly early, and its delay is capped at
+      // DURATION_MAX_MS.
       this.#setTimer();
     }, waitMs);
     if (this.#isClosed) this.#timer.unref();

@@ -21,8 +21,8 @@ interface Kept {
 type Stream = ClientStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
 
 /**
- * How often a lease is renewed per TTL. For example, a 9 s lease is renewed every 3 s, and the stream is replaced if a renewal goes
- * unanswered for 3 s.
+ * Number of renewals per TTL. The renewal interval is also the timeout for a renewal's response. For example, a 9 s lease is renewed every
+ * 3 s, and the stream is replaced after 3 s without a response.
  */
 const RENEWALS_PER_TTL = 3;
 /** Interval between renewal checks. Well below the minimum TTL of one second. */
@@ -70,7 +70,7 @@ export class LeaseKeeper {
     while (this.#kept.size > 0 && !cancellation.isCanceled) {
       let isOpen = false;
       try {
-        // Ask the member to close the stream if it has no leader, because it cannot renew leases without one.
+        // A member cannot renew leases without a leader. This metadata asks the member to close the stream whenever there is no leader.
         const options = { metadata: { hasleader: 'true' } };
         this.#stream = await this.#calls.stream(SERVICES['etcdserverpb.Lease'].LeaseKeepAlive, options);
         isOpen = true;
@@ -89,8 +89,8 @@ export class LeaseKeeper {
       if (this.#kept.size > 0) await pause(backoff.nextMs(!isOpen), cancellation);
     }
     clearInterval(timer);
-    // keep() cannot have added a lease since the loop ended, because there was no `await` in between. The next call to keep() restarts the
-    // loop.
+    // Clearing the flag cannot leave a lease unrenewed: nothing was awaited since the loop found no leases. The next call to keep()
+    // restarts the loop.
     this.#isRunning = false;
   }
 
@@ -104,7 +104,8 @@ export class LeaseKeeper {
       else if (kept.askedMs !== undefined) patienceMs = Math.min(patienceMs, kept.ttlMs / RENEWALS_PER_TTL);
       else if (nowMs >= kept.dueMs && this.#stream !== undefined) {
         kept.askedMs = nowMs;
-        // No need to await: each lease has at most one renewal in flight, which bounds the stream's buffer.
+        // The send need not be awaited for backpressure. Each lease has at most one renewal in flight, so the stream's buffer stays
+        // bounded.
         void this.#stream.send({ ID: kept.id });
       }
     }
@@ -123,7 +124,7 @@ export class LeaseKeeper {
       return;
     }
     kept.ttlMs = ttlSeconds * 1000;
-    // Measure the TTL from when the request was sent, so that the client sees the lease expire no later than the server does.
+    // Count the TTL from the time at which the request was sent. The client's expiry time is then never later than the server's.
     kept.dueMs = kept.askedMs + kept.ttlMs / RENEWALS_PER_TTL;
     this.#deadlines.extend(id, kept.askedMs + kept.ttlMs);
     kept.askedMs = undefined;

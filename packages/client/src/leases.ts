@@ -60,7 +60,7 @@ export class Leases {
   async grant(ttlSeconds: number, options?: GrantOptions): Promise<Lease> {
     const taken = optionsOf('grant', options, GRANT);
     const request = { TTL: count('ttlSeconds', ttlSeconds), ID: taken.id };
-    // Measure the TTL from when the request was sent, so that the client sees the lease expire no later than the server does.
+    // Count the TTL from the time at which the request was sent. The client's expiry time is then never later than the server's.
     let askedMs = 0;
     const response = await this.#calls.call(METHODS.LeaseGrant, request, taken, () => {
       askedMs = performance.now();
@@ -98,7 +98,7 @@ export class Leases {
     const response = await this.#calls.call(METHODS.LeaseTimeToLive, request, taken, () => {
       askedMs = performance.now();
     });
-    // Update the local expiry time, because another client may have renewed the lease.
+    // Extend this client's record of the lease's expiry time, because another client may have renewed the lease.
     if (response.TTL > 0) this.#deadlines.extend(id, askedMs + response.TTL * 1000);
     return { remainingSeconds: response.TTL, grantedSeconds: response.grantedTTL, keys: response.keys.map(bufferOf) };
   }

@@ -76,7 +76,7 @@ export async function* readPages(
       limit = Math.ceil(limit / 8);
       continue;
     }
-    // Pin the revision after the first page: 0 means "latest", which could change between pages.
+    // Read all later pages at the first page's revision. Revision 0 would mean "latest", which could change between pages.
     revision = revision === undefined || revision === 0 ? page.revision : revision;
     yield* page.keyValues;
     const last = page.keyValues.at(-1);
@@ -87,7 +87,7 @@ export async function* readPages(
   }
 }
 
-/** Estimates how many key-value pairs fit in the given number of bytes. The estimate uses the average size of the sample pairs. */
+/** Estimates how many key-value pairs fit in `bytes`, assuming that they have the same average size as the pairs in `like`. */
 function keysWithin(bytes: number, like: readonly KeyValue[]): number {
   const seen = like.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
   return Math.floor((bytes * like.length) / Math.max(1, seen));

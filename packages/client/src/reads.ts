@@ -24,7 +24,7 @@ const READS: ReadonlySet<string> = new Set([
   '/grpc.health.v1.Health/Watch',
 ]);
 
-/** Transactions nested deeper than this are treated as writes. */
+/** A transaction that is nested deeper than this is assumed to write, without being inspected further. */
 const DEPTH_MAX = 8;
 
 export function isRead(method: Pick<AnyMethod, 'path'>, request: unknown): boolean {

@@ -7,7 +7,7 @@ import type { Connection } from './transport/connection.js';
 import { frameOf } from './transport/framing.js';
 import { GrpcCall, type GrpcCallOptions } from './transport/grpc-call.js';
 
-/** The stream is paused when the buffer of unread messages reaches either limit: the message count or the size in bytes. */
+/** Limits on a stream's unread messages, by count and by bytes. The stream pauses when either limit is reached. */
 const MESSAGES_WAITING_MAX = 64;
 const BYTES_WAITING_MAX = 1024 * 1024;
 

@@ -17,7 +17,7 @@ export class Tokens {
   #token: Promise<Token> | undefined;
   #isFetching = false;
 
-  /** A client without credentials passes undefined here, and never gets a token. */
+  /** `fetch` requests a new auth token. Pass undefined if the client has no credentials and therefore uses no token. */
   constructor(fetch: ((connection: Connection) => Promise<Token>) | undefined) {
     this.#fetch = fetch;
   }

@@ -53,7 +53,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
   readonly #calls: Calls;
   readonly #options: WatchOptions;
   readonly #range: WireRange;
-  /** Aborted when the caller leaves the loop. */
+  /** Aborted when the caller leaves its `for await` loop over the watch. */
   readonly #left = new AbortController();
   /** First revision that has not been fully delivered, or 0 if not yet known. */
   #nextRevision: number;
@@ -137,7 +137,8 @@ export class Watch implements AsyncIterable<WatchEvent> {
   }
 
   #goesOnAfter(error: ClientError): boolean {
-    // If the client is at its `callsMax` limit, an established watch keeps retrying instead of failing.
+    // The client refuses new calls at its `callsMax` limit. A watch that was already running retries after such a refusal instead of
+    // failing.
     const isCrowdedOut = error.endpoint === undefined && error.grpcCode === GRPC_CODES.RESOURCE_EXHAUSTED;
     return isPassing(error) || (isCrowdedOut && this.#clusterId !== undefined) || this.#calls.renewsToken(error);
   }
@@ -171,7 +172,8 @@ export class Watch implements AsyncIterable<WatchEvent> {
       const isComplete = (event: WireEvent): boolean => !fragment || (event.kv?.modRevision ?? 0) < lastRevision;
       const complete = all.filter(isComplete);
       incomplete = all.filter((event) => !isComplete(event));
-      // The header's revision can be newer than the events, so use it only if the response has no events.
+      // Take the revision from the last complete event. The header's revision can be newer, so use the header only if the response has no
+      // events.
       const upTo = complete.at(-1)?.kv?.modRevision ?? (all.length === 0 ? revision : 0);
       if (upTo < this.#nextRevision) continue;
       this.#nextRevision = upTo + 1;

@@ -274,7 +274,7 @@ describe('arguments', () => {
   });
 });
 
-/** Values that are invalid as any argument. */
+/** Values that no public function accepts for any argument. */
 const WRONG: readonly unknown[] = [Symbol('s'), Number.NaN, null, () => 1, [[]], { nonsense: 1 }];
 
 type Functions = Readonly<Record<string, readonly unknown[]>>;

@@ -25,7 +25,7 @@ export class TestClock {
     }
   }
 
-  /** Lets time pass while the process is busy: no timer runs. */
+  /** Advances the clock without running any timer, as if the process were busy. */
   stall(ms: number): void {
     this.#nowMs += ms;
   }

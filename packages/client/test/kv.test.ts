@@ -61,7 +61,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       assert.equal(newest.keyValues[0]?.key.toString(), 's/24');
       const seen: string[] = [];
       for await (const { key } of client.kv.scan({ prefix: 's/', pageKeys: 7 })) {
-        // Written after the scan's revision, so not part of the scan.
+        // This key is written after the scan has begun, so the scan must not return it.
         if (seen.length === 0) await client.kv.put('s/99', 'late');
         seen.push(key.toString());
       }

@@ -76,7 +76,8 @@ describe('the terms of leases', () => {
     for (let turns = 0; turns < 40; turns += 8) {
       const { signal } = await client.leases.grant(1);
       const late = failure(client.kv.put('a', 'late', { signal }));
-      // Vary the number of microtasks, so that in some runs the request is already buffered but not yet written to the socket.
+      // Wait for a different number of microtasks in each run. In some runs, the lease then expires while the request is buffered but not
+      // yet written to the socket.
       for (let turn = 0; turn < turns; turn += 1) await Promise.resolve();
       clock.stall(TTL_MS);
       assert.equal(signal.aborted, true);
@@ -148,8 +149,8 @@ describe('the terms of leases', () => {
     while (!firsts.every(({ id }) => renewals.includes(id))) await live(clock, TICK_MS, clients);
     const seconds: Lease[] = [];
     for (const [turns, one] of clients.entries()) {
-      // Stop renewing the first lease while the client is setting up the second one. Each client waits for a different number of
-      // microtasks (`turns`) after the second grant's response, to try different orders of this race.
+      // Test a race: stop renewing the first lease while the client is setting up the second lease. Each client first waits a different
+      // number of microtasks (`turns`) after the grant's response, so that different orders are tested.
       onGranted = () => {
         void (async () => {
           for (let turn = 0; turn < turns; turn += 1) await Promise.resolve();

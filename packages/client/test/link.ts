@@ -5,7 +5,7 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 const STEP_MS = 10;
 
 export class Link {
-  /** `host:port` to connect to. */
+  /** The `host:port` at which clients connect to this proxy. */
   readonly endpoint: string;
   /** While true, the proxy holds back all data without notifying either side. */
   isSilent = false;
@@ -32,7 +32,7 @@ export class Link {
         from.on('error', () => undefined);
         from.once('close', () => {
           this.#sockets.delete(from);
-          // While the link is silent, do not tell the other side that the connection was closed.
+          // While the proxy simulates a silent network, it does not pass on the closing of a connection.
           if (!this.isSilent) to.destroy();
         });
         this.#carry(from, to);

@@ -54,7 +54,8 @@ describe('connections', () => {
           if (error.outcome === 'rejected') rejected.push(end);
         });
       });
-      // Vary when the calls are cancelled: immediately in the first round, and as late as the first socket write in later rounds.
+      // Each round cancels the calls one microtask later. The first round cancels them at once, and the last rounds as late as the first
+      // socket write.
       for (let turn = 0; turn < round; turn += 1) await Promise.resolve();
       if (round % 2 === 0) stop.abort();
       else void client.close();
@@ -91,7 +92,7 @@ describe('connections', () => {
     assert.equal(await first, undefined);
     busy(0, () => statSync(answers).size > 0);
     const { size } = statSync(answers);
-    // When the process resumes, the call's deadline has passed, but the response is already waiting on the socket.
+    // Block this process past the call's deadline. The call must still succeed, because its response arrived on the socket in the meantime.
     const second = client.kv.put('a', 'b', { deadlineMs: 100 });
     await new Promise(setImmediate);
     busy(200, () => statSync(answers).size > size);

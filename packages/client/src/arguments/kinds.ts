@@ -38,7 +38,10 @@ export const flag: checks.Check<boolean> = asClient(checks.flag);
 export const text: checks.Check<string> = asClient(checks.text);
 export const count: checks.Check<number> = asClient(checks.count);
 export const leaseId: checks.Check<bigint> = asClient(checks.leaseId);
-/** Validates bytes without copying them. The client must therefore encode the request before the application can modify the bytes. */
+/**
+ * Validates bytes without copying them. The application still owns the bytes and could modify them, so the client must encode the request
+ * before returning control.
+ */
 export const bytes: checks.Check<Uint8Array> = asClient(checks.sharedBytes);
 /** Validates a key without copying it. */
 export const key: checks.Check<Uint8Array> = asClient(checks.sharedKey);

@@ -21,7 +21,7 @@ function fieldsOf(message: string): Readonly<Record<string, Field>> | undefined 
   const table = (MESSAGES as Readonly<Record<string, Readonly<Record<string, Field>>>>)[message];
   if (known !== undefined || table === undefined) return known;
   const fields = Object.fromEntries(
-    // Same naming as in @quorate/proto: range_end becomes rangeEnd, and peerURLs is unchanged.
+    // Convert field names to camelCase, as @quorate/proto does. For example, `range_end` becomes `rangeEnd`, and `peerURLs` is unchanged.
     Object.entries(table).map(([name, field]) => [
       name.replaceAll(/_(.)/g, (_, letter: string) => letter.toUpperCase()),
       field,

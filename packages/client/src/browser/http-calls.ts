@@ -86,8 +86,8 @@ export class HttpCalls {
   }
 
   /**
-   * Sends all messages in one HTTP request and yields the responses. Always ends by throwing, even if the server ends the stream
-   * normally. The caller must then abort `signal` to release the HTTP request.
+   * Sends all messages in one HTTP request and yields the responses. The generator never returns: it throws even when the server ends the
+   * stream normally. After the throw, the caller must abort `signal` to release the HTTP request.
    */
   async *stream<Request, Response>(
     method: Method<Request, Response>,
@@ -140,7 +140,7 @@ export class HttpCalls {
     const isLogin = exchange.method.path === SERVICES['etcdserverpb.Auth'].Authenticate.path;
     let mayRenew = !isLogin;
     for (let failures = 0; ; ) {
-      // Log in before choosing the endpoint, because the login may find the current endpoint down and switch to the next one.
+      // Log in before choosing the endpoint, because a login switches to the next endpoint if the current one is down.
       const token = isLogin ? undefined : await this.#authenticated();
       exchange.position ??= this.#present;
       try {

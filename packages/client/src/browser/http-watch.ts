@@ -15,7 +15,10 @@ import {
 import { invalidRequest } from '../common/errors.js';
 import type { HttpWatches, Subscriber } from './http-watches.js';
 
-/** Buffer limit in bytes. A watch that reaches the limit unsubscribes from the shared stream until its reader catches up. */
+/**
+ * Limit on a watch's unread events, in bytes. At the limit, the watch leaves the stream that all watches share, until its reader catches
+ * up.
+ */
 const UNREAD_BYTES_MAX = 1024 * 1024;
 /** Estimated size of an event in bytes, excluding its key and values. */
 const EVENT_BYTES = 200;

@@ -1,9 +1,9 @@
 /**
  * Multiplexes all watches of a store over one streaming request, because browsers allow only six HTTP/1.1 connections per server.
  *
- * fetch() cannot append to a request body. To add a watch, this class therefore replaces the request with a new one, in which every watch
- * resumes where it left off. An idle watch cannot resume if its revision has been compacted. In that case the old request stays open
- * alongside the new one.
+ * fetch() cannot append to a request body, so adding a watch replaces the request with a new one. In the new request, every watch resumes
+ * where it left off. An idle watch cannot resume if its revision has been compacted. In that case the old request stays open alongside the
+ * new one.
  */
 import {
   ETCD_ERRORS,
@@ -35,7 +35,7 @@ export interface Subscriber {
 interface Stream {
   readonly subscribers: Set<Subscriber>;
   readonly ended: AbortController;
-  /** Whether the server is still sending events for a watch that has unsubscribed. */
+  /** True if the server is still sending events on this stream for a watch that has left the stream. */
   isStale: boolean;
 }
 
@@ -67,7 +67,8 @@ export class HttpWatches {
   async #pinStart(subscriber: Subscriber): Promise<void> {
     this.#starting.add(subscriber);
     const request = { key: subscriber.request().key, countOnly: true, serializable: true };
-    // Ignore a failed read: the server then picks the start revision. If the error is permanent, the watch request will report it.
+    // If reading the current revision fails, the watch starts without one and the server picks the start revision. A permanent error is not
+    // lost, because the watch request will report it.
     const response = await this.#calls.call(SERVICES['etcdserverpb.KV'].Range, request).catch(() => undefined);
     if (!this.#starting.delete(subscriber)) return;
     if (response?.header !== undefined) subscriber.startAt(response.header.revision + 1);
@@ -93,14 +94,14 @@ export class HttpWatches {
    */
   async #update(): Promise<void> {
     this.#hasChanged = true;
-    // Collect the watches that start in the same tick.
+    // Wait one microtask, so that watches started in the same tick are handled together.
     await Promise.resolve();
     if (this.#isUpdating) return;
     this.#isUpdating = true;
     while (this.#hasChanged && this.#cancelRetry === undefined) {
       this.#hasChanged = false;
-      // A watch without a start revision misses all writes until its stream opens. Open a stream for such watches right away, without
-      // waiting for the compaction check below.
+      // If a watch has no start revision, it misses every write made before its stream opens. So open the stream now, before the compaction
+      // check below.
       if ([...this.#waiting].some((one) => one.request().startRevision === 0)) await this.#open();
       const streams = [...this.#streams];
       const compacted = await Promise.all(
@@ -120,7 +121,10 @@ export class HttpWatches {
     return this.#waiting.size > 0 || streams.length > 1 || streams.some(({ isStale }) => isStale);
   }
 
-  /** Returns true if any of the stream's watches would resume from a compacted revision, or if a transient error prevents the check. */
+  /**
+   * Returns true if one of the stream's watches could not resume because its revision is compacted. Also returns true if a transient error
+   * prevents the check.
+   */
   async #mayBeCompacted({ subscribers, ended: { signal } }: Stream): Promise<boolean> {
     const [oldest] = Array.from(subscribers, (one) => one.request()).toSorted(
       (a, b) => a.startRevision - b.startRevision,
@@ -139,8 +143,8 @@ export class HttpWatches {
             (error instanceof StoreError && ['compacted', 'timeout', 'busy'].includes(error.code)) ||
             (error instanceof ClientError && isPassing(error)),
         );
-    // Try `startRevision - 1` first, which usually settles the question. The start revision itself may not exist yet, and browsers would
-    // log the failed read to the console.
+    // Test `startRevision - 1` first: if that revision is not compacted, neither is `startRevision`. This usually avoids reading
+    // `startRevision`, which may not exist yet. Browsers log such a failed read to the console.
     return (await isGone(Math.max(1, oldest.startRevision - 1))) && (await isGone(oldest.startRevision));
   }
 
@@ -175,7 +179,8 @@ export class HttpWatches {
       stream.ended.signal,
     )) {
       const { created, canceled, watchId, events } = response;
-      // Pair each response with the oldest unanswered create request, because a rejection carries no watch id.
+      // Match a `created` response to the oldest unanswered create request. Matching by watch id would fail for a rejected watch, which
+      // gets no id.
       const subscriber = created ? unanswered.shift() : byId.get(watchId);
       if (created && !canceled) byId.set(watchId, subscriber);
       if (subscriber !== undefined && stream.subscribers.has(subscriber)) this.#deliver(subscriber, response);
@@ -219,8 +224,8 @@ export class HttpWatches {
 
   #isTransient(subscriber: Subscriber, error: unknown): boolean {
     if (!(error instanceof StoreError)) return false;
-    // If this watch was accepted before, `busy` may be temporary: the server may still count the old stream's watches toward its limit.
-    // For a new watch, `busy` is final.
+    // The server answers `busy` when it has too many watches. For a resumed watch, the error may be temporary, because the server may still
+    // count the watches of the previous stream. For a new watch, the error is final.
     if (error.code === 'busy') return this.#established.has(subscriber);
     return (
       error.code === 'timeout' || (error instanceof ClientError && isPassing(error)) || this.#calls.renewsToken(error)

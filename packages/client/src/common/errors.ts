@@ -31,7 +31,7 @@ export class ClientError extends StoreError {
     this.compactRevision = details.compactRevision;
   }
 
-  /** Name of the status code, such as `UNAVAILABLE`. `UNKNOWN` for a code without a name. */
+  /** Name of the gRPC status code, such as `UNAVAILABLE`. An unrecognized code gives `UNKNOWN`. */
   get grpcName(): GrpcCodeName {
     return GRPC_NAMES.get(this.grpcCode) ?? 'UNKNOWN';
   }
@@ -93,8 +93,10 @@ export interface CallFailure {
   readonly grpcCode: number;
   readonly message: string;
   /**
-   * How far the request got. `unsent`: no server accepted it. `sent`: a server may have accepted it. `answered`: a server responded with
-   * this error.
+   * How far the request got:
+   * - `unsent`: no server accepted the request.
+   * - `sent`: a server may have accepted the request.
+   * - `answered`: a server responded with this error.
    */
   readonly stage: 'unsent' | 'sent' | 'answered';
   readonly cause?: unknown;

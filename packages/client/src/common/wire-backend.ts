@@ -1,4 +1,7 @@
-/** A Store backend built on etcd's API. It delegates network calls and lease renewal to a `Wire` object. */
+/**
+ * A Store backend built on etcd's API. The Node.js and browser clients each pass in a `Wire` object, which makes the network calls and
+ * renews leases.
+ */
 import {
   type MessageInit,
   type Method,
@@ -34,7 +37,7 @@ export interface Wire {
     request: MessageInit<Request>,
     options: CallOptions,
   ): Promise<Response>;
-  /** `closed` is aborted when the store is closed. */
+  /** Starts a watch. The `closed` signal is aborted when the store closes. */
   watch(range: KeyRange, settings: WatchSettings, closed: AbortSignal): Watch;
   keyValueOf(wire: WireKeyValue): KeyValue;
 }

@@ -32,8 +32,8 @@ export class Gate extends Duplex {
   }
 
   /**
-   * True if the gate holds data whose write can no longer be vetoed. False while the `maySend` callback runs, because the callback can
-   * still veto the write.
+   * True if this stream has buffered data that is already committed to being written. False while `maySend` runs, because that callback can
+   * still cancel the write.
    */
   get isBusy(): boolean {
     return !this.destroyed && !this.#isAsking && this.writableLength > 0;

@@ -42,7 +42,7 @@ export class GrpcCall {
   #problem: CallFailure | undefined;
   #isOver = false;
 
-  /** Throws if the connection is not open. */
+  /** Starts the call. Throws if the connection is not open. */
   constructor(connection: Connection, options: GrpcCallOptions, owner: GrpcCallOwner) {
     this.#owner = owner;
     this.#frames = new FrameReader(options.messageBytesMax);
@@ -82,7 +82,7 @@ export class GrpcCall {
   /** Cancels the call locally and on the server. Drops received messages that have not been delivered yet. */
   cancel(grpcCode: number, message: string, cause?: unknown): void {
     if (this.#isOver) return;
-    // Call close() before #stage(): closing flushes buffered data, which affects whether the request counts as sent.
+    // Close the stream before #stage() decides whether the request was sent, because closing flushes any buffered data.
     this.#stream.close(constants.NGHTTP2_CANCEL);
     this.#problem = { grpcCode, message, stage: this.#stage(), cause };
     this.#finish();
@@ -100,7 +100,8 @@ export class GrpcCall {
     const status = headers[':status'] ?? 0;
     if (headers['grpc-status'] !== undefined) {
       this.#readStatus(headers);
-      // The server has stopped reading the request. Destroy the stream, or unsent data would wait forever for a window update.
+      // The server has sent its final status and reads no more of the request. Destroy the stream, because unsent data would wait forever
+      // for a window update.
       if (!this.#stream.writableFinished) this.#stream.destroy();
     } else if (status !== 200 || !String(headers['content-type']).startsWith('application/grpc')) {
       const code = CODES_BY_HTTP_STATUS.get(status) ?? GRPC_CODES.UNKNOWN;
@@ -135,7 +136,7 @@ export class GrpcCall {
     } else if (!this.#frames.isEmpty) {
       this.#problem = { grpcCode: GRPC_CODES.INTERNAL, message: 'the response ended within a message', stage: 'sent' };
     } else {
-      // A server may reset a stream after its status, to stop an upload: that is not an error.
+      // Clear any error from a stream reset. After sending its status, a server may reset the stream just to stop the client's upload.
       this.#problem = undefined;
     }
     this.#finish();

@@ -12,8 +12,8 @@ export interface HeartbeatOwner {
 }
 
 /**
- * Number of liveness checks in each keep-alive interval (or in each ping timeout, if that is shorter). The heartbeat measures time by
- * counting checks, because a clock would report a false timeout after an event-loop stall. See patience.ts.
+ * Number of times that the connection is checked per keep-alive interval or per ping timeout, whichever is shorter. The heartbeat counts
+ * these checks instead of reading a clock, so that a stalled event loop causes no false timeout. See patience.ts.
  */
 const CHECKS = 5;
 

@@ -1,6 +1,6 @@
 /**
- * Timers for waiting on a peer. After the process was busy or paused, Node.js runs timers before it reads received data. A plain timer would
- * close a connection whose response has already arrived.
+ * Timers for network timeouts. After the process was busy or paused, Node.js runs due timers before it reads received data. A plain timer
+ * could then close a connection even though the response has already arrived.
  */
 
 const STEPS = 5;

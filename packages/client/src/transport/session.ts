@@ -37,7 +37,10 @@ export interface LeaseClock {
 export class Request {
   readonly stream: ClientHttp2Stream;
   readonly isCanceled: () => boolean;
-  /** Whether this request's data has passed the session's write gate (gate.ts) and reached the socket. Always true if there is no gate. */
+  /**
+   * True once this request's data has passed the check for expired leases (gate.ts) and reached the socket. Always true if the session
+   * makes no such check.
+   */
   hasPassed: boolean;
   readonly #gate: Gate | undefined;
 
@@ -49,8 +52,8 @@ export class Request {
   }
 
   /**
-   * Whether the request counts as sent. That is the case once its data has passed the write gate (gate.ts). It is also the case while the
-   * gate holds data that can no longer be stopped.
+   * True if the request may have been sent. Either its data has passed the check for expired leases (gate.ts), or the session has buffered
+   * data whose write can no longer be stopped.
    */
   get hasLeft(): boolean {
     return this.hasPassed || this.#gate?.isBusy === true;
@@ -105,8 +108,8 @@ export class Session {
         this.#fail(new Error(`${origin} did not respond within ${settings.connectTimeoutMs} ms`)),
       );
       this.#socket.once(isSecure ? 'secureConnect' : 'connect', () => {
-        // With TLS 1.3, the server verifies the client certificate after this event, and simply disconnects if the certificate is bad.
-        // Prepare the error for that case now.
+        // With TLS 1.3, the server verifies the client's certificate only after the `secureConnect` event, and disconnects if the
+        // certificate is bad. Store an error now that explains such a disconnect.
         if (isSecure) this.#problem = new Error(`it closed the connection: ${CERTIFICATE_ADVICE}`);
         this.#begin(() => {
           stop();
@@ -123,8 +126,8 @@ export class Session {
   }
 
   /**
-   * Whether the session accepts new requests. Once the client has a lease, the session must have a write gate (gate.ts) to accept
-   * requests. Only the gate checks for expired leases before each write.
+   * True if the session accepts new requests. Once the client has a lease, every write must be checked for expired leases (gate.ts). A
+   * session that was opened without this check then stops accepting requests.
    */
   get isOpen(): boolean {
     const isSafe = this.#isGated || !this.#owner.leaseClock.hasLeases;
@@ -172,7 +175,7 @@ export class Session {
   }
 
   #begin(onReady: () => void): void {
-    // Use a Gate only when needed, because Node.js is faster with direct access to the socket.
+    // Insert the check for expired leases (the Gate) only if the client has leases. Node.js is faster with direct access to the socket.
     if (this.#isGated) this.#gate = new Gate(this.#socket, () => this.#maySend());
     const http2 = connect('http://localhost', {
       createConnection: () => this.#gate ?? this.#socket,
@@ -191,12 +194,12 @@ export class Session {
     });
   }
 
-  /** Returns false if the outgoing data may contain a request that was canceled by a lease expiry. */
+  /** Returns false if the data about to be written may include a request whose lease has expired. */
   #maySend(): boolean {
     const leasesEnded = this.#owner.leaseClock.endExpired();
     if (leasesEnded !== this.#leasesEnded) {
       this.#leasesEnded = leasesEnded;
-      // Check #waiting as well as #requests, because a request that has already ended may still have data in the gate's buffer.
+      // Include #waiting: a request that has ended is no longer in #requests, but its data may still be buffered for the socket.
       const leaving = [...this.#waiting, ...this.#requests].filter(isLeaving);
       if (leaving.some((request) => request.isCanceled())) return false;
     }
