@@ -7,7 +7,7 @@ import { GrpcStatus } from './common/status.js';
 import type { StreamCall, UnaryCall } from './grpc/api.js';
 import type { GrpcServer } from './server.js';
 
-/** `HealthCheckResponse.ServingStatus`. */
+/** The values of the `HealthCheckResponse.ServingStatus` enum in gRPC's health protocol. */
 export const ServingStatus = { unknown: 0, serving: 1, notServing: 2, serviceUnknown: 3 } as const;
 export type ServingStatus = (typeof ServingStatus)[keyof typeof ServingStatus];
 
@@ -96,7 +96,10 @@ function response(status: ServingStatus): Uint8Array {
   return Uint8Array.of(0x08, status);
 }
 
-/** HealthListResponse { map<string, HealthCheckResponse> statuses = 1; }: each entry is a message with a key and a value. */
+/**
+ * Encodes `HealthListResponse { map<string, HealthCheckResponse> statuses = 1; }`. Protobuf encodes each map entry as a message with a key
+ * and a value.
+ */
 function listResponse(statuses: ReadonlyMap<string, ServingStatus>): Uint8Array {
   const entries = Array.from(statuses, ([service, status]) =>
     field(1, Buffer.concat([field(1, Buffer.from(service)), field(2, response(status))])),

@@ -21,7 +21,7 @@ export class GrpcServer {
     this.#connections.methods.add(path, { kind: 'serverStream', handler });
   }
 
-  /** The handler sends its only response with the call's send(), and then calls end(). */
+  /** Registers a client-streaming method. The handler must send its single response with send(), and then call end(). */
   clientStream(path: string, handler: StreamHandler): void {
     this.#connections.methods.add(path, { kind: 'stream', handler });
   }

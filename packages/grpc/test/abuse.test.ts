@@ -68,7 +68,7 @@ describe('abuse', () => {
   }
 
   afterEach(async () => {
-    // Another client's call works after all that.
+    // After each attack, the server must still answer a new client.
     const other = await client();
     other.send(unaryCall(1, 'still here'));
     assert.equal(await other.outcome(1), '200 "still here" 0');
@@ -205,7 +205,7 @@ describe('abuse', () => {
     const one = await client([4, 0x7fffffff]);
     one.send(windowUpdate(0, 0x7fff0000 - 65_535));
     one.socket.pause();
-    // Flow control does not limit responses that consist only of headers.
+    // Request error responses, which consist only of headers. Flow control does not hold such responses back.
     const fail = message(`5|${'x'.repeat(3000)}`);
     for (let id = 1; id < 2 * 20_000; id += 2) {
       one.send(headers(id, requestFields('Fail')), data(id, fail));

@@ -14,7 +14,7 @@ const streamId = fc.integer({ min: 0, max: 40 }).map((n) => 2 * n + 1);
 
 describe('the table of calls', () => {
   it('holds what a Map would hold, whichever calls begin and end', () => {
-    // Provoke collisions: ids that differ by a multiple of the table size map to the same slot.
+    // Mix small consecutive stream ids with ids that are far apart.
     const id = fc.oneof(
       streamId,
       streamId.map((n) => n * 16 + 1),

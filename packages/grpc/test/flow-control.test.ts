@@ -149,7 +149,7 @@ describe('flow control', () => {
     client = await RawClient.connect(server.port);
     const large = message(Buffer.alloc(1_500_000, 'm'));
     client.send(headers(1, requestFields('Sum')));
-    // This client respects flow control. The stream's window is 256 KiB.
+    // Send only as much as the stream's flow-control window allows. The window starts at 256 KiB.
     let allowed = 262_144;
     let sent = 0;
     while (sent < large.length) {

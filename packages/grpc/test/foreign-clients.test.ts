@@ -159,14 +159,15 @@ describe('foreign clients', () => {
   it('answers etcdctl, which is a client of grpc-go', async (t) => {
     if (!(await optionalTool(t, 'etcdctl'))) return;
     const grpc = new GrpcServer();
-    // RangeResponse { kvs: [{ key: "k", value: "v" }], count: 1 }
+    // The hex string encodes RangeResponse { kvs: [{ key: "k", value: "v" }], count: 1 }.
     grpc.unary('/etcdserverpb.KV/Range', (call) => call.reply(Buffer.from('12060a016b2a01762001', 'hex')));
     grpc.unary('/etcdserverpb.KV/Put', (call) =>
       call.fail(GrpcStatus.resourceExhausted, 'etcdserver: mvcc: database space exceeded'),
     );
     const watched: string[] = [];
     grpc.bidi('/etcdserverpb.Watch/Watch', (call) => {
-      // WatchResponse { header: { revision: 1 }, created: true }, then { ..., events: [{ kv: { key: "k", value: "w" } }] }
+      // The hex strings encode two WatchResponse messages: { header: { revision: 1 }, created: true } and { ..., events: [{ kv: { key: "k",
+      // value: "w" } }] }.
       call.onMessage(() => {
         call.send(Buffer.from('0a0218011801', 'hex'));
         call.send(Buffer.from('0a0218025a0812060a016b2a0177', 'hex'));

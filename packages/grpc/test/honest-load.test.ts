@@ -47,7 +47,7 @@ describe('honest load', () => {
     const client = await start({ cancelBurst: 100, cancelsPerSecond: 1 });
     client.send(...ids(CALLS).map((id) => Buffer.concat([headers(id, requestFields('Hold')), data(id, message(''))])));
     await until(() => server.held.length === CALLS);
-    // Let the calls age a little, so that the resets look like ordinary timeouts.
+    // Wait before cancelling, because the server rate-limits only cancellations of calls that have just begun.
     await delay(20);
     client.send(...ids(CALLS).map((id) => resetStream(id, 8)));
     client.send(unaryCall(2 * CALLS + 1));

@@ -6,7 +6,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { test } from 'node:test';
 import { Output, OutputPool } from '../src/http2/output.js';
 
-/** Overwrites each returned block, as the next connection to take the block would. */
+/** A pool that overwrites each buffer given back to it. This imitates another connection reusing the buffer. */
 class SpoilingPool extends OutputPool {
   lent = 0;
 

@@ -7,7 +7,7 @@ import { type EchoServer, startEchoServer } from './support/echo-server.js';
 import { data, headers, message, RawClient, requestFields, unaryCall, windowUpdate } from './support/raw-client.js';
 import { until } from './support/until.js';
 
-/** Options that make the server's timer tick every 10 ms. */
+/** Server options with a short timeout, which makes the server check its time limits every 10 ms. */
 const QUICK: GrpcServerOptions = { lingerMs: 40, queueBytesMax: 100_000 };
 const NO_WINDOW = [4, 0] as const;
 const WIDE = 100_000_000;
@@ -137,7 +137,7 @@ describe('room for answers', () => {
     for (const call of server.open) call.send(shared);
     const { bytesWaiting } = server.grpc.stats();
     assert.ok(bytesWaiting >= 1_400_000 && bytesWaiting < 2_000_000, `${bytesWaiting}`);
-    // These calls take long enough for the server to notice stalled clients.
+    // Make 20 calls from another client. This gives the server enough time to notice any client that has stopped reading.
     const reader = await connect([4, WIDE]);
     reader.send(windowUpdate(0, WIDE));
     for (let id = 1; id < 40; id += 2) {
@@ -165,7 +165,7 @@ describe('room for answers', () => {
     await start({ serverQueueBytesMax: 1_000_000 });
     const others: RawClient[] = [];
     for (let count = 0; count < 10; count++) others.push(await connect([4, WIDE]));
-    // Keep every client reading a little, so that the server does not consider any of them stalled.
+    // Let every client read a few bytes at a time, so that the server does not abort its call as stalled.
     const reading = setInterval(() => {
       for (const client of others) client.send(windowUpdate(0, 10));
     }, 5);

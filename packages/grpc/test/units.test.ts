@@ -124,7 +124,7 @@ describe('deadlines', () => {
     wheel.remove(removed);
     wheel.remove(removed);
     assert.equal(wheel.size, 5);
-    // The wheel's timer does not keep the process alive, so use an interval to keep it alive during the wait.
+    // The deadline timer does not keep the process alive. Run an interval, so that the process does not exit during the wait.
     const alive = setInterval(() => undefined, 1000);
     await until(() => expired.length === 5);
     clearInterval(alive);

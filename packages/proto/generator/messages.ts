@@ -9,11 +9,11 @@ import { isMarked, propertyName } from './tables.js';
 const WIRE_VARINT = 0;
 const WIRE_BYTES = 2;
 
-/** The generated code for a scalar type. */
+/** The names and constants that the code generator needs for one scalar type. */
 interface Kind {
   readonly type: string;
   readonly zero: string;
-  /** Name of the Reader and Writer methods for this type. */
+  /** Name of the method that reads this type in Reader and writes it in Writer. */
   readonly method: string;
   readonly wireType: number;
 }
@@ -65,18 +65,18 @@ const ${lowerFirst(type)}Names = new EnumNames(ENUMS['${fullName(values)}']);
 `;
 }
 
-/** The generated code for one value of a field. */
+/** Describes one field to the code generator, and produces the code that reads and writes the field's values. */
 interface FieldCode {
   readonly field: protobuf.Field;
   readonly property: string;
   readonly type: string;
   readonly zero: string;
   readonly wireType: number;
-  /** Returns code that reads a value. If the value is a nested message, the code merges it into the message that the argument names. */
+  /** Returns code that reads a value. A nested message is merged into the message that the expression `existing` refers to. */
   read(existing: string): string;
   /** Returns a statement that writes the value of an expression. */
   write(value: string): string;
-  /** Returns a condition that is false for defaults, which are not written. */
+  /** Returns a condition that tests whether the value must be written. Default values are not written. */
   isPresent(value: string): string;
 }
 
@@ -118,21 +118,23 @@ function fieldCode(field: protobuf.Field): FieldCode {
     ...kind,
     read: () => `reader.${kind.method}()`,
     write: (value) => {
-      // Writer.bool() always writes true, which suits ordinary fields because they omit false. A field in a oneof must also encode false.
+      // An ordinary bool field is written only when true, so Writer.bool() takes no value. A bool in a oneof is also written when false,
+      // and needs boolValue().
       if (isBool) return isMember ? `writer.boolValue(${tag}, ${value});` : `writer.bool(${tag});`;
       return `writer.${kind.method}(${tag}, ${value});`;
     },
     isPresent: (value) => {
       if (kind.zero === 'EMPTY_BYTES') return `${value} !== undefined && ${value}.length > 0`;
-      // Pass NaN on to the writer, which rejects it. Omitting the field would silently turn NaN into 0.
+      // Compare with 0 instead of testing truthiness, so that NaN reaches the writer and is rejected. An omitted NaN would silently be
+      // decoded as 0.
       return kind.type === 'number' ? `${value} !== undefined && ${value} !== 0` : value;
     },
   };
 }
 
 /**
- * Returns whether the message has a bytes field at any depth, ignoring repeated fields. The recursion always ends, because a message can
- * contain itself only through a repeated field.
+ * Returns true if the message or a nested message has a `bytes` field. Repeated fields are ignored. This also ends the recursion, because a
+ * message type can contain itself only through a repeated field.
  */
 function hasBytes(message: protobuf.Type): boolean {
   return message.fieldsArray.some(
@@ -191,7 +193,7 @@ function readCase(code: FieldCode): string {
         }\n`;
   }
   const assign = `message.${property} = ${code.read(`message.${property}`)};`;
-  // A later member of a oneof replaces an earlier one.
+  // Reading one field of a oneof clears the other fields, so the last one in the input wins.
   const others = (field.partOf?.fieldsArray ?? []).filter((other) => other !== field);
   const clear = others.map((other) => ` message.${propertyName(other.name)} = undefined;`).join('');
   return `${indent}case ${tag}: ${assign}${clear} break;\n`;

@@ -22,7 +22,7 @@ function* within(namespace: protobuf.NamespaceBase): Generator<protobuf.Reflecti
 export function parseApi(): protobuf.Root {
   const root = new protobuf.Root();
   for (const file of readdirSync(API).toSorted()) {
-    // Skip the option definitions: the generator looks options up by name only.
+    // The generator reads custom options by name, so it does not need their definitions in options.proto.
     if (file === 'options.proto') continue;
     protobuf.parse(readFileSync(path.join(API, file), 'utf8'), root, { keepCase: true, alternateCommentMode: true });
   }

@@ -27,7 +27,7 @@ export type ResponseOf<M> = M extends Method<infer _, infer Response> ? Response
 
 const ALL_METHODS = Object.values(SERVICES).flatMap((service) => Object.values<unknown>(service) as AnyMethod[]);
 
-/** Every method, by its gRPC path. */
+/** All methods, indexed by gRPC path. */
 export const METHODS_BY_PATH: ReadonlyMap<string, AnyMethod> = new Map(
   ALL_METHODS.map((method) => [method.path, method]),
 );

@@ -1,13 +1,19 @@
 /**
- * Computes a key's new value after an increment, append or merge operation. Every member runs this code, and so does the client if the
- * server lacks these operations. This file is a separate entry point, so that the store need not load the message codecs.
+ * Computes a key's new value after an increment, append or merge operation. Every member runs this code. The client also runs it, to
+ * emulate these operations on a server that lacks them.
+ *
+ * This file is a separate entry point of the package, so that the store can import it without loading the message codecs.
  */
 import { mergePatch, PATCH_DEPTH_MAX } from './json/merge-patch.js';
 
 /** `increment` adds whole numbers that are stored as text, `append` adds bytes at the end, and `merge` applies a JSON Merge Patch. */
 export type Computation = 'increment' | 'append' | 'merge';
 
-/** Why an update failed. The current value or the operand is not a valid number or not valid JSON, or the sum is out of range. */
+/**
+ * Why an update failed:
+ * - `not-a-number`: the current value, the operand or their sum is not an integer within the allowed range.
+ * - `not-json`: the current value or the patch is not valid JSON.
+ */
 export type UpdateRefusal = 'not-a-number' | 'not-json';
 
 /** Error message for each UpdateRefusal. */
@@ -33,7 +39,10 @@ function sumOf(present: Uint8Array | undefined, by: Uint8Array): Uint8Array | Up
   return Uint8Array.from(String(sum), (digit) => digit.charCodeAt(0));
 }
 
-/** Returns the new value or the reason for failure. `present` is undefined for a missing key, which counts as 0, empty or {}. */
+/**
+ * Returns the key's new value, or the reason why the update failed. `present` is the current value, or undefined if the key is missing. A
+ * missing key counts as 0 for `increment`, as empty for `append`, and as {} for `merge`.
+ */
 export function updatedValue(
   computation: Computation,
   present: Uint8Array | undefined,

@@ -7,7 +7,7 @@ import { FOREIGN, MESSAGE_NAMES, message } from './arbitrary.js';
 
 const RUNS = 40;
 
-/** Fields that our JSON includes even when they are 0. protobufjs omits them. */
+/** Fields that Quorate's JSON codec writes even when they are 0, whereas protobufjs omits them. */
 const SHOWN_AT_ZERO: Readonly<Record<string, readonly string[]>> = {
   'etcdserverpb.StatusResponse': ['dbSize', 'dbSizeInUse'],
   'etcdserverpb.HashResponse': ['hash'],

@@ -88,7 +88,7 @@ const field = (tag: number, inner: Uint8Array): Uint8Array => {
 
 test('transactions nested up to the limit are read, deeper ones are refused', () => {
   let levels = TxnRequest.encode({});
-  // Each level has two messages, a TxnRequest in a RequestOp.
+  // Each nested transaction adds two levels of messages: a RequestOp and the TxnRequest inside it.
   for (let depth = 0; depth < MAX_DEPTH; depth += 2)
     levels = TxnRequest.encode({ success: [{ requestTxn: TxnRequest.decode(levels) }] });
   assert.doesNotThrow(() => TxnRequest.decode(levels));

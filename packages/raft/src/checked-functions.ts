@@ -21,14 +21,17 @@ export function configMembers(config: ConfigState): MemberId[] {
   return changes.configMembers(config);
 }
 
-/** True if the member is a learner now. False for members in `learnersNext`, which vote until the joint configuration ends. */
+/**
+ * True if the member is currently a learner. A voter that is being demoted (`learnersNext`) is not a learner until the joint configuration
+ * ends.
+ */
 export function isLearner(config: ConfigState, member: MemberId): boolean {
   checkConfig('config', config);
   checkInteger('member', member);
   return changes.isLearner(config, member);
 }
 
-/** True if the member votes in either half of the configuration. */
+/** True if the member is a voter. In a joint configuration, voters of both the old and the new configuration count. */
 export function isVoter(config: ConfigState, member: MemberId): boolean {
   checkConfig('config', config);
   checkInteger('member', member);
@@ -49,7 +52,7 @@ export function decodeConfigChange(bytes: Uint8Array): ConfigChange {
   return codec.decodeConfigChange(bytes);
 }
 
-/** Size of a majority of `voterCount` voters. */
+/** Returns how many of `voterCount` voters form a majority. */
 export function majorityOf(voterCount: number): number {
   checkInteger('voterCount', voterCount);
   return quorum.majorityOf(voterCount);

@@ -1,8 +1,8 @@
 /**
- * The public Raft class. It validates all arguments first, so a rejected call has no effect.
+ * The public Raft class. Each method validates all its arguments first, so a rejected call has no effect.
  *
- * An invalid argument throws a RangeError that names the argument. A well-formed value that conflicts with the member's state, such as an
- * unknown Ready id, fails an assertion in the core.
+ * An invalid argument throws a RangeError that names the argument. A well-formed argument can still conflict with the member's state, for
+ * example by naming an unknown Ready batch. Such an argument fails an assertion in the underlying Raft implementation.
  */
 import {
   checkBytes,
@@ -96,7 +96,7 @@ export class CheckedRaft extends Raft {
   }
 }
 
-/** Creates a core that validates its config and initial state, but not the arguments of later calls. */
+/** Creates a Raft instance. The config and the initial state are validated, but the arguments of later method calls are not. */
 export function openRaft(config: RaftConfig, initial: InitialState): Raft {
   return new Raft(checkedConfig(config, initial), initial);
 }
@@ -108,7 +108,7 @@ function checkedConfig(config: RaftConfig, initial: InitialState): RaftConfig {
   return typeof random === 'function' ? { ...config, random: (bound) => drawn(random(bound), bound) } : config;
 }
 
-/** Integer and boolean fields of each message, besides `to`, `from` and `term`. */
+/** The integer and boolean fields to validate for each message type. The common fields `to`, `from` and `term` are not listed. */
 const FIELDS: Readonly<
   Record<MessageType, { readonly integers: readonly string[]; readonly flags: readonly string[] }>
 > = {
@@ -156,7 +156,9 @@ function checkInitial(initial: InitialState): void {
   checkEntries('entries', entries, compacted.index, compacted.term);
 }
 
-/** Validates a result of random(). A bad value could make a member campaign immediately, or never. */
+/**
+ * Validates a result of random(), which sets the election timeout. A bad value could make a member start an election immediately, or never.
+ */
 function drawn(value: number, bound: number): number {
   if (!(Number.isSafeInteger(value) && value >= 0 && value < bound)) {
     refuse('the answer of random()', value, `an integer in [0, ${bound})`);

@@ -27,7 +27,7 @@ export function checkVoters(name: string, config: Pick<ConfigState, 'voters' | '
 
 function checkMembers(name: string, members: readonly MemberId[]): void {
   if (!Array.isArray(members)) refuse(name, members, 'a list of members');
-  // forEach() would skip the holes of a sparse array.
+  // Use for...of, because forEach() would leave the holes of a sparse array unchecked.
   for (const member of members as readonly MemberId[]) checkInteger(name, member, 1);
 }
 

@@ -85,7 +85,7 @@ function codeOf(codes: Readonly<Record<string, number>>, name: string): number {
 function pushVarint(bytes: number[], value: number): void {
   assert(Number.isSafeInteger(value) && value >= 0, () => `${value} is not an unsigned safe integer`);
   let left = value;
-  // Bit shifts would cut the number to 32 bits.
+  // Divide instead of shifting, because JavaScript's bit shifts truncate numbers to 32 bits.
   for (; left >= 0x80; left = Math.floor(left / 0x80)) bytes.push((left % 0x80) | 0x80);
   bytes.push(left);
 }
@@ -132,7 +132,7 @@ class Reader {
     return this.fail('number longer than 8 bytes');
   }
 
-  /** Returns the rest of the bytes, which must be `length` long. */
+  /** Returns the remaining bytes. Throws unless exactly `length` bytes remain. */
   rest(length: number): Uint8Array {
     const left = this.#bytes.length - this.#offset;
     if (length > left) this.fail(`context of ${length} bytes cut short to ${left}`);

@@ -1,7 +1,10 @@
 /** Defines the server's limits and their defaults, and checks that the limits are consistent. */
 
 export interface GrpcServerOptions {
-  /** Largest request message, before and after decompression. Default 2 MiB: etcd's 1.5 MiB request plus 512 KiB of overhead. */
+  /**
+   * Maximum size of a request message, checked both before and after decompression. Default 2 MiB: etcd's request limit of 1.5 MiB plus 512
+   * KiB of overhead.
+   */
   readonly messageBytesMax?: number;
   /** Maximum open connections. Additional connections are closed immediately. Default 10,000. */
   readonly connectionsMax?: number;

@@ -42,13 +42,12 @@ export interface UnaryCall extends Call {
   replyPart(part: Uint8Array): void;
   readonly isFull: boolean;
   readonly bytesQueued: number;
-  /** Registers a one-time callback. Use it when `isFull` is true. It runs when the full queue has drained or the call is cancelled. */
+  /** Calls `fn` once, when the send queue has drained or the call is cancelled. Use this method when `isFull` is true. */
   onDrain(fn: () => void): void;
   end(code: GrpcStatus): void;
   /**
-   * Calls `fn` as soon as the connection has room for another response, which is usually immediately. Build large responses inside `fn`,
-   * so that the call holds no response in memory while it waits. `fn` is also called if the call is cancelled, so it must check
-   * `isCancelled`.
+   * Calls `fn` as soon as the connection has room for another response, which is usually immediately. Build large responses inside `fn`, so
+   * that a waiting call holds no response in memory. `fn` also runs if the call is cancelled, so check `isCancelled` inside `fn`.
    */
   whenRoom(fn: () => void): void;
   /** Ends the call with an error. */

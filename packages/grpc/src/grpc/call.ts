@@ -42,7 +42,10 @@ export interface CallOwner {
   readonly peer: string;
   readonly certificateName: string | undefined;
   readonly sender: CallSender;
-  /** Adjusts the connection's buffered byte count by `bytes` (may be negative). Returns false instead of exceeding `heldBytesMax`. */
+  /**
+   * Adds `bytes`, which may be negative, to the connection's count of buffered bytes. Returns false if the count would exceed
+   * `heldBytesMax`.
+   */
   reserve(bytes: number): boolean;
   /** Returns flow-control credit to the client for the bytes that the call's handler has consumed. */
   credit(call: ServerCall): void;
@@ -65,8 +68,8 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   // Sending.
   /**
-   * Total of the client's WINDOW_UPDATE increments, minus the bytes sent. Add the client's initial window to get the stream's send
-   * window.
+   * The stream's send window minus the client's initial window size. This equals the sum of the client's WINDOW_UPDATE increments minus the
+   * bytes sent.
    */
   sendCredit = 0;
   hasSentHead = false;
@@ -256,14 +259,14 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   }
 
   /**
-   * True if the client must keep reading: the call is aborted after `unreadMs` without progress. This does not apply to a bidirectional
-   * stream until its final status is known.
+   * True if the call is aborted when its client reads nothing for `unreadMs`. Client-streaming and bidirectional calls are exempt until
+   * their final status is known.
    */
   get mustBeRead(): boolean {
     return this.isEnding || this.head.method?.kind !== 'stream';
   }
 
-  /** Starts the handler of a client-streaming call. Other handlers start when their request message arrives. */
+  /** Starts the handler now if the call is client-streaming or bidirectional. Other handlers start when their request message arrives. */
   begin(): void {
     if (this.head.method?.kind === 'stream') this.run(this.head.method.handler, this);
   }
@@ -279,7 +282,10 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     if (from < end && !this.isEnding) this.gather(bytes, from, end);
   }
 
-  /** Handles the client's half-close, if any: notifies the handler, or fails the call if a message is missing or incomplete. */
+  /**
+   * Handles the end of the client's request stream, once the client has half-closed. Notifies the handler, or fails the call if a request
+   * message is missing or incomplete.
+   */
   receiveEnd(): void {
     if (!this.isRemoteClosed || this.hasSeenEnd || this.isEnding) return;
     if (this.inbox !== undefined) {
@@ -384,7 +390,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   /** Delivers all complete messages in the inbox. */
   private drainInbox(): void {
-    // A handler can re-enter this method while parse() is running. Return in that case, because parse() will deliver the next message.
+    // Return if a handler has re-entered this method from within parse(). The running parse() will deliver the next message.
     if (this.isParsing) return;
     const inbox = this.inbox;
     if (inbox !== undefined && this.isReceiving) {
@@ -423,7 +429,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
       else this.deliverCompressed(message);
       from = next;
     }
-    // Bytes after the end of a call are ignored.
+    // If the call is ending, report all bytes as consumed, so that the rest of the input is dropped.
     return this.isEnding ? end : from;
   }
 

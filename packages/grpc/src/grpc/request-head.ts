@@ -190,8 +190,8 @@ function takeField(request: RequestFields, name: string, value: string): boolean
 const SHORT_LIST = 64;
 
 /**
- * Validates header names and values. In long lists, each distinct string is checked only once. Otherwise a small request could cost a lot
- * of CPU time, because HPACK lets a client repeat a 4 KiB string by sending just one byte.
+ * Validates header names and values. HPACK lets a client repeat a 4 KiB string with a single byte, so checking every copy could cost a lot
+ * of CPU time. In a long header list, this class therefore checks each distinct string only once.
  */
 class TextCheck {
   readonly #names: Set<string> | undefined;

@@ -16,7 +16,10 @@ export class BlockCache<T> {
   #next = 0;
   #generation = 0;
 
-  /** Returns the cached value for this block, unless the dynamic table has changed since the value was added. */
+  /**
+   * Returns the cached value for this header block. Returns undefined if there is none, or if the HPACK dynamic table has changed since the
+   * value was cached.
+   */
   find(block: Uint8Array, start: number, end: number, generation: number): T | undefined {
     if (generation !== this.#generation) return undefined;
     const length = end - start;

@@ -14,7 +14,7 @@ const CONTENT_TYPE = 'application/grpc';
 const GRPC_STATUS = 'grpc-status';
 const SIZE_UPDATE_ZERO = Uint8Array.of(0x20);
 
-/** The one-byte HPACK codes that refer to the two entries in the dynamic table. */
+/** One-byte HPACK references to the two fields that this encoder adds to the dynamic table: the newer field and the older one. */
 const NEWEST = 0x80 | (STATIC_ENTRIES + 1);
 const SECOND = 0x80 | (STATIC_ENTRIES + 2);
 

@@ -9,7 +9,7 @@
  */
 import { ConnectionError, ErrorCode } from '../common/protocol.js';
 
-/** The length in bits of each symbol's code. The last symbol, END_OF_STRING, must not occur. */
+/** The length in bits of each symbol's Huffman code. The last symbol, END_OF_STRING, is invalid in the input. */
 const CODE_BITS: readonly number[] = [
   13, 23, 28, 28, 28, 28, 28, 28, 28, 24, 30, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 30, 28, 28, 28, 28, 28, 28,
   28, 28, 28, 6, 10, 10, 12, 13, 6, 8, 11, 10, 10, 8, 11, 8, 6, 6, 6, 5, 5, 5, 6, 6, 6, 6, 6, 6, 6, 7, 8, 15, 6, 12, 10,

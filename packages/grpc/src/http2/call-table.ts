@@ -19,7 +19,7 @@ const HASH_BITS = 32;
 
 export class CallTable {
   #slots: (ServerCall | undefined)[] = emptySlots(SLOTS_MIN);
-  /** Right shift that turns a hash into a slot index. */
+  /** Number of bits by which a hash is shifted right to get a slot index. */
   #shift = HASH_BITS - Math.log2(SLOTS_MIN);
   #count = 0;
 
@@ -45,7 +45,8 @@ export class CallTable {
     if (slots[gap] === undefined) return;
     this.#count -= 1;
     for (let slot = (gap + 1) & mask; slots[slot] !== undefined; slot = (slot + 1) & mask) {
-      // Move this call back into the gap. Skip the call if its home slot is after the gap, because a lookup would then miss it.
+      // Move this call into the freed slot (`gap`), unless the call hashes to a slot after the gap. Lookups probe only forwards, so they
+      // would not find such a call in the gap.
       const distance = (slot - this.#home((slots[slot] as ServerCall).id)) & mask;
       if (distance < ((slot - gap) & mask)) continue;
       slots[gap] = slots[slot];

@@ -60,7 +60,9 @@ export interface ConnectionOwner {
   scheduleRoom(connection: Connection): void;
 }
 
-/** A `draining` connection is shutting down gracefully. A `closing` one ignores all input. A `gone` one has a closed socket. */
+/**
+ * States of a connection. `draining`: a graceful shutdown is in progress. `closing`: all input is ignored. `gone`: the socket is closed.
+ */
 type State = 'open' | 'draining' | 'closing' | 'gone';
 
 /** Payloads of the server's pings. The ACK echoes the payload, which identifies the ping. */
@@ -79,17 +81,15 @@ const FREE_HEAD_BYTES = 1024;
  */
 const FRAMES_PER_DATA = 2;
 
-/**
- * A call that is older than this can be cancelled without counting against the rate limit. Well-behaved clients also cancel slow calls.
- */
+/** Age after which a call can be cancelled without counting against the rate limit. Cancelling a slow call is normal client behaviour. */
 const CANCEL_FREE_MS = 10;
 
 /** A client cancellation within this many milliseconds of the deadline is treated as a timeout. */
 const DEADLINE_SLACK_MS = 20;
 
 /**
- * When the client changes the initial window size, the server has to update open calls. For the rate limit, updating this many calls costs
- * as much as one control frame.
+ * Rate-limit cost of a change to the client's initial window size, which makes the server update its open calls. Updating this many calls
+ * counts as one control frame.
  */
 const CALLS_PER_IDLE_FRAME = 8;
 
@@ -129,7 +129,10 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   #pingedMs = 0;
   #blockedSinceMs = 0;
   #closingSinceMs = 0;
-  /** True during a graceful close, which gives the client longer to read the remaining output (`keepAliveTimeoutMs`, not `lingerMs`). */
+  /**
+   * True during a graceful close. The client then gets `keepAliveTimeoutMs` to read the remaining output, instead of the shorter
+   * `lingerMs`.
+   */
   #isPatient = false;
   #drainingSinceMs = 0;
   #isDrainAnnounced = false;
@@ -139,8 +142,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   /** Calls whose response is complete but whose client has not half-closed yet. */
   readonly #lingering = new CallQueue();
   /**
-   * Number of late RST_STREAM frames that are exempt from the rate limit. Each call that the client did not reset adds one when it ends,
-   * because a reset may still be in flight.
+   * Number of RST_STREAM frames for finished calls that the client may still send without counting against the rate limit. The count grows
+   * by one when a call ends without a client reset, because the client's reset may already be on its way.
    */
   #resetsDue = 0;
   #isChangingWindows = false;
@@ -238,7 +241,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
 
   applySettings(settings: PeerSettings): void {
     if (settings.headerTableBytes !== undefined) this.#encoder.setTableBytesMax(settings.headerTableBytes);
-    // The acknowledgement comes first, because all later frames must obey the new values (RFC 9113 6.5.3).
+    // Send the SETTINGS acknowledgement before applying the new window size, which may release queued DATA frames. Frames after the
+    // acknowledgement obey the new settings (RFC 9113 6.5.3).
     this.control.settingsAck();
     if (settings.initialWindowBytes === undefined) return;
     this.#isChangingWindows = true;
@@ -259,7 +263,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   resetByClient(call: ServerCall): void {
-    // Only early cancellations of unanswered calls count against the rate limit, because they waste the server's work.
+    // A cancellation counts against the rate limit only if the call has just begun and is still unanswered. Such cancellations waste the
+    // server's work.
     if (!call.isLocalClosed && this.#nowMs - call.startedMs < CANCEL_FREE_MS) this.#takeCancel();
     this.#remove(call, Ending.resetByPeer);
     this.#owner.counters.callsCancelled += 1;
@@ -307,8 +312,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   dataSent(): void {
-    // Sending a DATA frame refills the client's control-frame budget. Data that a SETTINGS frame unblocked earns no refill, because a
-    // flood of SETTINGS frames could then pay for itself forever.
+    // Each DATA frame sent allows the client more control frames. The exception is data released by a SETTINGS frame: otherwise a client
+    // could flood the server with SETTINGS frames and never reach its rate limit.
     if (!this.#isChangingWindows) this.#idleFrames.give(FRAMES_PER_DATA);
     // Allow the client another ping. During a long response, grpc-go estimates bandwidth by sending one ping per round trip.
     this.#pings.forgive();
@@ -379,7 +384,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.serveRoom();
     this.#owner.counters.bytesWritten += this.#output.bytesWritten - this.#countedBytes;
     this.#countedBytes = this.#output.bytesWritten;
-    // Pause only if `writableNeedDrain` is set. Otherwise no `drain` event would come to resume the socket.
+    // Pause reading only if `writableNeedDrain` is set. Reading resumes on the `drain` event, and Node.js emits that event only if the flag
+    // was set.
     const { writableLength, writableNeedDrain } = this.#socket;
     const isBehind = writableNeedDrain && writableLength > this.limits.socketQueueBytesMax;
     if (!isBehind || this.#blockedSinceMs > 0 || this.#state === 'closing') return;

@@ -5,7 +5,7 @@
 import { ConnectionError, ErrorCode, FRAME_HEADER_BYTES, readU24, readU31 } from '../common/protocol.js';
 
 export interface FrameSink {
-  /** The payload is `bytes` from `start` to `end`, valid only until this method returns. */
+  /** Receives one frame. Its payload lies in `bytes` between `start` and `end`, and is valid only until this method returns. */
   frame(type: number, flags: number, streamId: number, bytes: Buffer, start: number, end: number): void;
 }
 

@@ -1,11 +1,12 @@
 /**
  * Output buffering for one connection.
  *
- * Frames are copied into blocks from a pool shared by all connections. At the end of the event-loop turn, flush() writes the blocks to
- * the socket together.
+ * Frames are copied into blocks from a pool shared by all connections. At the end of the event-loop turn, flush() writes the blocks to the
+ * socket together.
  *
- * Blocks go back to the pool once the socket has written them. An unencrypted socket usually does so at once. Its writes get no callback,
- * because a callback costs a process.nextTick(), and the first one makes V8 discard the optimized code of all socket writes.
+ * Blocks go back to the pool once the socket has written them. An unencrypted socket usually writes synchronously, so this file passes no
+ * callback with its data. Each callback would cost a process.nextTick(). The first callback would also make V8 discard its optimized code
+ * for all socket writes.
  */
 import type { Socket } from 'node:net';
 
@@ -55,7 +56,10 @@ export class Output {
   #full: Filled[] = [];
   #fullBytes = 0;
 
-  /** `socket` must be a real TCP, Unix or TLS socket. Another stream could keep a block after reporting that the block was written. */
+  /**
+   * `socket` must be a real TCP, Unix or TLS socket. Buffers are reused once they are written, and other kinds of stream might still hold a
+   * buffer at that point.
+   */
   constructor(socket: Socket, owner: OutputOwner, highWaterBytes: number) {
     this.#socket = socket;
     this.#isEncrypted = 'encrypted' in socket;
@@ -121,10 +125,12 @@ export class Output {
       socket.write(filled.block.subarray(0, filled.bytes), written);
     }
     if (isCorked) socket.uncork();
-    // A failed write makes the socket unwritable, and its blocks are left to the garbage collector.
+    // If a write failed, the socket is no longer writable. Leave the blocks to the garbage collector then, instead of returning them to the
+    // pool.
     if (this.#isEncrypted || !socket.writable) return;
     if (socket.writableLength === 0) this.#recycle(blocks);
-    // An empty write reports when the earlier writes have ended. A single block is not worth it, and is left to the garbage collector.
+    // The socket is still writing. Add an empty write, whose callback returns the blocks to the pool after the earlier writes finish. For a
+    // single block, skip this cost and leave the block to the garbage collector.
     else if (isCorked) socket.write(NO_BYTES, this.#recycleLater(blocks));
   }
 

@@ -102,7 +102,7 @@ export class Receiver implements FrameSink {
     const from = start + ((flags & Flag.padded) !== 0 ? 1 : 0);
     const to = end - paddingBytes(flags, bytes, start, end);
     const isLast = (flags & Flag.endStream) !== 0;
-    // The frame is empty, or contains only padding.
+    // A DATA frame that carries no data and does not end the stream counts against the rate limit. Padding is not data.
     if (from === to && !isLast) this.#owner.idleFrame();
     const call = this.#owner.calls.get(streamId);
     if (call === undefined) return this.#dataAfterEnd(streamId);
@@ -253,8 +253,8 @@ export class Receiver implements FrameSink {
   }
 
   /**
-   * Replenishes the connection window when bytes arrive, not when they are consumed, so that a paused call does not block other calls.
-   * Stream windows and `heldBytesMax` bound the memory of paused calls.
+   * Replenishes the connection's flow-control window as bytes arrive. Waiting until the bytes are consumed would let one paused call block
+   * all others. The memory of paused calls is bounded by their stream windows and `heldBytesMax`.
    */
   #creditConnection(bytes: number): void {
     this.#uncreditedBytes += bytes;

@@ -25,7 +25,7 @@ const SERVED_CALLS_MAX = 64;
 const SERVED_BYTES_MAX = 1024 * 1024;
 
 /**
- * Multiplies the queue limit (`queueBytesMax`) for streams while the server uses at most half of its total limit (`serverQueueBytesMax`).
+ * Streaming calls may queue this many times `queueBytesMax`. The factor applies only while at most half of `serverQueueBytesMax` is in use.
  */
 const STREAMS_FACTOR = 8;
 
@@ -60,8 +60,8 @@ export class Room {
   }
 
   /**
-   * Returns true if a streaming call must wait before it sends a large message, because its own queue or the connection's backlog is
-   * too long. In that case this method also marks the call as waiting, so that its onDrain callback runs once there is room.
+   * Returns true if a streaming call must wait before sending a large message. A call must wait when too much data is queued on the call or
+   * on its connection. In that case, this method also arranges for the call's onDrain callback to run once there is room.
    */
   isFull(call: ServerCall): boolean {
     if (this.isLong(call)) return true;
@@ -158,8 +158,8 @@ export class Room {
   }
 
   /**
-   * Advances the stall counters; called every `tickMs`. Returns the calls whose response has gone unread for `unreadMs`. Open bidirectional
-   * streams, such as watches, are exempt.
+   * Runs every `tickMs`, and counts how long each call's queued data has been stuck. Returns the calls whose client has read nothing for
+   * `unreadMs`. Open calls with a request stream, such as watches, are never returned.
    */
   tick(tickMs: number): readonly ServerCall[] {
     const unread: ServerCall[] = [];

@@ -44,8 +44,8 @@ export interface SenderOwner {
   /** Called after END_STREAM has been written. */
   localClosed(call: ServerCall): void;
   /**
-   * Called after a DATA frame has been written. Clients answer data with window updates and pings, so the connection must allow more of
-   * those frames.
+   * Called after a DATA frame has been written. Clients respond to data with window updates and pings, so the connection must relax its
+   * rate limits for those frames.
    */
   dataSent(): void;
   readonly memory: QueuedMemory;
@@ -61,7 +61,10 @@ export class Sender implements CallSender {
   readonly #ready = new CallQueue();
   #windowBytes = INITIAL_WINDOW_BYTES;
   #peerInitialWindowBytes = INITIAL_WINDOW_BYTES;
-  /** Upper bound on the `sendCredit` of all calls. Used to detect window overflow when the client raises the initial window size. */
+  /**
+   * Upper bound on the `sendCredit` of every call. When the client raises the initial window size, this bound shows whether any stream's
+   * window could overflow.
+   */
   #creditHighest = 0;
   #isPumping = false;
 
@@ -204,7 +207,7 @@ export class Sender implements CallSender {
     this.#output.schedule();
   }
 
-  /** Throws a ConnectionError if the window exceeds 2^31-1 (RFC 9113 6.9.1). */
+  /** Adds `bytes` to the connection's send window. Throws a ConnectionError if the window then exceeds 2^31-1 (RFC 9113 6.9.1). */
   addConnectionWindow(bytes: number): void {
     this.#windowBytes += bytes;
     if (this.#windowBytes > WINDOW_BYTES_MAX) throw windowOverflow();
@@ -224,16 +227,18 @@ export class Sender implements CallSender {
   }
 
   /**
-   * Adjusts every stream's window by the change in the initial window size. Windows may become negative (RFC 9113 6.9.2).
-   * Returns the number of streams visited, so that the connection can rate-limit this work. Usually only streams with queued messages need
-   * a visit.
+   * Applies the client's new initial window size to all streams. A stream's window may become negative (RFC 9113 6.9.2).
+   *
+   * Returns the number of streams that had to be examined, so that the connection can rate-limit this work. Usually these are only the
+   * streams with queued messages.
    */
   setPeerInitialWindow(bytes: number, calls: CallTable): number {
     const isLarger = bytes > this.#peerInitialWindowBytes;
     this.#peerInitialWindowBytes = bytes;
     let callsVisited = 0;
     if (bytes + this.#creditHighest > WINDOW_BYTES_MAX) {
-      // Recompute `#creditHighest`, which may come from a call that has since ended.
+      // `#creditHighest` is only an upper bound, because the call that set it may have ended. Compute the exact value before reporting an
+      // overflow.
       this.#creditHighest = calls.highestCredit();
       callsVisited += calls.size;
       if (bytes + this.#creditHighest > WINDOW_BYTES_MAX) throw windowOverflow();
@@ -250,7 +255,7 @@ export class Sender implements CallSender {
   pump(): void {
     if (this.#isPumping) return;
     this.#isPumping = true;
-    // If a call still has queued data, sendQueued() appends the call to `ready` again.
+    // Each pass takes the first call off the ready queue. #sendQueued() puts the call back at the end if the call has more data to send.
     for (let call = this.#ready.first; call !== undefined; call = this.#ready.first) {
       if (this.#windowBytes <= 0 || this.#output.isBlocked) break;
       this.#unready(call);

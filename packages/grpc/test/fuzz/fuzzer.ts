@@ -39,7 +39,7 @@ class MemorySocket extends Duplex {
   }
 
   override _write(chunk: Buffer, _encoding: string, done: () => void): void {
-    // The server may reuse its buffer after this call.
+    // Copy the chunk, because the server may reuse its buffer after this call.
     this.written.push(Buffer.from(chunk));
     done();
   }

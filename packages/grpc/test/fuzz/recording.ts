@@ -9,7 +9,7 @@ import { message } from '../support/raw-client.js';
 
 const same = (bytes: Buffer): Buffer => bytes;
 
-/** One stream of bytes per connection. */
+/** Records the bytes that real clients send to the echo server. Returns one buffer per connection. */
 export async function recordTraffic(): Promise<readonly Buffer[]> {
   const grpc = new GrpcServer();
   registerEcho(grpc);

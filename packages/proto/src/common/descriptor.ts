@@ -5,7 +5,10 @@ export interface FieldDescriptor {
   readonly number: number;
   /** A scalar type such as `int64`, or the full name of a message or an enumeration. */
   readonly type: string;
-  /** Whether the field is decoded as an exact bigint, as ids are. Other 64-bit fields are decoded as numbers and rounded beyond 2^53. */
+  /**
+   * If set, the field is decoded as a bigint. Ids have this flag. By default, a 64-bit field is decoded as a number, which loses precision
+   * above 2^53.
+   */
   readonly bigint?: true;
   /** If set, safe integers are decoded as numbers and all other values as bigints. The field's TypeScript type is still `number`. */
   readonly exact?: true;
@@ -24,7 +27,10 @@ export type MessageDescriptor = Readonly<Record<string, FieldDescriptor>>;
 /** An enum's numeric values, keyed by name. The first value is 0. */
 export type EnumDescriptor = Readonly<Record<string, number>>;
 
-/** Returns a lookup key for a field's type. The key is the type name, plus the word `bigint` or `exact` if the field has that flag. */
+/**
+ * Returns the key under which a field's type is looked up. The key is the type name, followed by `bigint` or `exact` if the field has that
+ * flag.
+ */
 export function scalarName({ type, bigint, exact }: FieldDescriptor): string {
   if (bigint === true) return `${type} bigint`;
   return exact === true ? `${type} exact` : type;

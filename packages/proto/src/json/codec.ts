@@ -85,7 +85,7 @@ export class MessageJson {
     return json;
   }
 
-  /** Writes the text that JSON.stringify would return for toJson(). */
+  /** Appends the message as JSON text. The text equals `JSON.stringify(toJson(message))`. */
   write(message: unknown, text: JsonText, depth: number = 1): void {
     if (depth > MAX_DEPTH) throw new RangeError(`messages are nested deeper than ${MAX_DEPTH}`);
     let before = '{';

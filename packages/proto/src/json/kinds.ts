@@ -59,8 +59,8 @@ function exactKind(kind: JsonKind): JsonKind {
 }
 
 /**
- * Formats an integer without exponent notation, and caps it at the given maximum. The cap is needed because a double rounds the largest
- * 64-bit integer up. The rounded value would not fit in the field.
+ * Formats an integer without exponent notation, capped at `most`. The cap is needed because the largest 64-bit integer, stored as a double,
+ * rounds up to a value that is out of range.
  */
 function text(value: bigint | number, most: bigint): string {
   if (Number.isSafeInteger(value)) return String(value);

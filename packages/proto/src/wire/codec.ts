@@ -25,7 +25,7 @@ export interface WireCodec<T> {
   create(): T;
   /** Reads all remaining fields into `message`: overwrites scalars, merges nested messages and appends to lists. */
   read(reader: Reader, message: T): void;
-  /** Appends the fields that are not at their default. */
+  /** Writes every field that does not have its default value. */
   write(writer: Writer, message: MessageInit<T>): void;
 }
 

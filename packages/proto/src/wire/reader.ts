@@ -6,8 +6,8 @@ import { ProtoError } from '../common/error.js';
 import { UTF8_DECODER } from '../common/platform.js';
 
 /**
- * Maximum nesting depth of messages, which bounds the decoder's recursion. Each nested transaction adds two levels, so the limit leaves
- * room for transactions nested 128 deep.
+ * Maximum nesting depth of messages, which bounds the decoder's recursion. The limit is high enough for 128 nested transactions, each of
+ * which takes two levels.
  */
 export const MAX_DEPTH = 300;
 
@@ -42,7 +42,7 @@ export class Reader {
   /** Index after the last byte of the current message. */
   end = 0;
   #depth = 0;
-  /** The two halves of the last varint, as int32. */
+  /** The low and high 32 bits of the varint that was read last, each as an int32. */
   #low = 0;
   #high = 0;
 
@@ -82,7 +82,7 @@ export class Reader {
     return this.#low >>> 0;
   }
 
-  /** Reads an int64 as a number, rounded beyond 2^53. */
+  /** Reads an int64 as a number. Values beyond 2^53 lose precision. */
   int64(): number {
     const byte = this.#bytes[this.position] as number;
     if (byte < 0x80 && this.position < this.end) {
@@ -99,7 +99,7 @@ export class Reader {
     return Number.isSafeInteger(value) ? value : (signedBigint(this.#low, this.#high) as unknown as number);
   }
 
-  /** Reads a uint64 as a number, rounded beyond 2^53. */
+  /** Reads a uint64 as a number. Values above 2^53 lose precision. */
   uint64(): number {
     this.#varint();
     return (this.#high >>> 0) * TWO_TO_32 + (this.#low >>> 0);
@@ -145,15 +145,15 @@ export class Reader {
     return outer;
   }
 
-  /** Goes back to the outer message, after the nested one was read to its end. */
+  /** Returns to the outer message. Call this after reading a nested message to its end. */
   leave(outer: number): void {
     this.#depth -= 1;
     this.end = outer;
   }
 
   /**
-   * Skips an unknown field. Throws if the field's number is in the `known` list, as etcd does. A known field gets here only if it has the
-   * wrong wire type.
+   * Skips an unknown field. `known` lists the message's field numbers. If a known field ends up here, it has the wrong wire type, and this
+   * method throws, as etcd does.
    */
   skip(tag: number, known: readonly number[]): void {
     const number = tag >>> 3;
@@ -177,7 +177,7 @@ export class Reader {
       length = byte;
     } else {
       this.#varint();
-      // A length that does not fit in 32 bits always exceeds the input.
+      // Treat a length above 32 bits as infinite, because no input is that long.
       length = this.#high === 0 ? this.#low >>> 0 : Number.POSITIVE_INFINITY;
     }
     if (length > this.end - this.position) throw this.#truncated();
@@ -211,7 +211,7 @@ export class Reader {
     this.#varintTail(low);
   }
 
-  /** Reads bytes 5 to 10 of a varint. Byte 5 carries four bits of #low and three of #high; byte 10 must be 0 or 1. */
+  /** Reads bytes 5 to 10 of a varint. The fifth byte holds four bits of #low and three bits of #high. The tenth byte must be 0 or 1. */
   #varintTail(low: number): void {
     const bytes = this.#bytes;
     const { end } = this;

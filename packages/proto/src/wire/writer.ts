@@ -118,8 +118,8 @@ export class Writer {
     if (length > this.#position) throw new RangeError('a writer cannot be truncated to more than its length');
     this.#position = length;
     this.#depth = 0;
-    // Drop the references to byte strings that start after the new end. Keep one that starts exactly at the end, because it holds the
-    // data of the last remaining field.
+    // Drop the referenced (uncopied) byte strings that start after the new end. A byte string that starts exactly at the new end stays,
+    // because it is the data of the last remaining field.
     for (let last = this.#references.at(-1); last !== undefined && last.at > length; last = this.#references.at(-1)) {
       this.#references.pop();
       this.#referencedBytes -= last.bytes.length;
@@ -196,7 +196,7 @@ export class Writer {
     else this.#halves(value >>> 0, Math.floor(value / TWO_TO_32) >>> 0);
   }
 
-  /** Writes an int64 given as a number, or as a bigint from the reader's exactInt64(). */
+  /** Writes an int64 that was read by Reader.exactInt64(), and so may be either a number or a bigint. */
   exactInt64(tag: number, value: number): void {
     if (typeof value === 'bigint') this.int64Bigint(tag, value);
     else this.int64(tag, value);
@@ -344,7 +344,7 @@ export class Writer {
       memory[position] = ((low >>> shift) & 0x7f) | 0x80;
       position += 1;
     }
-    // The fifth byte has four bits of the low half and three of the high one.
+    // The varint's fifth byte holds the top four bits of `low` and the bottom three bits of `high`.
     const middle = (low >>> 28) | ((high & 0x07) << 4);
     const rest = high >>> 3;
     memory[position] = rest === 0 ? middle : middle | 0x80;
