@@ -1,17 +1,17 @@
 /**
- * Measures how long turns last, and reports what the long ones did.
+ * Measures how long each turn of a member's event loop takes, and reports the work done in long turns.
  *
  * Clients and other members wait while a turn runs, so each part of a turn has a limit on its work or its duration. This meter shows
  * whether the limits hold. Measuring a turn costs two readings of the clock and a few additions.
  */
 import type { Clock, Tracer } from '../seams/index.js';
 
-/** Duration in milliseconds above which a turn or a tick is reported. */
+/** An event loop turn or a tick is reported if it takes longer than this many milliseconds. */
 export const SLOW_TURN_MS = 50;
 
-/** A member counts as quiet after this many consecutive turns with at most one entry or read each. */
+/** A member counts as lightly loaded after this many consecutive event loop turns that each handled at most one entry or read. */
 const QUIET_TURNS = 16;
-/** A member also counts as quiet after this many idle milliseconds. */
+/** A member also counts as lightly loaded after this many milliseconds without work. */
 const QUIET_MS = 20;
 
 export class TurnMeter {
@@ -19,7 +19,7 @@ export class TurnMeter {
   readonly #trace: Tracer;
   readonly #observe: (milliseconds: number) => void;
   #begunMs = 0;
-  // Counters for the work done in the current turn.
+  // Counters for the work done in the current event loop turn.
   entriesAppended = 0;
   entriesApplied = 0;
   messagesSent = 0;
@@ -35,22 +35,22 @@ export class TurnMeter {
   slowTotal = 0;
   #isRunning = false;
   #quietTurns = 0;
-  /** When the last non-idle turn ended. */
+  /** The time at which the last non-idle event loop turn ended. */
   #workedMs = 0;
 
-  /** `observe` is called with the duration of every turn. */
+  /** `observe` is called with the duration of every event loop turn. */
   constructor(clock: Clock, trace: Tracer, observe: (milliseconds: number) => void) {
     this.#clock = clock;
     this.#trace = trace;
     this.#observe = observe;
   }
 
-  /** A turn or a tick is running. */
+  /** True while the member is running a turn of its event loop, or a tick. */
   get isRunning(): boolean {
     return this.#isRunning;
   }
 
-  /** True under light load: the current turn and recent turns each handled at most one entry or read. */
+  /** True under light load: the current event loop turn and the recent ones each handled at most one entry or read. */
   get isQuiet(): boolean {
     return this.#quietTurns >= QUIET_TURNS && this.#work <= 1;
   }

@@ -1,6 +1,6 @@
-/** The EventLoop seam: schedules a member's own work between inputs from outside. */
+/** The interface through which a member schedules its own work between inputs from outside. */
 export interface EventLoop {
-  /** Calls `run` once, as soon as the running code has returned and before any further input is handled. */
+  /** Calls `run` once, as soon as the current call stack has returned and before any further input is handled. */
   next(run: () => void): void;
   /** Calls `run` once, after every input that has already arrived. */
   soon(run: () => void): void;

@@ -1,4 +1,6 @@
-/** The seams: interfaces to everything that a member needs from the machine. */
+/**
+ * Interfaces to everything that a member needs from its machine, such as the clock, disk and network. These interfaces are called seams.
+ */
 export * from './clock.js';
 export * from './disk.js';
 export * from './event-loop.js';

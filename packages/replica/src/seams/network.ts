@@ -35,7 +35,7 @@ export interface Network {
 export interface NetworkInput {
   /** `frame` is only valid during the call: copy whatever must outlive it. Throws a WireError if the frame is malformed. */
   frame(from: number, channel: Channel, frame: Uint8Array): void;
-  /** A connection to the peer was lost or could not be made: frames in its queue may be lost. */
+  /** Called when a connection to the peer is lost or cannot be made. Frames queued for that peer may be lost. */
   unreachable(peer: number): void;
   /**
    * Called after a peer's handshake, with the peer's listen address and highest supported protocol version (wire/versions.ts). The peer

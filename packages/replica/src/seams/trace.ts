@@ -1,4 +1,7 @@
-/** The Trace seam: events of a member, as data. A running member logs some of them; tests and the simulator record all. */
+/**
+ * The interface through which a member reports its events as data. A running member logs some events; tests and the simulator record all of
+ * them.
+ */
 import type { Channel } from './network.js';
 
 /** Maps each event name to its fields. Keep event and field names stable, because operators search logs for them. */
@@ -7,7 +10,7 @@ export interface TraceEvents {
   'log-torn-tail': { file: string; offset: number; bytes: number };
   'forced-new-cluster': { memberId: number; index: number | undefined };
   'waiting-for-members': { reason: string; problems: string };
-  /** `leader` is 0 while none is known. */
+  /** `leader` is 0 while no leader is known. */
   role: { role: string; term: number; leader: number };
   configuration: { index: number; config: object };
   'cluster-version': { from: number; to: number };

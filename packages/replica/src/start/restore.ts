@@ -161,7 +161,7 @@ class Target {
   readonly #plan: RestorePlan;
   #open: OpenTarget | undefined;
   #isNew = false;
-  /** The last write. The next piece is read and checked while the disk works on this one. */
+  /** The most recent disk write. While it is in progress, the next piece of the backup is read and checked. */
   #writing: Promise<void> = Promise.resolve();
 
   constructor(plan: RestorePlan) {
@@ -173,7 +173,7 @@ class Target {
     for (const piece of full.splice(0)) {
       await this.#writing;
       this.#writing = written((callback) => folder.write(piece, callback));
-      // The next write, or finish(), reports a failure.
+      // Ignore a failure here: the next write() or finish() awaits this promise and throws the error.
       this.#writing.catch(() => {});
     }
   }
@@ -203,7 +203,7 @@ class Target {
     const disk = new FileDisk(dir);
     disk.guardBy(lock);
     try {
-      // Another process may have written files before the folder was locked.
+      // Check again, because another process may have written files just before this process locked the folder.
       requireEmpty(dir);
     } catch (error) {
       disk.close(() => lock.release());
@@ -249,8 +249,8 @@ function requireEmpty(dir: string): void {
 }
 
 /**
- * Whether `name` is a snapshot folder that contains only temporary files, left by an interrupted restore. Such files are harmless: the
- * next restore uses the same file name and overwrites them.
+ * Returns true if `name` is a snapshot folder with only temporary files, which an interrupted restore left behind. Such files are harmless,
+ * because the next restore overwrites them.
  */
 function isUnfinished(dir: string, name: string): boolean {
   if (name !== SNAPSHOT_DIRECTORY || !statSync(join(dir, name)).isDirectory()) return false;
@@ -270,7 +270,7 @@ async function written(operation: Parameters<typeof done>[0]): Promise<void> {
   }
 }
 
-/** Splits the source into chunks of at most PIECE_BYTES, so that little output waits to be written. */
+/** Splits the backup into chunks of at most PIECE_BYTES. Small chunks limit how much data is buffered for the disk. */
 async function* piecesOf(source: SavedState): AsyncGenerator<Uint8Array> {
   for await (const piece of source instanceof Uint8Array ? [source] : source) {
     for (let at = 0; at < piece.length; at += PIECE_BYTES) yield piece.subarray(at, at + PIECE_BYTES);

@@ -17,7 +17,7 @@ export class SavedStateReader {
   readonly #stream: StateStream;
   readonly #store: StateReader;
   readonly #digest = createHash('sha256');
-  /** The last bytes read, which may be the digest of all bytes before them. */
+  /** The last bytes read. If the backup ends here, they may be the SHA-256 digest of everything before them. */
   #tail: Buffer = Buffer.alloc(0);
   bytes = 0;
 
@@ -56,7 +56,7 @@ export class SavedStateReader {
   }
 }
 
-/** Whether the trailer consists of zero padding and then a digest, as in etcdctl's files. The padding must be shorter than PAGE_BYTES. */
+/** Returns true if the trailer is zero padding followed by a digest, as in etcdctl's files. The padding must be shorter than PAGE_BYTES. */
 function isFilled(trailer: Uint8Array): boolean {
   const fillBytes = trailer.length - DIGEST_BYTES;
   return fillBytes >= 0 && fillBytes < PAGE_BYTES && trailer.subarray(0, fillBytes).every((byte) => byte === 0);

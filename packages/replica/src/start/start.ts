@@ -56,7 +56,7 @@ async function carryOut(step: BootStep, options: StartOptions, listener: StartLi
       await listener.answer(step.own);
       return await until(signal, 'rejected', () => ask(step, options));
     case 'write':
-      // Free the ports: the member itself listens on them next.
+      // Close the temporary listener, because the member is about to listen on the same ports.
       await listener.close();
       await done(step.begin);
       break;

@@ -56,8 +56,8 @@ export function unreachable(value: never): never {
 }
 
 /**
- * Whether the value is a Uint8Array, even one from another realm such as a test runner's sandbox. Other typed arrays are rejected,
- * because their elements could be truncated to bytes.
+ * Returns true if the value is a Uint8Array, even one created in another JavaScript realm (such as a test runner's sandbox). Other typed
+ * arrays are rejected, because copying their elements into bytes could lose data.
  */
 export function isBytes(value: unknown): value is Uint8Array {
   return ArrayBuffer.isView(value) && (value as Uint8Array)[Symbol.toStringTag] === 'Uint8Array';
@@ -83,7 +83,7 @@ export function asCodecError(error: unknown): StoreCodecError {
   return new StoreCodecError(error instanceof Error ? error.message : 'it cannot be read', { cause: error });
 }
 
-/** Like subarray(), but faster, and a plain Uint8Array even if `bytes` is a Buffer. */
+/** Like subarray(), but faster. The result is a plain Uint8Array even if `bytes` is a Buffer. */
 export function view(bytes: Uint8Array, start: number, end: number): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
 }
@@ -151,7 +151,7 @@ export class ByteWriter {
     this.#position += value.length;
   }
 
-  /** The bytes written. */
+  /** Returns the bytes written so far. */
   finish(): Uint8Array {
     if (this.#position > this.#bytes.length) {
       throw new Error(`${this.#position} bytes were written where at most ${this.#bytes.length} were expected`);

@@ -141,8 +141,8 @@ function bytesOfAuthor(platform: Platform, { user, revision }: NamedAuthor): Uin
 }
 
 /**
- * Returns a version 3 copy of an encoded command, with the author appended. The original must have no author. Only the two header bytes
- * need rewriting, because earlier versions have the same layout as version 3 without the TIMED flag.
+ * Returns a version 3 copy of an encoded command, with the author appended. The original must have no author. Only the two header bytes are
+ * rewritten: after the header, older commands have the same layout as a version 3 command that lacks the TIMED flag.
  */
 export function withAuthor(platform: Platform, command: Uint8Array, author: NamedAuthor): Uint8Array {
   const suffix = bytesOfAuthor(platform, author);

@@ -19,12 +19,12 @@ import { KEY_OVERHEAD_BYTES, type Keyspace, VERSION_OVERHEAD_BYTES } from './key
 import type { Key } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
-/** The sweep measures its work in keys visited. When it moves records, it counts this many bytes as the work of one key. */
+/** The sweep measures its work in keys visited. Moving this many bytes of records counts as visiting one key. */
 const MOVED_BYTES_PER_KEY = 4096;
 
 /**
- * Tombstones that frozen views may still read. Views are numbered in creation order. For example, if `freezes` is 3, the tombstones can be
- * freed once views 1 to 3 are released.
+ * Tombstones that cannot be freed yet, because frozen views may still read them. Views are numbered in creation order, and `freezes` is the
+ * number of the newest such view. Example: if `freezes` is 3, the tombstones can be freed once views 1 to 3 are released.
  */
 interface Waiting {
   readonly freezes: number;
@@ -33,9 +33,12 @@ interface Waiting {
 
 interface Pass {
   readonly trimRevision: number;
-  /** The key at which the pass resumes. All smaller keys have been swept. */
+  /** The key at which the sweep resumes. All smaller keys have been swept. */
   position: Key;
-  /** Where the pass resumes within the current key's chain. `version` is swept next, and `newer` is the version that links to it. */
+  /**
+   * Where the sweep resumes in the current key's chain of versions. `version` is swept next, and `newer` is the version that links to
+   * `version`.
+   */
   resume: { readonly newer: Version; readonly version: Version } | undefined;
 }
 
@@ -95,7 +98,7 @@ export class Sweeper {
     return true;
   }
 
-  /** Continues the pass. Returns true when the pass is complete. */
+  /** Continues the sweep's pass over all keys. Returns true when the pass is complete. */
   #walk(pass: Pass): boolean {
     const { tree, versions } = this.#keyspace;
     const cursor = new Cursor(tree.root, pass.position);
@@ -113,7 +116,7 @@ export class Sweeper {
         cursor.seek(tree.root, key);
         continue;
       }
-      // Most keys need no work: they have a single version, and its slab is not being evacuated.
+      // Most keys need no work: they have a single version, and its memory block (slab) is not being defragmented.
       if (versions.previous(head) !== NO_VERSION || versions.slab(head).evacuating) {
         const isDone =
           resume === undefined
@@ -185,7 +188,10 @@ export class Sweeper {
     return this.#detached.length > 0 || this.#released() !== undefined;
   }
 
-  /** Returns the oldest batch of waiting tombstones if no view can refer to them any more. */
+  /**
+   * Returns the oldest batch of tombstones that waits to be freed. Returns undefined if there is none, or if a frozen view may still read
+   * the batch.
+   */
   #released(): Waiting | undefined {
     const first = this.#waiting[0];
     return first !== undefined && first.freezes < this.#oldestView ? first : undefined;
@@ -204,7 +210,7 @@ export class Sweeper {
     }
   }
 
-  /** Frees a chain, newest version first. If the budget runs out, the remainder goes back into #detached. */
+  /** Frees a chain of versions, newest first. If the work budget runs out, the rest of the chain goes back into #detached. */
   #freeChain(chain: Version): void {
     const { tree, versions } = this.#keyspace;
     let version = chain;

@@ -34,14 +34,14 @@ const TIME_OFFSET = 3;
 /** Offset of the timestamp in a TIMED command: after the format version and the flags. */
 const FLAGGED_TIME_OFFSET = 2;
 
-/** Highest cluster time that a command may have, in milliseconds. This time plus the longest TTL is still a safe integer. */
+/** Highest cluster time that a command may carry, in milliseconds. Adding the longest TTL to this time still gives a safe integer. */
 export const TIME_MS_MAX: number = 2 ** 52;
 
 const ALARM_ACTIONS: readonly AlarmOperation['action'][] = ['activate', 'deactivate'];
 /** Alarm kinds, ordered by their numbers in etcd's API, starting at 1. */
 const ALARM_KINDS: readonly AlarmKind[] = ['no-space', 'corrupt'];
 
-/** Writes the leader's cluster time into an encoded command. False if the command has no time. */
+/** Writes the leader's cluster time into an encoded command. Returns false if the command has no timestamp field. */
 export function stampTime(data: Uint8Array, timeMs: number): boolean {
   if (!isTime(timeMs)) throw new Error(`${timeMs} is not a time`);
   if (!carriesTime(data)) return false;

@@ -34,7 +34,7 @@ import {
 /** Maximum number of active alarms. Additional alarms are ignored. */
 export const ALARMS_MAX = 1024;
 
-/** Maximum extra time, in milliseconds, that a renewal grants on top of the lease's TTL. */
+/** A renewal extends a lease by slightly more than its TTL. This is the maximum extra time, in milliseconds. */
 export const RENEWAL_SLACK_MS_MAX = 1_000;
 /** First cluster version in which a renewal grants extra time on top of the TTL. */
 const RENEWAL_SLACK_VERSION = 3;
@@ -46,7 +46,7 @@ export function renewalSlackMs(ttlSeconds: number): number {
 
 /** The control state that is saved in a snapshot. */
 export interface ControlState {
-  /** See Store.clusterVersion. */
+  /** Highest command version allowed in the log (see Store.clusterVersion). */
   readonly clusterVersion: number;
   readonly timeMs: number;
   /** Sorted by member, then by kind. */
@@ -54,7 +54,7 @@ export interface ControlState {
   /** Leases in the order in which they were granted. */
   readonly leases: FrozenGrants;
   readonly auth: AuthState;
-  /** See auth/authors.ts. */
+  /** The record of which user wrote each revision (auth/authors.ts). */
   readonly authors: ReturnType<Authors['blocks']>;
 }
 
@@ -115,8 +115,8 @@ export class Control {
   }
 
   /**
-   * Raises or clears an alarm, and returns a list with that alarm. The list is empty if there was nothing to clear, or if too many alarms
-   * are active to raise another.
+   * Raises or clears an alarm, and returns a list that contains just that alarm. The list is empty if there was nothing to clear, or if the
+   * maximum number of alarms is already active.
    */
   setAlarm({ action, alarm, member }: AlarmOperation): readonly Alarm[] {
     const others = this.alarms.filter((raised) => raised.alarm !== alarm || raised.member !== member);
@@ -147,7 +147,8 @@ export function compareAlarms(left: Alarm, right: Alarm): number {
 }
 
 /**
- * Whether any branch of the operation contains a put, which a no-space alarm forbids. Unlike etcd, this checks nested transactions too.
+ * Returns true if any branch of the operation contains a put. Such an operation is rejected during a no-space alarm. Unlike etcd, this
+ * function also looks into nested transactions.
  */
 export function mayPut(operation: Operation): boolean {
   switch (operation.kind) {

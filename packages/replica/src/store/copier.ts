@@ -1,7 +1,10 @@
-/** Copies many short runs of bytes out of large arrays, such as slabs and chunks of a snapshot. */
+/** Copies many short byte ranges out of large arrays, such as the store's memory blocks and the chunks of a snapshot. */
 
 export class Copier {
-  /** The last source, and its buffer. The getter `buffer` calls into C++, which takes as long as a short copy. */
+  /**
+   * The most recent source array and its ArrayBuffer. The buffer is cached because reading `source.buffer` calls into C++, which costs as
+   * much as a short copy.
+   */
   #source: Uint8Array | undefined;
   #buffer: ArrayBufferLike = new ArrayBuffer(0);
 

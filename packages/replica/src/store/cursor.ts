@@ -56,7 +56,7 @@ export class Cursor {
     this.#skipLeafEnd();
   }
 
-  /** At the end of a leaf, goes to the next leaf that has an entry. */
+  /** If the cursor is past the end of its leaf, moves it to the next non-empty leaf. */
   #skipLeafEnd(): void {
     while (this.#index >= this.#leaf.keys.length && this.#climb()) this.#index = 0;
   }
@@ -95,7 +95,7 @@ export class Cursor {
 /** A `rangeEnd` that means "every key from `key` on" [E1]. */
 export const EVERY_KEY_FROM = '\0';
 
-/** Whether `key` is within `range`, assuming that it is not before the range's start. */
+/** Returns true if `key` is within `range`. The caller must already know that `key` is not before the range's start. */
 export function isBeforeEnd(key: Key, range: KeyRange): boolean {
   if (range.rangeEnd === undefined) return key === range.key;
   return range.rangeEnd === EVERY_KEY_FROM || key < range.rangeEnd;

@@ -18,7 +18,7 @@ const REVISIONS_MAX = 4096;
 const KEYS_MAX = 1_000_000;
 /** Maximum number of changes processed per read: about a millisecond of work. */
 const CHANGES_PER_READ = 10_000;
-/** Processing a key's creation or deletion costs about as much as this many ordinary changes. */
+/** Processing a key's creation or deletion costs about as much as processing this many other changes. */
 const COMPARISON_CHANGES = 10;
 
 export class EarlierCounts {
@@ -93,7 +93,7 @@ class Differences {
   /** Processes up to `changesMax` more changes. Returns true if none remain. */
   update(changesMax: number): boolean {
     const { changes, tree, versions } = this.#keyspace;
-    // The new cursor may repeat some changes, which is harmless.
+    // A new cursor starts at the beginning of a revision, so it may repeat some changes. Processing a change twice is harmless.
     this.#next ??= changes.cursor(this.#seenRevision);
     const next = this.#next;
     for (let seen = 0; next.version !== NO_VERSION; seen++) {

@@ -5,18 +5,21 @@
 import type { LeaseInfo } from './types.js';
 
 const BLOCK_LEASES = 256;
-/** A block drops its empty slots once it has this many slots for each lease. Otherwise a lasting lease would pin a whole block. */
+/**
+ * A block drops its empty slots once it has this many slots per remaining lease. Otherwise one long-lived lease would keep a full-size
+ * block in memory.
+ */
 const SLOTS_PER_LEASE_MAX = 4;
 
 export class GrantBlock {
   /** The block's leases. When a lease ends, its slot is set to undefined. */
   infos: (LeaseInfo | undefined)[] = [];
-  /** The position object of each slot, for renumbering. */
+  /** The position of each lease in this block. Positions are updated when the block drops its empty slots. */
   positions: GrantPosition[] = [];
   live = 0;
   /**
-   * The number of freezes that had happened when `infos` was created or copied. After another freeze, a frozen view shares the array, so a
-   * write must copy it first.
+   * The number of freeze() calls made before `infos` was created or last copied. If there has been another call since, a frozen view shares
+   * the array, and a write must copy the array first.
    */
   edition: number;
 
@@ -100,7 +103,7 @@ export class GrantOrder {
 }
 
 function dropEmptySlots(block: GrantBlock): void {
-  // slice() drops the spare capacity that filter() leaves.
+  // filter() allocates more capacity than it needs. slice() makes a copy of the exact size.
   block.positions = block.positions.filter(({ slot }) => block.infos[slot] !== undefined).slice();
   block.infos = block.positions.map(({ slot }) => block.infos[slot]);
   block.positions.forEach((position, slot) => {

@@ -30,7 +30,7 @@ export interface HistoryOptions {
   readonly previous?: boolean;
   /** The scan stops before a revision with more events than this. Default: no limit. */
   readonly eventsPerRevisionMax?: number;
-  /** Called with the key of each change in the range. If it returns false, the change makes no event. */
+  /** Filter that is called with the key of each change in the range. The scan returns no event for a key that the filter rejects. */
   readonly isWanted?: (key: Key) => boolean;
 }
 

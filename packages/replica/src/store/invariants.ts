@@ -44,7 +44,7 @@ export function checkKeyspace(
   });
   check(attached.size === 0, 'no lease holds a key that does not name it');
   keyspace.leases.check();
-  // Skip this check while lazy deletions are pending: reading the index would expand them and so modify the tree.
+  // Skip this check while lazy deletions are pending. Reading the change index would write their tombstones, which modifies the tree.
   if (marked.length === 0) checkChanges(keyspace, compactRevision, changes);
   for (const chain of detached) {
     for (let version = chain; version !== NO_VERSION; version = versions.previous(version)) {
@@ -63,8 +63,8 @@ export function checkKeyspace(
 }
 
 /**
- * Checks key order, leaf depth, node sizes and live key counts, and returns the height. Lazily deleted keys are treated as live, because
- * the memory estimates and the leases still include them.
+ * Checks key order, leaf depth, node sizes and live key counts, and returns the subtree's height. Keys whose deletion is still pending
+ * count as live, because the memory estimates and the leases still include those keys.
  */
 function checkNode(
   node: Node,

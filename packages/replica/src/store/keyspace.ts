@@ -24,13 +24,16 @@ export class Keyspace {
   changes: RevisionIndex = new RevisionIndex();
   /** Record reader shared by all callers. Each read overwrites the previous result. */
   readonly record: RecordReader;
-  /** A separate record reader for bury(), which can run while the shared reader is in use. */
+  /** A second record reader, used only by bury(). That method writes a delayed tombstone, and can run while the shared reader is in use. */
   readonly #buried: RecordReader;
   /** Estimated memory of keys, values and history, in bytes. */
   bytes = 0;
   /** The part of `bytes` for history: old versions and deleted keys. */
   historyBytes = 0;
-  /** Total that bury() has added to the memory estimate, in bytes. A transaction rollback must keep this amount in the estimate. */
+  /**
+   * Total bytes that delayed tombstones (see bury()) have added to the memory estimate. Rolling back a transaction must not remove these
+   * bytes from the estimate.
+   */
   chargedBytes = 0;
   chargedHistoryBytes = 0;
 
@@ -41,7 +44,10 @@ export class Keyspace {
     this.#buried = new RecordReader(this.versions);
   }
 
-  /** Writes the next version of `key`. `head` is the result of tree.locate(key), called immediately before. */
+  /**
+   * Writes the next version of `key`. `head` is the key's newest version, which the caller must get from tree.locate(key) immediately
+   * before this call.
+   */
   put(key: Key, head: Version, value: Uint8Array, lease: LeaseId, revision: number, order: number): Version {
     const record = this.record;
     let createRevision = revision;
@@ -61,7 +67,7 @@ export class Keyspace {
     slabs.commit(slab, end);
     this.bytes += VERSION_OVERHEAD_BYTES + end - offset;
     const next = this.versions.add(revision, slab, offset, head);
-    // Use the tree's copy of an existing key, so that the command's copy can be collected.
+    // If the key exists, reuse the string stored in the tree, so that the command's copy can be garbage collected.
     const storedKey = head === NO_VERSION ? key : this.tree.locatedKey;
     if (head === NO_VERSION) {
       this.bytes += KEY_OVERHEAD_BYTES + key.length;
@@ -90,15 +96,15 @@ export class Keyspace {
    * Ends each per-key TTL lease that lost its last key in this command (see `leases.left`). Call this after every command, so that empty
    * leases do not accumulate.
    *
-   * A lease that loses its last key to a range deletion must stay. Members detach the keys of a large range at different speeds, so they
-   * would disagree on when that lease ends.
+   * A lease is not ended if a range deletion removed its last key. Members detach the keys of a large range at different speeds, so they
+   * would disagree on when the lease ends.
    */
   endLeft(): void {
     const { leases, tree } = this;
     for (const lease of leases.left) {
       const keys = leases.keysNow(lease);
       for (const key of keys) {
-        // Call find() for its side effect: if a range deletion has marked the key as deleted, find() detaches the key from its lease.
+        // Call find() for its side effect: it detaches the key from its lease if a lazy range deletion has deleted the key.
         tree.find(key);
         if (keys.has(key)) break;
       }
@@ -108,8 +114,8 @@ export class Keyspace {
   }
 
   /**
-   * Creates the tombstone for a key that a large deletion has only marked. The caller inserts the tombstone into the tree. The memory
-   * estimates grow accordingly, even if the current command is later rolled back.
+   * Creates the delayed tombstone of a key that a large deletion has so far only marked as deleted. The caller inserts the tombstone into
+   * the tree. The tombstone is added to the memory estimates, and stays in them even if the current command is rolled back.
    */
   bury(key: Key, head: Version, revision: number, order: number): Version {
     this.#buried.read(head);
@@ -153,7 +159,9 @@ export class Keyspace {
     return bytes;
   }
 
-  /** Moves a version's record into another slab and returns the record's length. Views of the old bytes stay valid. */
+  /**
+   * Moves a version's record into another memory block (slab), and returns the record's length. Existing views of the old bytes stay valid.
+   */
   moveRecord(version: Version): number {
     this.record.read(version);
     const bytes = this.record.recordBytes;

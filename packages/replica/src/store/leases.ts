@@ -22,7 +22,7 @@ export const LEASES_MAX = 1_000_000;
 const LEASE_OVERHEAD_BYTES = 384;
 const ATTACHMENT_OVERHEAD_BYTES = 24;
 
-/** A lease's keys, for reading. */
+/** A read-only view of a lease's keys. */
 type AttachedKeys = Omit<SortedKeys, 'add' | 'delete' | 'clear'>;
 
 const NO_KEYS: AttachedKeys = new SortedKeys();
@@ -32,7 +32,7 @@ class Lease {
   info: LeaseInfo;
   readonly keys: SortedKeys = new SortedKeys();
   readonly grant: GrantPosition;
-  /** The lease's index in the deadline heap. */
+  /** The lease's index in the heap that orders leases by deadline. */
   position: number;
 
   constructor(info: LeaseInfo, grant: GrantPosition, position: number) {
@@ -53,9 +53,7 @@ export class Leases {
    * such deletions are pending.
    */
   expandAt: ((key: Key) => void) | undefined;
-  /**
-   * Leases that lost a key during the current command. Includes only the leases that were created for a key's TTL. See Keyspace.endLeft().
-   */
+  /** Per-key TTL leases that lost a key during the current command. Keyspace.endLeft() ends those that have no keys left. */
   readonly left: LeaseId[] = [];
 
   get size(): number {
@@ -76,8 +74,8 @@ export class Leases {
   }
 
   /**
-   * Returns a lease's keys, or none if the lease does not exist. The keys are not copied, because a permission check may need only the
-   * first key.
+   * Returns a lease's keys, or an empty set if the lease does not exist. The set is not copied, because a permission check may read only
+   * its first key.
    */
   keysOf(lease: LeaseId): AttachedKeys {
     const keys = this.keysNow(lease);
@@ -110,8 +108,8 @@ export class Leases {
   }
 
   /**
-   * Returns leases that have expired by `timeMs`, sorted by deadline. `max` limits the search: each lease counts as 1, plus 1 for each of
-   * its keys. A truncated result has at least one lease, but may omit the one that expired first.
+   * Returns leases that have expired by `timeMs`, sorted by deadline. The search stops after `max` items, counting each lease and each of
+   * its keys as one item. A result that is cut short has at least one lease, but may omit leases with earlier deadlines.
    */
   due(timeMs: number, max: number): LeaseId[] {
     const found: LeaseInfo[] = [];

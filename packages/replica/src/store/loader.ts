@@ -61,7 +61,10 @@ export class StoreLoader<Store> {
     this.#reader.finish();
   }
 
-  /** Does part of finish()'s work in advance. Call this after the whole stream has been pushed. Returns true if work remains. */
+  /**
+   * Builds part of the change index, so that finish() has less to do. Call this after the whole stream has been pushed. Returns true if
+   * work remains.
+   */
   prepare(): boolean {
     return this.#reader.isDone && this.#indexChanges().step();
   }

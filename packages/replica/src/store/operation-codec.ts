@@ -31,7 +31,7 @@ import {
   type TxnOperation,
 } from './types.js';
 
-/** Maximum nesting depth of transactions. No request that a client can send is nested this deeply. */
+/** Maximum nesting depth of transactions. No valid client request can reach this depth. */
 const TXN_DEPTH_MAX = 256;
 
 export const KIND_PUT = 1;
@@ -56,7 +56,7 @@ const COMPARE_TARGET_FACTOR = 32;
 const SORT_ORDERS: readonly SortOrder[] = ['none', 'ascending', 'descending'];
 const SORT_TARGETS: readonly SortTarget[] = ['key', 'version', 'create', 'mod', 'value'];
 const COMPARE_RESULTS: readonly CompareResult[] = ['equal', 'greater', 'less', 'not-equal'];
-/** The computations that a put can apply, in the order of their binary codes, which start at 1. */
+/** The ways in which a put can compute its value. They are listed in the order of their binary codes, which start at 1. */
 const COMPUTATIONS: readonly Computation[] = ['increment', 'append', 'merge'];
 const COMPARE_TARGETS: readonly Compare['target'][] = ['version', 'create', 'mod', 'value', 'lease'];
 
@@ -299,8 +299,10 @@ function withUpdate(reader: ByteReader, operation: PutOperation): PutOperation {
 }
 
 /**
- * Classifies an operation by its put requests. The extent is 'timed' if a put request has a TTL. It is 'updates' if none has a TTL but one
- * has a PutUpdate. In all other cases it is 'plain'.
+ * Classifies an operation by the puts that it contains:
+ * - 'timed': at least one put has a TTL.
+ * - 'updates': no put has a TTL, but at least one has a PutUpdate.
+ * - 'plain': every other operation.
  */
 export type Extent = 'plain' | 'updates' | 'timed';
 

@@ -10,11 +10,11 @@ export interface StoreOptions {
    * buffering. If the history also grows beyond this size, the store aborts the slow reads.
    */
   readonly slowReadersBytesMax?: number;
-  /** Whether apply() returns events; default true. Turn it off while there are no watchers. */
+  /** If true (the default), apply() returns events. Turn this off while there are no watchers. */
   readonly collectEvents?: boolean;
   /**
-   * A deletion of at least this many keys may just mark them and write their tombstones later (range-deletion.ts, scattered-deletion.ts).
-   * Responses do not depend on this option.
+   * A deletion of at least this many keys may be lazy: it marks the keys as deleted and writes their tombstones later (range-deletion.ts,
+   * scattered-deletion.ts). Responses do not depend on this option.
    */
   readonly markedKeysMin?: number;
 }

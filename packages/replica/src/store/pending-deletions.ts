@@ -5,7 +5,7 @@ import { SCATTERED_DELETIONS_MAX, ScatteredDeletion } from './scattered-deletion
 
 export class PendingDeletions {
   readonly #keyspace: Keyspace;
-  /** One queue for each kind of deletion, oldest first. */
+  /** Pending lazy deletions, oldest first. Range deletions and deletions of a lease's keys have separate queues. */
   readonly #ranges: LazyDeletion[] = [];
   readonly #scattered: LazyDeletion[] = [];
 
@@ -27,7 +27,8 @@ export class PendingDeletions {
         if (scattered.length > SCATTERED_DELETIONS_MAX) scattered.shift()?.expand(Number.POSITIVE_INFINITY);
       } else {
         this.#ranges.push(deletion);
-        // Keys in the deleted range may still be attached to leases. Have the leases look up such keys in the tree, which detaches them.
+        // The deleted keys may still be attached to leases. Looking up such a key in the tree detaches it, so give `leases` a callback that
+        // does the lookup.
         leases.expandAt = (key) => tree.find(key);
       }
     }

@@ -26,7 +26,7 @@ export class PlainPutReader {
     this.#platform = platform;
   }
 
-  /** The parsed put operation with its value left out, for the permission check. */
+  /** The parsed put operation without its value. Used for the permission check. */
   get demand(): PutOperation {
     const { key } = this;
     return {
@@ -70,7 +70,8 @@ export class PlainPutReader {
     const userEnd = userStart + length;
     const revision = readVarint(bytes, userEnd, end);
     if (revision < 0 || userEnd + varintBytes(revision) !== end) return undefined;
-    // Reuse the previous author if unchanged: its name is already hashed, which speeds up Map lookups.
+    // If the author has not changed, reuse the previous object. V8 has already hashed that object's name string, which speeds up Map
+    // lookups.
     const last = this.author;
     if (last?.revision === revision && last.user.length === length && isAt(bytes, userStart, last.user)) return last;
     return { user: this.#platform.latin1(bytes, userStart, userEnd), revision };

@@ -108,8 +108,8 @@ export class RangeDeletion implements Mark, LazyDeletion {
   /** Returns a replacement for `node` in which all keys are marked as deleted. */
   #marked(node: Node, edition: number): Node {
     if (node.live === 0) return node;
-    // The node may still carry the mark of an older lazy deletion, which removed a lease's keys. Open the node first, so that the
-    // older deletion reaches each leaf before this one does.
+    // The node may still have a pending deletion of a lease's keys. Push that older deletion down first, so that it reaches each leaf
+    // before this deletion does.
     const { keys, children, versions } = opened(node);
     return new Node(edition, 0, keys, children, versions, this);
   }
@@ -121,7 +121,7 @@ export class RangeDeletion implements Mark, LazyDeletion {
         isTombstone(version) ? version : this.#bury(keys[index] as Key, version),
       );
     } else {
-      // Children inherit the parent's copy-on-write generation (`edition`), because any view that shares the parent also shares the
+      // The children get their parent's copy-on-write generation (`edition`), because a frozen view that shares the parent also shares its
       // children.
       node.children = node.children.map((child) => this.#marked(child, node.edition));
     }
@@ -173,11 +173,12 @@ export class RangeDeletion implements Mark, LazyDeletion {
 }
 
 /**
- * Returns the keys of a lease that are still live. A lazy range deletion may have deleted some keys without detaching them from the lease
- * yet. All keys must lie within `span`. The function opens no marked nodes, so it stays cheap even after a million keys were deleted.
+ * Returns those of a lease's keys that are still live. A lazy range deletion marks whole subtrees as deleted, and detaches their keys from
+ * leases only later. This function skips those subtrees, so it stays cheap even after a million keys were deleted. All keys must lie within
+ * `span`.
  *
- * Pending deletions of other leases' keys (scattered-deletion.ts) can be ignored. They never delete this lease's keys, and a range
- * deletion opens each node before it changes or marks that node.
+ * The function can ignore pending deletions of other leases' keys (scattered-deletion.ts), for two reasons. Those deletions never delete
+ * this lease's keys. They also cannot hide a range deletion, which applies a node's pending deletions before changing or marking that node.
  */
 export function stillLive(root: Node, keys: readonly Key[], span: KeyRange): readonly Key[] {
   // Boundaries of the key ranges that contain no live keys: start, end, start, end, and so on.

@@ -27,10 +27,10 @@ export class RangeWalk {
   key: Key = '';
   /** The current result's fields other than the key. The next read from the store overwrites them. */
   readonly record: RecordReader;
-  /** Same as RangeResponse.more. Valid once `isDone` is true. */
+  /** True if the range has more keys than `limit`. Valid once `isDone` is true. */
   more = false;
   count = 0;
-  /** Whether the store has aborted the walk: see giveUp(). */
+  /** True if the store has aborted this range read (see giveUp()). */
   isGivenUp = false;
   /** Total work so far. A typical step adds 1 and takes about half a microsecond. */
   work = 0;
@@ -40,7 +40,7 @@ export class RangeWalk {
   readonly #limit: number;
   readonly #hasFilters: boolean;
   readonly #selection: Selection | undefined;
-  /** Maximum number of candidates to pass to the Selection. */
+  /** Maximum number of keys that are considered for sorting (see Selection). */
   readonly #offersMax: number;
   #cursor: Cursor;
   #version: Version = NO_VERSION;
@@ -52,7 +52,7 @@ export class RangeWalk {
   #isAtEnd = false;
   /** Whether the last result has been found, by step() or by readAhead(). */
   #isOver = false;
-  /** Whether the walk was released before its last result. */
+  /** True if release() was called before the last result was found. */
   #isCutShort = false;
   /** The version at which an unfinished #versionAt() search resumes. */
   #older: Version = NO_VERSION;
@@ -65,8 +65,8 @@ export class RangeWalk {
   #release: (() => void) | undefined;
 
   /**
-   * The caller must have validated the operation's revision. The `freeze` callback keeps the view valid after this event loop turn, and
-   * returns a function that releases the view.
+   * The caller must have validated the operation's revision. The walk calls `freeze` if it needs `view` beyond this event loop turn.
+   * `freeze` returns a function that releases the view.
    */
   constructor(view: ReadView, operation: RangeOperation, freeze: () => () => void) {
     const { countOnly, limit, revision, sortOrder, sortTarget } = operation;
@@ -93,17 +93,17 @@ export class RangeWalk {
   }
 
   /**
-   * Keeps the walk valid across event loop turns. Call this in the turn that created the walk, and call release() when done.
+   * Keeps this range read valid across event loop turns. Call this in the turn that created the read, and call release() when done.
    *
-   * Pass true if the reader will call rewind() for a second pass. This disables read-ahead, so the walk pins the store's history for the
-   * whole first pass. The reader must therefore not block during that pass.
+   * Pass true if the consumer will call rewind() for a second pass. The store then cannot buffer results ahead, and must keep its history
+   * in memory for the whole first pass. The consumer must therefore not block during that pass.
    */
   keep(willRewind: boolean = false): void {
     this.#release ??= this.#freeze();
     this.#mayReadAhead = !willRewind;
   }
 
-  /** Ends the walk. A second call does nothing. */
+  /** Ends the range read and releases its resources. A second call does nothing. */
   release(): void {
     if (!this.isDone) this.#isCutShort = true;
     this.#isOver = true;
@@ -111,7 +111,7 @@ export class RangeWalk {
     this.#releaseView();
   }
 
-  /** Aborts the walk because its reader is slow and keeps too much memory in use. Sets `isGivenUp`, which the reader checks. */
+  /** Aborts the range read, because its consumer is slow and keeps too much memory in use. Sets `isGivenUp`, which the consumer checks. */
   giveUp(): void {
     if (!this.#mayReadAhead) return;
     this.isGivenUp = true;
@@ -137,7 +137,7 @@ export class RangeWalk {
     return true;
   }
 
-  /** Restarts the walk from its first result, reusing the key count and any sorted results. The walk must be done (`isDone`). */
+  /** Restarts the range read at its first result, reusing the key count and any sorted results. Call this only when `isDone` is true. */
   rewind(): void {
     this.#isOver = false;
     this.#mayReadAhead = true;
@@ -167,7 +167,7 @@ export class RangeWalk {
     return false;
   }
 
-  /** The result that step() has found, as an object. */
+  /** Returns the result that step() has found, as a KeyValue object. */
   keyValue(): KeyValue {
     return this.record.current(this.key, this.operation.keysOnly);
   }
@@ -176,7 +176,7 @@ export class RangeWalk {
     const hasPassed = this.#visit();
     if (this.#isAtEnd) this.#end();
     if (this.#passed <= this.#limit) return hasPassed;
-    // The limit is reached, so the remaining keys only need to be counted.
+    // The request's `limit` is reached, so the remaining keys are only counted.
     if (this.#canCount) this.#end();
     return false;
   }

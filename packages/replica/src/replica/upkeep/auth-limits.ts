@@ -7,12 +7,12 @@ import type { AuthChange, AuthState } from '../../store/index.js';
 import { type Failure, failure } from '../common/failure.js';
 import type { QuotaOptions } from '../common/options.js';
 
-/** A user's name is repeated in each token and each write. A token must fit into an HTTP header. */
+/** Maximum length of a user or role name. Every token and every write carries the user's name, and a token must fit into an HTTP header. */
 const NAME_BYTES_MAX = 1024;
 const STATE_BYTES_MAX = 64 * 1024 * 1024;
-/** On a small heap, users and roles may take this fraction of the store's heap quota. */
+/** Users and roles may use at most this fraction of the store's heap quota. This limit matters only on a small heap. */
 const HEAP_QUOTA_SHARE = 1 / 8;
-/** Approximate heap size of a user, a role, a permission or a granted role, without its texts. */
+/** Approximate heap bytes for one user, role, permission or role grant, excluding its strings. */
 const ITEM_BYTES = 100;
 
 /** Refuses a change that would exceed a limit. Changes that add nothing are always allowed. */

@@ -15,7 +15,10 @@
  */
 import type { AppendMessage, MemberId } from '@quorate/raft';
 
-/** A member's pending commit notice. The object is reused, because updating the Map on every write adds GC load (see NumberWindow). */
+/**
+ * The commit index notice that is waiting to be sent to one follower. The object is reused, because updating a Map on every write would add
+ * garbage collection load (see NumberWindow).
+ */
 interface Notice {
   message: AppendMessage | undefined;
   isOld: boolean;
@@ -34,7 +37,7 @@ export class CommitNotices {
     return false;
   }
 
-  /** Queues a commit notice, replacing any older notice pending for the same member. */
+  /** Queues a commit notice (an append that carries only the commit index). It replaces any older notice for the same follower. */
   postpone(message: AppendMessage): void {
     const notice = this.#notices.get(message.to);
     if (notice === undefined) {
@@ -45,13 +48,13 @@ export class CommitNotices {
     notice.isOld = false;
   }
 
-  /** Drops a member's pending notice. Call this when another message to that member carries the commit index. */
+  /** Drops a follower's pending commit notice. Call this when another message to that follower carries the commit index. */
   supersede(to: MemberId): void {
     const notice = this.#notices.get(to);
     if (notice !== undefined) notice.message = undefined;
   }
 
-  /** Sends a member's notice at once. */
+  /** Sends a follower's pending commit notice immediately. */
   sendTo(to: MemberId): void {
     const notice = this.#notices.get(to);
     const message = notice?.message;
@@ -60,7 +63,7 @@ export class CommitNotices {
     this.#send(message);
   }
 
-  /** Sends the commit notices that have been waiting since before the previous call. Returns true if newer notices are still waiting. */
+  /** Sends the commit notices that were already waiting at the previous call. Returns true if newer notices are still waiting. */
   sendOld(): boolean {
     for (const [to, notice] of this.#notices) {
       if (notice.isOld) this.sendTo(to);
@@ -69,7 +72,7 @@ export class CommitNotices {
     return this.hasWaiting;
   }
 
-  /** Sends all pending notices when leadership ends. Also clears the per-member state, because the membership may change. */
+  /** Sends all pending commit notices when leadership ends. Also clears the per-member state, because the membership may change. */
   sendAll(): void {
     for (const to of this.#notices.keys()) this.sendTo(to);
     this.#notices.clear();

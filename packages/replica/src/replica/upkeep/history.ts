@@ -29,7 +29,10 @@ interface WeightSample {
   readonly historyBytes: number;
 }
 
-/** Number of samples per retention period (TIME_SAMPLES) and per memory budget (WEIGHT_SAMPLES). */
+/**
+ * Sampling rates of the history: TIME_SAMPLES samples per retention period, and WEIGHT_SAMPLES samples each time the history grows by its
+ * memory budget.
+ */
 const TIME_SAMPLES = 10;
 const WEIGHT_SAMPLES = 8;
 const WATCH_BUDGETS = 4;
@@ -45,7 +48,7 @@ export class HistoryKeeper {
     this.#options = options;
   }
 
-  /** Takes samples. Call it regularly on every member. */
+  /** Records the current revision along with the time and the history's size, if a sample is due. Every member must call this regularly. */
   sample(view: HistoryView, nowMs: number): void {
     const { historyMode, historyRetentionMs, historyBytesMax } = this.#options;
     const last = this.#times.at(-1);
@@ -105,7 +108,8 @@ export class HistoryKeeper {
       this.#forcedAtBytes = 0;
       return undefined;
     }
-    // After a forced compaction, memory is freed only gradually. Compacting again before the history has grown would remove too much.
+    // A compaction frees memory only gradually, so the history stays over its budget for a while. Force another compaction only after the
+    // history has grown again; an earlier one would remove too much.
     this.#forcedAtBytes = Math.min(this.#forcedAtBytes, view.historyBytes);
     if (view.historyBytes < this.#forcedAtBytes + historyBytesMax / WEIGHT_SAMPLES) return undefined;
     const share = 1 - historyBytesMax / 2 / view.historyBytes;

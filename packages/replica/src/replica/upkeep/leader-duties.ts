@@ -104,8 +104,8 @@ export class LeaderDuties {
         this.#succeed(request, operation.member);
         break;
       case 'places':
-        // This query asks for the log positions of forwarded commands. It must come from the leader itself, because the router answers
-        // for peers. A leader forwards no commands, so the answer is empty.
+        // A `places` request asks where the sender's forwarded commands are in the log. The router answers that request for peers, so the
+        // sender here is the leader itself. A leader forwards no commands, so the answer is empty.
         this.#succeed(request, this.#options.memberId);
         break;
     }
@@ -117,8 +117,8 @@ export class LeaderDuties {
   }
 
   /**
-   * Must be called even if this member is not the leader, because a request to transfer leadership stays pending after the leader steps
-   * down.
+   * Expires and retries queued admin requests. Call this even on a follower, because a request to transfer leadership stays pending after
+   * the leader steps down.
    */
   tick(nowTick: number): void {
     this.#nowTick = nowTick;
@@ -182,7 +182,10 @@ export class LeaderDuties {
     }
   }
 
-  /** Fails a request. If the cause is that some members have not responded yet, retries for up to an election timeout first. */
+  /**
+   * Fails a request, unless the cause is temporary, such as a member that has not responded yet. In that case the request is first retried
+   * for up to an election timeout.
+   */
   #refuse(request: AdminRequest, plan: { readonly failure: Failure; readonly transient: Transience }): void {
     const { transient, failure: reason } = plan;
     const sinceTick = transient === 'silence' ? this.#askedTick(request) : this.#leaderSinceTick;

@@ -31,13 +31,16 @@ export class Leaderless {
     else this.ended();
   }
 
-  /** Call when a leader is known again. */
+  /** Call this when the member learns of a leader again. */
   ended(): void {
     this.#ticks = 0;
     this.endStartup();
   }
 
-  /** Ends the longer wait for the first leader. A stopping member calls this, because its waiting requests delay the stop. */
+  /**
+   * Ends the startup period, in which requests wait longer for a leader. A member calls this when it stops, because waiting requests would
+   * delay the stop.
+   */
   endStartup(): void {
     this.#patienceTicks = this.#electionTicks;
   }
@@ -47,7 +50,10 @@ export class Leaderless {
     return this.#ticks >= this.#patienceTicks;
   }
 
-  /** True if even requests that were already proposed should time out. Another member may still commit them. */
+  /**
+   * True if the member has had no leader for so long that even proposed requests should time out. Another member may still commit those
+   * requests.
+   */
   get isVeryLong(): boolean {
     return this.#ticks >= this.#patienceTicks + this.#electionTicks;
   }

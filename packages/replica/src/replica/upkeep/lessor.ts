@@ -53,7 +53,7 @@ export class Lessor {
     this.#lastTickMs = owner.clock.nowMs();
   }
 
-  /** Call it on every member at each tick. */
+  /** Expires the leases that are due, if this member is the leader. Every member must call this at each tick. */
   tick(): void {
     const { tickMs, electionTicks } = this.#options;
     const nowMs = this.#owner.clock.nowMs();
@@ -84,11 +84,11 @@ export class Lessor {
 
   #over([first]: readonly LeaseId[]): void {
     this.#isUnderWay = false;
-    // The lease may still exist, because the store does not expire leases while a corruption alarm is active.
+    // Check that the expiry took effect. The store does not expire leases while a corruption alarm is active.
     const hasEnded = first !== undefined && this.#owner.store().lease(first) === undefined;
     const nowMs = this.#owner.clock.nowMs();
-    // Continue with the next batch, unless the term has changed or the process was paused. In those cases, the next tick starts a grace
-    // period.
+    // Expire the next batch of leases now. Skip this after a change of term or a pause of the process, because the next tick then starts a
+    // grace period.
     if (hasEnded && this.#owner.leaderTerm() === this.#term && !this.#stoodStill(nowMs)) this.#endWhatIsDue(nowMs);
   }
 }

@@ -48,7 +48,7 @@ export class LogWindow {
     return compactTo;
   }
 
-  /** A snapshot has replaced the log. */
+  /** Call this when a snapshot has replaced the log. */
   reset(): void {
     this.#steps.length = 0;
     this.#stepBytes = 0;

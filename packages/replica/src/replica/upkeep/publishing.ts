@@ -20,7 +20,7 @@ export class Publishing {
     this.#administer = administer;
   }
 
-  /** Call at each tick while a leader is known. */
+  /** Publishes this member's name and addresses if its directory record is out of date. Call this at each tick while a leader is known. */
   tick(directory: Directory): void {
     if (this.#isUnderWay) return;
     const publication = publicationOf(this.#publisher, directory);
@@ -32,7 +32,7 @@ export class Publishing {
   }
 }
 
-/** Returns the fields to publish, or undefined if the directory is up to date. */
+/** Returns this member's name and addresses for publishing, or undefined if the member directory is up to date. */
 export function publicationOf(publisher: Publisher, directory: Directory): Publication | undefined {
   const known = directory.get(publisher.memberId);
   if (known === undefined) return undefined;
@@ -49,8 +49,9 @@ export function publicationOf(publisher: Publisher, directory: Directory): Publi
 }
 
 /**
- * Returns an update that corrects the scheme (http or https) of this member's peer URL. The directory ignores the update if another
- * member already has the corrected URL. The update is therefore published separately, after all other fields are up to date.
+ * Returns an update that corrects the scheme (http or https) of this member's peer URL. The member directory ignores the whole update if
+ * another member already has the corrected URL. To keep that from blocking the other fields, they are published first, in a separate
+ * update.
  */
 function schemePublication(
   { memberId: id, peerAddress, isPeerSecure }: Publisher,

@@ -33,8 +33,8 @@ export class Quota {
   #bytesMax = 0;
   #heapBytesMax = 0;
   /**
-   * Members whose no-space alarms may be cleared automatically. This covers alarms from earlier terms, and alarms that were active while
-   * the store was nearly full.
+   * Ids of the members whose no-space alarms may be cleared automatically. An alarm qualifies if it dates from an earlier term, or if it
+   * was active while the store was nearly full.
    */
   #mine = new Set<number>();
   /** Size in bytes of the write that triggered the no-space alarm; 0 if this leader has not raised the alarm. */
@@ -55,7 +55,7 @@ export class Quota {
     return this.#heapBytesMax;
   }
 
-  /** Checks an encoded command. */
+  /** Checks whether an encoded command fits within the quota. */
   check(store: Store, data: Uint8Array): QuotaVerdict {
     if (this.#bytesMax < 0) return 'fits';
     const addedBytes = data.length + QUOTA_PUT_OVERHEAD_BYTES;
@@ -65,7 +65,8 @@ export class Quota {
     if (!isFull && !isAlarmed) return 'fits';
     if (!adds(decodeCommand(this.#platform, data).operation)) return 'fits';
     if (isAlarmed) return 'refused';
-    // Cap the recorded size. Otherwise a write that can never fit would keep the alarm active forever.
+    // Count at most half the quota. The no-space alarm is cleared only once this many bytes are free, so a huge write could otherwise keep
+    // the alarm active forever.
     this.#lackedBytes = Math.min(addedBytes, this.#bytesMax / 2);
     return 'full';
   }
@@ -99,8 +100,9 @@ export class Quota {
       heapQuotaGrownBytes,
     } = this.#options;
     this.#bytesMax = grown(store.bytes, quotaBytes, quotaGrownBytes);
-    // Raise the heap's limit only for a store that cannot have grown under that limit. Otherwise each election would raise the limit
-    // further, until a follower had no room to load a snapshot beside its old state.
+    // Raise the heap limit only if the store exceeds it by more than the factor QUOTA_GROWTH. Such a store must have grown under a larger
+    // limit. Without this check, every election would raise the limit further. Eventually a follower would have no room to load a snapshot
+    // beside its old state.
     const isOversized = store.heapBytes > heapQuotaBytes * QUOTA_GROWTH;
     this.#heapBytesMax = isOversized ? grown(store.heapBytes, heapQuotaBytes, heapQuotaGrownBytes) : heapQuotaBytes;
   }

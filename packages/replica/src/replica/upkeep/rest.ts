@@ -16,7 +16,7 @@ export class Rest {
     this.#options = options;
   }
 
-  /** Call at each tick. `isBusy` is true if pending work depends on timely ticks. */
+  /** Call this at each tick. `isBusy` is true if the member has pending work that needs its ticks on time. */
   tick(lastIndex: number, isBusy: boolean): void {
     this.#ticks = isBusy || lastIndex !== this.#lastIndex ? 0 : this.#ticks + 1;
     this.#lastIndex = lastIndex;
@@ -28,7 +28,8 @@ export class Rest {
    */
   ticksTogether(idleTicks: number): number {
     const { electionTicks, heartbeatTicks } = this.#options;
-    // Allow two heartbeat intervals, so that a follower is usually woken by the next heartbeat before its own timer fires.
+    // Defer ticks for at most two heartbeat intervals. The leader's next heartbeat then usually wakes a follower before the follower's own
+    // timer fires.
     return this.#ticks < electionTicks ? 0 : Math.min(idleTicks, 2 * heartbeatTicks);
   }
 }

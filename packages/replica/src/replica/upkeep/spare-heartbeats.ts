@@ -25,11 +25,11 @@ export interface Rounds {
 }
 
 interface Follower {
-  /** Tick and commit index of the last heartbeat that was not postponed. */
+  /** Tick of the last heartbeat that served a read. The next field, `commit`, is the commit index of the last heartbeat of any kind. */
   tick: number;
   commit: number;
   spare: HeartbeatMessage | undefined;
-  /** Round number of the heartbeat that was still postponed after the last sendOld() call; 0 if none. */
+  /** Round of the heartbeat that the last sendOld() call left waiting; 0 if there was none. */
   oldRound: number;
 }
 
@@ -46,7 +46,7 @@ export class SpareHeartbeats {
     this.#send = send;
   }
 
-  /** Call after Raft has processed a heartbeat response. */
+  /** Records which members confirmed the latest heartbeat round. Call this after Raft has processed a heartbeat response. */
   answered(): void {
     const { confirmed, acknowledged } = this.#rounds;
     if (confirmed === this.#confirmed) return;
@@ -76,8 +76,8 @@ export class SpareHeartbeats {
   }
 
   /**
-   * Sends each heartbeat that has been waiting since the previous call, unless its round has been confirmed in the meantime. Returns true
-   * if any heartbeat is still waiting.
+   * Sends the heartbeats that were already postponed at the previous call, except those whose round has since been confirmed. Returns true
+   * if any heartbeat is still postponed.
    */
   sendOld(): boolean {
     const { confirmed } = this.#rounds;
@@ -94,7 +94,7 @@ export class SpareHeartbeats {
     return isWaiting;
   }
 
-  /** Sends all postponed heartbeats and resets the per-member state. Call when leadership or the configuration changes. */
+  /** Sends all postponed heartbeats and resets the per-member state. Call this when leadership or the cluster configuration changes. */
   reset(): void {
     for (const { spare } of this.#followers.values()) if (spare !== undefined) this.#send(spare);
     this.#followers.clear();

@@ -50,7 +50,7 @@ export function isGivenUp(
   electionTicks: number,
 ): boolean {
   if (reporters.size === 0) return false;
-  // A member that knows of no voters has never been part of a quorum, so it can safely stop.
+  // A member that knows no voters can safely stop, because such a member has never been part of a quorum.
   if (config.voters.length === 0 || leaderlessTicks >= REMOVAL_PATIENCE_ELECTIONS * electionTicks) return true;
   return voteResult(config, (id) => !reporters.has(id)) === 'lost';
 }
@@ -60,8 +60,8 @@ export function isOnlyVoter({ voters, votersOutgoing }: ConfigState, id: MemberI
 }
 
 /**
- * Returns a failure if this member's id belongs to a different data folder. That folder holds the votes cast under this id. Without them,
- * this member could vote twice in one term.
+ * Returns a failure if this member's id was first used with a different data folder. Only that folder records the votes cast under this id,
+ * so this member could vote twice in one term.
  */
 export function impostorOf({ memberId, folderOfGivenId }: Self, directory: Directory): Failure | undefined {
   if (folderOfGivenId === undefined) return undefined;

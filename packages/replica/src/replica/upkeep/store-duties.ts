@@ -93,7 +93,7 @@ export class StoreDuties {
     });
   }
 
-  /** Call it on every member at each tick. */
+  /** Runs the periodic store maintenance. Every member must call this at each tick. */
   tick(nowTick: number): void {
     this.#nowTick = nowTick;
     const term = this.#term();

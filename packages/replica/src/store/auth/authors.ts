@@ -119,8 +119,8 @@ export class Authors {
         throw new StoreCodecError('a block of authors is too short');
       }
       if (index > 0) authors.#begin();
-      // The first recorded change is always a user's, so the oldest entry must have a user name. A full list (BLOCKS_MAX blocks) is exempt,
-      // because its first block may have been dropped.
+      // Recording starts with a change by a named user, so the oldest entry must have a user name. The exception is a full list (BLOCKS_MAX
+      // blocks), whose original first block may have been dropped.
       authors.#take(block, revision + 1, blocks.length === BLOCKS_MAX);
     }
     return authors;
@@ -147,7 +147,7 @@ export class Authors {
   }
 }
 
-/** The entries of a block in order. */
+/** The decoded author entries of one block, in order. */
 interface Entries {
   /** First revision of each entry. */
   readonly starts: readonly number[];

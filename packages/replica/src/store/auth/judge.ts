@@ -17,7 +17,7 @@ export type OtherDemand =
   | { readonly kind: 'user' }
   | { readonly kind: 'root' }
   | ({ readonly kind: 'watch' } & KeyRange)
-  /** Lists the keys attached to a lease. */
+  /** A request to list the keys attached to a lease. */
   | { readonly kind: 'lease-keys'; readonly lease: LeaseId }
   | { readonly kind: 'list-leases' }
   | { readonly kind: 'show-user'; readonly user: string }
@@ -68,7 +68,8 @@ export class Judge {
   /** Returns an error code if the request is denied, or undefined if it is allowed. `author` is undefined for an anonymous caller. */
   refusalOf(author: Author | undefined, demand: Demand): AuthErrorCode | undefined {
     const state = this.#state;
-    // Lease expiry is always allowed: only members propose it, and it may be in flight while authentication is being enabled.
+    // Lease expiry is always allowed. Only cluster members propose an expiry, and such a proposal may already be in flight when
+    // authentication is enabled.
     if (!state.isEnabled || author === SYSTEM || demand.kind === 'lease-expire') return undefined;
     if (author === undefined || author.user === '') return 'user-empty';
     const user = state.users.get(author.user);

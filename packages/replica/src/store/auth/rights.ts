@@ -37,7 +37,7 @@ export class Rights {
     const next = changed(this.#state, change);
     if (typeof next === 'string') return next;
     if (next === this.#state) return undefined;
-    // Authors are not recorded while authentication is disabled, so attribute the following changes to no user.
+    // Authentication is now disabled, so authors are no longer recorded. Mark all later revisions as having no author.
     if (!next.isEnabled) this.authors.note(revision + 1, undefined);
     this.#state = next;
     this.#judge = new Judge(next, this.#leases);

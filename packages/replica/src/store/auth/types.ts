@@ -51,7 +51,7 @@ export const NO_AUTH: AuthState = {
   roles: new Map(),
 };
 
-/** Holders of this role may do everything. The role itself need not exist. */
+/** Users with this role may do everything, even if the role was never created. */
 export const ROOT = 'root';
 
 /** The user who requested a command, and the auth revision at which the user was authenticated. */
@@ -60,7 +60,7 @@ export interface NamedAuthor {
   readonly revision: number;
 }
 
-/** Author of a member's own commands and of in-process calls. It has all permissions and no user name. */
+/** The author of commands that a member issues itself, and of in-process calls. This author has all permissions and no user name. */
 export const SYSTEM = 'system';
 
 export type Author = NamedAuthor | typeof SYSTEM;
@@ -99,9 +99,9 @@ export type AuthOperation = { readonly kind: 'auth' } & AuthChange;
 export type AuthErrorCode =
   | 'user-empty'
   | 'role-empty'
-  /** The range is empty, or the change would leave the cluster without its root user. */
+  /** A permission's key range is empty, or the change would remove the root user or its root role while authentication is enabled. */
   | 'auth-invalid'
-  /** Users or roles have changed since the caller was identified. */
+  /** Users or roles have changed since the caller was authenticated. */
   | 'auth-old'
   | 'root-user-missing'
   | 'root-role-missing'
