@@ -33,7 +33,7 @@ export class TestStore extends Store {
   readonly #shared: Shared;
   readonly #process: TestProcess;
 
-  /** Made by testStore(). */
+  /** Call testStore() instead of this constructor. */
   constructor(shared: Shared, network: TestNetwork) {
     shared.processes += 1;
     const name = `process-${shared.processes}`;
@@ -57,7 +57,7 @@ export class TestStore extends Store {
     this.#process.resume();
   }
 
-  /** Stops this process for good, like `kill -9`: its calls get no answer, and its leases end. */
+  /** Kills this simulated process, like `kill -9`. Its calls get no response, and its leases end. */
   crash(): void {
     this.#process.crash();
   }
@@ -69,12 +69,15 @@ export class TestStore extends Store {
   }
 }
 
-/** Maximum time that close() waits for background work. The test need not advance the clock, which skips short waits automatically. */
+/**
+ * Maximum time that close() waits for background work, in milliseconds. The test clock skips a wait this short by itself, so the test need
+ * not advance the clock.
+ */
 const LEAVING_MS = 100;
 const START_DATE_MS = Date.UTC(2030, 0, 1);
 
 export function testStore({ seed = 1, startDate, ...network }: TestStoreOptions = {}): TestStore {
-  // The schedule recipes import '@quorate/recipes/times' lazily. The clock must not advance until that import has finished.
+  // The recipes for scheduled jobs import '@quorate/recipes/times' lazily. The test clock must not advance until that import has finished.
   const loaded = import('@quorate/recipes/times');
   const clock: TestClock = new TestClock(startDate?.getTime() ?? START_DATE_MS, loaded, {
     nextMs: () => member.store().nextLeaseDeadline() ?? Infinity,
@@ -93,7 +96,7 @@ function randomFrom(seed: number): () => number {
   let state = BigInt.asUintN(64, BigInt(Math.trunc(seed)) * 0x9e3779b97f4a7c15n + 1n);
   return () => {
     state = BigInt.asUintN(64, state * 6364136223846793005n + 1442695040888963407n);
-    // The upper bits are the most random ones.
+    // Use the upper bits, because the lower bits of a linear congruential generator are less random.
     return Number(state >> 11n) / 2 ** 53;
   };
 }

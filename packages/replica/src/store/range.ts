@@ -12,7 +12,10 @@ export function checkRevision(revision: number, current: number, compactRevision
   return revision < compactRevision ? { kind: 'error', code: 'compacted' } : undefined;
 }
 
-/** Reads a whole range at once, without yielding to the event loop. The response is incomplete if it has `resultsMax` key-values. */
+/**
+ * Reads a whole range at once, without yielding to the event loop. Reading stops at `resultsMax` key-values, so treat a response of that
+ * size as incomplete.
+ */
 export function readRange(
   view: ReadView,
   operation: RangeOperation,
@@ -49,11 +52,11 @@ function neverKept(): never {
  * bytes of keys and values in a batch. Together, the two limits keep a batch to about a millisecond.
  */
 export const SLICE_STEPS = 1000;
-/** A range read that takes at most this many steps costs no more than an ordinary request. */
+/** A range read of at most this many steps counts as cheap: it costs no more than an ordinary request. */
 export const FEW_STEPS = 128;
 const SLICE_BYTES = 256 * 1024;
 
-/** Returns the walk's next batch of results, which may be empty. */
+/** Returns the next batch of a range read's results. The batch may be empty. */
 export function nextSlice(walk: RangeWalk, stepsMax: number = SLICE_STEPS): readonly KeyValue[] {
   const keyValues: KeyValue[] = [];
   let bytes = 0;
@@ -66,19 +69,19 @@ export function nextSlice(walk: RangeWalk, stepsMax: number = SLICE_STEPS): read
   return keyValues;
 }
 
-/** A range that is read in slices from a frozen view. */
+/** A range read that returns its results in batches, from a frozen view of the store. */
 export interface RangeInSlices {
   /** Returns the next batch of key-values, which may be empty. Call repeatedly until `isDone`. */
   next(): readonly KeyValue[];
   readonly isDone: boolean;
-  /** Same as RangeResponse.more. Valid once `isDone` is true. */
+  /** True if the range has more keys than `limit`. Valid once `isDone` is true. */
   readonly more: boolean;
   readonly count: number;
   /** Releases the frozen view. Do not call next() afterwards. Idempotent. */
   release(): void;
 }
 
-/** Wraps `slices`, overriding next() and release(). */
+/** Returns a wrapper around `slices` that uses the next() and release() methods from `calls`. */
 export function slicesThrough(
   slices: Pick<RangeInSlices, 'isDone' | 'more' | 'count'>,
   calls: Pick<RangeInSlices, 'next' | 'release'>,

@@ -14,7 +14,7 @@ export interface ReadView {
   readonly compactRevision: number;
   /** Counts the memory used by read-ahead buffers. Absent if the whole read finishes in one event loop turn. */
   readonly aheadMemory?: AheadMemory;
-  /** Compares two values; by default byte by byte. */
+  /** Compares two values. The default compares them byte by byte. */
   readonly compare?: ((left: Uint8Array, right: Uint8Array) => number) | undefined;
   /** Counts the keys in a range at a past revision. Returns undefined if the caller must count by scanning the range. */
   readonly countAt?: (operation: RangeOperation) => number | undefined;

@@ -74,7 +74,7 @@ export class RecordReader {
   /** Offset of the record in the slab, and its length. */
   recordOffset = 0;
   recordBytes = 0;
-  /** The slab of the last record read. */
+  /** The memory block (slab) that holds the record that was read last. */
   slabBytes: Uint8Array = NO_BYTES;
   #leaseOffset = -1;
   #position = 0;
@@ -140,7 +140,7 @@ export class RecordReader {
     return value;
   }
 
-  /** The value as a view into its slab. */
+  /** The value, as a view into the memory block (slab) that holds the record. */
   value(version: Version): Uint8Array {
     this.read(version);
     return this.#value();

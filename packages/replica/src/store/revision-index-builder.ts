@@ -1,6 +1,6 @@
 /**
- * Builds the change index for a newly loaded state. Changes are bucketed by revision during a tree walk, so only spans in which a revision
- * has several changes need sorting.
+ * Builds the change index for a newly loaded state. The builder visits all keys and puts each change into a bucket of consecutive revisions
+ * (a RevisionSpan). A bucket needs no sorting if each of its revisions has exactly one change.
  */
 import { Cursor } from './cursor.js';
 import type { Keyspace } from './keyspace.js';
@@ -9,12 +9,15 @@ import { CHUNK_CHANGES, Chunk, RevisionIndex } from './revision-index.js';
 import type { Key } from './types.js';
 import { NO_VERSION, type Version } from './versions.js';
 
-/** Number of changes processed per slice: about a millisecond of work. */
+/** Number of changes processed per step: about a millisecond of work. */
 const SLICE_CHANGES = 8 * 1024;
-/** Creating one index chunk counts as much work as processing this many changes. */
+/** Creating one index chunk takes about as much work as processing this many changes. */
 const CHUNK_WORK = 64;
 
-/** Integers per listed change, and their offsets. The slot is the revision's offset within its span. */
+/**
+ * Each change in the list takes CHANGE_INTS integers, at the offsets below. SLOT holds the change's revision minus the first revision of
+ * its RevisionSpan.
+ */
 const CHANGE_INTS = 3;
 const VERSION = 0;
 const SLOT = 1;
@@ -25,9 +28,15 @@ const NO_INTS: Int32Array = new Int32Array(0);
 class RevisionSpan {
   readonly #firstRevision: number;
   readonly #record: RecordReader;
-  /** While no revision has two changes, this chunk holds each change in its revision's slot. After that, the changes are listed. */
+  /**
+   * The changes, indexed by revision, for as long as no revision has two changes. At the first collision, all changes move to a list (#keys
+   * and #ints) and this field becomes undefined.
+   */
   #slots: Chunk | undefined;
-  /** The listed changes. An object for each change would need more heap than the quota leaves free, so a full store could not load. */
+  /**
+   * The list of changes, as parallel arrays. One object per change would need more heap than the quota leaves free, so a full store could
+   * not be loaded.
+   */
   readonly #keys: Key[] = [];
   #ints: Int32Array = NO_INTS;
   #orderMax = 0;
@@ -52,11 +61,11 @@ class RevisionSpan {
     this.#list(key, version, slot);
   }
 
-  /** Returns all changes in order, and yields after each slice of work. If every revision has exactly one change, they are sorted already. */
+  /** Returns all changes in order, yielding after each batch of work. No sort is needed if every revision has exactly one change. */
   *inOrder(): Generator<void, Chunk> {
     if (this.#slots?.length === this.changes) return this.#slots;
     this.#listSlots();
-    // Both sorts are stable, so the changes of one operation stay in key order.
+    // Sort by operation index, then by revision. Both sorts are stable, so the changes of one operation stay in key order.
     const byOrder = yield* this.#sorted(undefined, ORDER, this.#orderMax + 1);
     const sorted = yield* this.#sorted(byOrder, SLOT, CHUNK_CHANGES);
     const chunk = new Chunk(this.#firstRevision, Math.max(CHUNK_CHANGES, this.changes));
@@ -68,7 +77,10 @@ class RevisionSpan {
     return chunk;
   }
 
-  /** Counting sort by a field whose values are below `bound`. The input and the result are indexes into the list; undefined means all. */
+  /**
+   * Stable counting sort by `field`, whose values must be below `bound`. The input and the result are arrays of indexes into the list of
+   * changes. If `changes` is undefined, the input is the whole list.
+   */
   *#sorted(changes: Uint32Array | undefined, field: number, bound: number): Generator<void, Uint32Array> {
     const starts = new Uint32Array(bound + 1);
     const sorted = new Uint32Array(this.changes);
@@ -93,7 +105,7 @@ class RevisionSpan {
     return this.#ints[change * CHANGE_INTS + field] as number;
   }
 
-  /** Moves the changes from their slots into the list. */
+  /** Moves all changes from #slots, which holds only one change per revision, into the list (#keys and #ints). */
   #listSlots(): void {
     const slots = this.#slots;
     if (slots === undefined) return;
@@ -110,7 +122,8 @@ class RevisionSpan {
       grown.set(this.#ints);
       this.#ints = grown;
     }
-    // Read the record now: records are laid out by key, so reading them later by revision would miss the CPU cache.
+    // Read the record now, while keys are visited in order. Records are stored in key order, so reading them later in revision order would
+    // miss the CPU cache.
     this.#record.read(version);
     const { order } = this.#record;
     this.#keys.push(key);
@@ -124,11 +137,11 @@ class RevisionSpan {
 export class RevisionIndexBuilder {
   readonly #keyspace: Keyspace;
   readonly #compactRevision: number;
-  /** The next key. */
+  /** Cursor at the next key to visit. */
   readonly #cursor: Cursor;
-  /** The RevisionSpans, keyed by span number. Span 0 starts at the compacted revision. */
+  /** Buckets of consecutive revisions, keyed by bucket number. Bucket 0 starts at the compacted revision. */
   readonly #spans: Map<number, RevisionSpan> = new Map();
-  /** Sorts the spans, a slice at a time. Undefined until all keys have been visited. */
+  /** Generator that sorts the buckets of revisions in small steps. Undefined until all keys have been visited. */
   #ordering: Generator<void, void> | undefined;
   readonly #ordered: Chunk[] = [];
 

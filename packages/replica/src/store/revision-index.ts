@@ -40,7 +40,7 @@ export interface ManyChanges {
 
 export interface ChangesWalk {
   readonly key: Key;
-  /** The tombstone of `key`. */
+  /** The tombstone that the deletion wrote for `key`. */
   readonly version: Version;
   /** Advances to the next key; the first call moves to the first key. Returns false at the end. */
   next(): boolean;
@@ -49,15 +49,16 @@ export interface ChangesWalk {
 export class Chunk {
   /** Revision of the chunk's first change, even if compaction has since removed that change. */
   readonly firstRevision: number;
-  // The array is preallocated, because growing it on demand costs 50% more. Copying a template is faster than Array.from().
+  // The array is preallocated, because growing it on demand costs 50% more. Copying EMPTY_CHUNK is faster than calling Array.from().
   readonly keys: (Key | undefined)[] = EMPTY_CHUNK.slice();
   /**
-   * Two integers per change: the version (NO_VERSION marks the end) and the revision relative to `firstRevision`. The revision is
-   * duplicated here because the sweep may have freed the version: see isCurrentAt().
+   * Two integers per change: the version handle, and the revision relative to `firstRevision`. NO_VERSION marks the end. The revision is
+   * stored here as well as in the version, because garbage collection may have freed the version (see isCurrentAt()).
    */
   readonly #ints: Int32Array;
   /**
-   * Number of changes. A chunk built from a snapshot may exceed the CHUNK_CHANGES limit, so that a revision is not split across chunks.
+   * Number of changes in this chunk. A chunk built from a snapshot may hold more than CHUNK_CHANGES, which avoids splitting a revision
+   * across chunks.
    */
   length = 0;
 
@@ -101,7 +102,7 @@ export class Chunk {
 
 export class RevisionIndex {
   readonly #chunks: Chunk[] = [];
-  /** Number of trimmed changes in the first chunk. */
+  /** Number of changes at the start of the first chunk that compaction has removed. */
   #start = 0;
   #last: Chunk | undefined;
   #count = 0;
@@ -184,8 +185,8 @@ export class RevisionIndex {
   }
 
   /**
-   * Returns a cursor at the first change at or above the given revision. The cursor is valid until the next trim(). The key range applies
-   * only to large range deletions; all other changes are returned unfiltered.
+   * Returns a cursor at the first change at or above the given revision. The cursor is valid until the next trim(). The key range filters
+   * only the keys of large range deletions; the cursor returns all other changes, whatever their key.
    */
   cursor(revision: number, within: KeyRange = EVERY_KEY): ChangeCursor {
     const { chunk, index } = this.#find(revision);
@@ -248,7 +249,10 @@ export class ChangeCursor {
     this.#walkOf = walkOf;
   }
 
-  /** Callers must access the `version` getter first, because it moves the cursor to the first key of a large range deletion. */
+  /**
+   * The current change's key. Read `version` first: if the cursor has reached a large range deletion, that getter moves the cursor to the
+   * deletion's first key.
+   */
   get key(): Key {
     return this.#walk === undefined ? (this.#chunks[this.#chunk]?.keys[this.#index] as Key) : this.#walk.key;
   }
@@ -278,7 +282,7 @@ export class ChangeCursor {
     this.#advance();
   }
 
-  /** Moves to the first key of a range deletion, skipping deletions with no matching keys. */
+  /** If the cursor is at a range deletion, moves to that deletion's first key. Skips deletions that have no keys in the requested range. */
   #enter(): void {
     for (let entry = this.#entry; entry < 0; entry = this.#entry) {
       const walk = this.#walkOf(-Number(entry));

@@ -35,7 +35,10 @@ export class ScatteredDeletion implements LazyDeletion {
   readonly #keyspace: Keyspace;
   /** The tombstone of each key, or NO_VERSION if the tombstone has not been written yet. */
   readonly #tombstones: Int32Array;
-  /** Nodes that this deletion has marked and that are waiting for expand(). A reader may already have expanded some of them. */
+  /**
+   * Nodes on which this deletion was recorded and that expand() has not visited yet. A read may already have applied the deletion to some
+   * of them.
+   */
   readonly #unvisited: Node[] = [];
 
   /** `keys` must be live, and in strictly ascending order. */
@@ -79,8 +82,8 @@ export class ScatteredDeletion implements LazyDeletion {
     node.children = children.map((child, index) => {
       const end = keys[index];
       const to = end === undefined ? part.to : lowerBound(this.#keys, end, from, part.to);
-      // Children inherit the parent's `edition` (its copy-on-write generation), because any view of the tree that shares the parent also
-      // shares the children.
+      // The children get their parent's copy-on-write generation (`edition`), because a frozen view that shares the parent also shares its
+      // children.
       const replacement = this.#marked(child, node.edition, from, to);
       from = to;
       return replacement;
@@ -98,15 +101,15 @@ export class ScatteredDeletion implements LazyDeletion {
     this.#tombstones[at] = tombstone;
   }
 
-  /** Returns the tombstone of `#keys[at]`. A missing tombstone is created as a side effect of looking up the key in the tree. */
+  /** Returns the tombstone of `#keys[at]`. If the tombstone has not been written yet, looking up the key in the tree writes it. */
   #tombstoneAt(at: number): Version {
     if (this.#tombstones[at] === NO_VERSION) this.#keyspace.tree.find(this.#keys[at] as Key);
     return this.#tombstones[at] as Version;
   }
 
   /**
-   * Writes more tombstones by opening the nodes that this deletion has marked. It takes those nodes from #unvisited. A search from the
-   * root would be much slower, because it would also open the marks of every later deletion on its way.
+   * Writes more tombstones by expanding the nodes on which this deletion is still pending (#unvisited). Searching from the root would be
+   * much slower, because the search would also expand every later deletion on its path.
    */
   expand(keysMax: number): boolean {
     const nodes = this.#unvisited;

@@ -1,7 +1,7 @@
 /**
- * Selects the first N results of a range request with a custom sort order (anything but ascending keys). Only these N results take
- * memory. They form a heap whose root is the worst result, and a better candidate replaces the root. Each method call does little work:
- * it offers one candidate to the heap, or runs one step of the final sort.
+ * Selects the first N results of a range request with a custom sort order (anything but ascending keys). Only these N results take memory.
+ * They form a heap whose root is the result that sorts last, and a key that sorts earlier replaces the root. Each method call does little
+ * work: it offers one key to the heap, or runs one step of the final sort.
  */
 import { compareBytes, unreachable } from './bytes.js';
 import type { ReadView } from './read-view.js';
@@ -18,7 +18,7 @@ const COMPARED_BYTES_PER_STEP = 512;
 export class Selection {
   /** Number of selected results. */
   size = 0;
-  /** Accumulated cost of value comparisons, in the units of RangeWalk.work. */
+  /** Total work spent on comparing values, in steps (the unit of RangeWalk.work). */
   work = 0;
   readonly #record: RecordReader;
   readonly #compare: NonNullable<ReadView['compare']>;
@@ -31,10 +31,10 @@ export class Selection {
   #versions: Int32Array = new Int32Array(FIRST_SLOTS);
   #ranks: Float64Array = new Float64Array(FIRST_SLOTS);
   #places: Uint32Array = new Uint32Array(FIRST_SLOTS);
-  /** Slot numbers: first the heap (`#heapSize` slots), then the slots that are already sorted. */
+  /** Slot numbers of the results. The first `#heapSize` entries form the heap, and the remaining entries are already sorted. */
   #heap: Uint32Array = new Uint32Array(FIRST_SLOTS);
   #heapSize = 0;
-  /** Free slot that the next offer() will use. */
+  /** The unused slot in which the next offer() will store its key. */
   #spare = 0;
 
   constructor(operation: RangeOperation, sizeMax: number, { record, compare }: ReadView) {
@@ -45,7 +45,10 @@ export class Selection {
     this.#compare = compare ?? compareBytes;
   }
 
-  /** Considers a candidate whose record has just been read. `place` is the candidate's position in key order. */
+  /**
+   * Adds a key to the selection if it is among the best results so far. The caller must have just read the key's record. `place` is the
+   * key's position in key order.
+   */
   offer(key: Key, version: Version, place: number): void {
     const slot = this.#spare;
     if (slot >= this.#heap.length) this.#grow();
@@ -113,10 +116,7 @@ export class Selection {
     }
   }
 
-  /**
-   * Whether the first result sorts before the second. Ties are broken by key order. etcd does the same when there are at most 12
-   * results.
-   */
+  /** Returns true if the first result sorts before the second. Ties are broken by key order, which matches etcd for up to 12 results. */
   #isBefore(slot: number, other: number): boolean {
     let order = (this.#ranks[slot] as number) - (this.#ranks[other] as number);
     if (order === 0 && this.#target === 'value') order = this.#compareValues(slot, other);

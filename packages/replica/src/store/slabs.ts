@@ -18,22 +18,25 @@ export const SLAB_BYTES_DEFAULT: number = 1024 * 1024;
  * to the full slab size.
  */
 const FIRST_SLAB_BYTES = 64 * 1024;
-/** A record larger than an eighth of a slab gets its own slab. This limits the space wasted at the end of shared slabs. */
+/**
+ * A record that does not fit into the current slab gets its own slab if it is larger than an eighth of a slab. This limits the space wasted
+ * at the end of shared slabs.
+ */
 const DEDICATED_PART = 8;
-/** Defragmentation waits until the dead bytes in sparse slabs reach an eighth of all slab memory. */
+/** Defragmentation starts only when half-empty (sparse) slabs waste at least an eighth of all slab memory. */
 const RECLAIM_SHARE = 8;
-/** Defragmentation also waits until the dead bytes would fill this many slabs. */
+/** Defragmentation also requires the wasted bytes to add up to at least this many full-size slabs. */
 const RECLAIM_SLABS_MIN = 2;
 
 export class Slab {
   readonly bytes: Uint8Array;
-  /** Offset of the next record. */
+  /** Offset at which the next record will be written. */
   usedBytes = 0;
   /** Bytes of records that the present state or its history still needs. */
   liveBytes = 0;
   /** The slab's index in Slabs.byNumber. A key's versions refer to their slabs by this number. */
   readonly number: number;
-  /** Whether the sweep is moving records out of this slab. An evacuating slab accepts no new records. */
+  /** True while defragmentation is moving records out of this slab. Such a slab accepts no new records. */
   evacuating = false;
 
   constructor(bytes: Uint8Array, number: number) {
@@ -66,9 +69,10 @@ export class Slabs {
   }
 
   /**
-   * Preallocates slabs for loading this many bytes of records. V8 runs a full garbage collection after every 64 MB of new arrays. Those
-   * collections are cheap now, before the keys fill the heap.
-   * Overestimating is free, because the OS commits memory on first write.
+   * Preallocates slabs for loading this many bytes of records. V8 runs a full garbage collection after every 64 MB of new arrays.
+   * Allocating first makes those collections cheap, because the keys are not on the heap yet.
+   *
+   * Overestimating costs nothing, because the OS commits memory only on first write.
    */
   expect(bytes: number): void {
     for (let left = bytes; left >= this.slabBytes; left -= this.slabBytes) {
@@ -108,7 +112,10 @@ export class Slabs {
     if (slab.liveBytes === 0 && slab !== this.#current) this.#forget(slab);
   }
 
-  /** Whether sparse slabs waste enough memory to justify a sweep over all keys. Takes time linear in the number of slabs. */
+  /**
+   * Returns true if half-empty (sparse) slabs waste enough memory to justify defragmentation, which visits all keys. Takes time linear in
+   * the number of slabs.
+   */
   worthEvacuating(): boolean {
     let deadBytes = 0;
     for (const slab of this.byNumber) {
@@ -117,7 +124,10 @@ export class Slabs {
     return deadBytes >= Math.max(RECLAIM_SLABS_MIN * this.slabBytes, this.allocatedBytes / RECLAIM_SHARE);
   }
 
-  /** Marks all sparse slabs for defragmentation. The next sweep over the keys moves the records out of those slabs. */
+  /**
+   * Marks all half-empty (sparse) slabs for defragmentation. The next garbage collection pass over the keys moves the records out of those
+   * slabs.
+   */
   beginEvacuation(): void {
     for (const slab of this.byNumber) slab.evacuating = this.#isSparse(slab);
   }

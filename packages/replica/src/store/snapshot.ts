@@ -47,16 +47,19 @@ const HEADER_BYTES_MAX = SNAPSHOT_MAGIC.length + 1 + 5 * VARINT_BYTES_MAX;
 const LEASE_BYTES_MAX = INT64_BYTES + 1 + 2 * VARINT_BYTES_MAX;
 const TRAILER_BYTES_MAX = 1 + 2 * VARINT_BYTES_MAX;
 /**
- * Maximum number of bytes that the encoding adds to a version. Every version gets a revision; a tombstone also gets its flags and its
- * `order` field.
+ * Maximum number of bytes that the snapshot encoding adds to a version's record. It adds the revision to every version, and also the flags
+ * and the `order` field to a tombstone.
  */
 const VERSION_BYTES_MAX = 1 + 2 * VARINT_BYTES_MAX;
-/** Bytes hashed per slice: about half a millisecond of work. */
+/** Bytes hashed per step: about half a millisecond of work. */
 const HASH_SLICE_BYTES = 256 * 1024;
-/** Maximum number of keys and versions that one slice visits, including invisible ones. This is one to two milliseconds of work. */
+/**
+ * Maximum number of keys and versions visited in one step of writing or hashing a snapshot, including those that are skipped. This is one
+ * to two milliseconds of work.
+ */
 const SLICE_STEPS_MAX = 8192;
 
-/** The state that a frozen view or a hash reads. */
+/** A point-in-time state of the store, as read by a frozen view or by a hash computation. */
 export interface FrozenState {
   readonly root: Node;
   readonly versions: Versions;
@@ -78,9 +81,9 @@ class EntryStream {
   readonly #cursor: Cursor;
   /** The next key to write. Undefined while writing a key's versions or searching for the next key. */
   #key: Key | undefined;
-  /** The next version to write. NO_VERSION during a search and at the end of the stream. */
+  /** The next version to write. NO_VERSION while #search() is looking for the next key, and at the end of the stream. */
   #version: Version = NO_VERSION;
-  /** The next version of the current key that #search() will examine. NO_VERSION stands for the key's newest version. */
+  /** The version of the current key at which #search() resumes. NO_VERSION means that the search starts at the key's newest version. */
   #older: Version = NO_VERSION;
   isDone = false;
   entries = 0;
@@ -128,7 +131,7 @@ class EntryStream {
     const { versions, compactRevision } = this.#state;
     const next = versions.visibleBelow(version, compactRevision);
     const more = next === NO_VERSION ? 0 : RECORD_MORE;
-    // nextItemBytesMax() has just read this version's record.
+    // #record already holds this version's record, because nextItemBytesMax() has just read it.
     const { modRevision, order, recordBytes } = this.#record;
     let position = writeVarint(into, offset, modRevision);
     if (isTombstone(version)) {
@@ -144,7 +147,10 @@ class EntryStream {
     return position;
   }
 
-  /** Takes one step towards the next visible key, by skipping either a key or a version that is too new. */
+  /**
+   * Takes one step towards the next key to write. A step skips either one key, or one version that is newer than the revision being
+   * written.
+   */
   #search(): void {
     const { versions, revision, compactRevision } = this.#state;
     const key = this.#cursor.key;
@@ -234,7 +240,7 @@ export class SnapshotChunks {
   readonly #entries: EntryStream;
   /** Leases that are still to be written. */
   readonly #leases: Iterator<LeaseInfo, undefined>;
-  /** An encoded item that is too large for one chunk. The next field counts how many of its bytes have been returned. */
+  /** An encoded item that is too large for one chunk. #largeOffset counts how many of its bytes have been returned. */
   #large: Uint8Array | undefined;
   #largeOffset = 0;
   #phase: 'header' | 'leases' | 'entries' | 'done' = 'header';
@@ -247,7 +253,7 @@ export class SnapshotChunks {
     this.#entries = new EntryStream(platform, state);
   }
 
-  /** CRC-32 of the bytes returned so far, without the trailer's checksum. */
+  /** CRC-32 of the bytes returned so far, excluding the checksum field at the end of the stream. */
   get checksum(): number {
     return this.#checksum;
   }
@@ -290,7 +296,10 @@ export class SnapshotChunks {
     return chunk;
   }
 
-  /** Returns the next chunk of encoded entries. Returns undefined if it has put the next bytes into the #large field instead. */
+  /**
+   * Returns the next chunk of encoded entries. Returns undefined if the next item is the trailer or is too large for a chunk; that item is
+   * then stored in #large.
+   */
   #nextOfEntries(maxBytes: number, into: Uint8Array | undefined): Uint8Array | undefined {
     refuseReleased(this.#state);
     if (this.#entries.isDone) {
@@ -355,7 +364,7 @@ export interface StoreHash {
   readonly compactRevision: number;
 }
 
-/** A hash that is computed in slices from a frozen view. The view's memory stays pinned until finish() or giveUp() is called. */
+/** A hash that is computed step by step from a frozen view. The view stays in memory until finish() or giveUp() is called. */
 export interface HashInSlices {
   /** Hashes the next part of the data. Returns true if work remains. */
   step(): boolean;
@@ -425,7 +434,7 @@ export class FrozenStore {
   readonly keyCount: number;
   /** Estimated memory of keys, values and history. */
   readonly bytes: number;
-  /** Sequence number of the freeze that created this view, starting at 1. */
+  /** This view's sequence number. Frozen views are numbered in creation order, starting at 1. */
   readonly freezes: number;
   readonly #platform: Platform;
   readonly #onRelease: (view: FrozenStore) => void;
@@ -475,7 +484,7 @@ export class FrozenStore {
     }
   }
 
-  /** See Store.stateHash(). */
+  /** Returns the checksum of the whole frozen state (see Store.stateHash()). */
   stateHash(): number {
     return hashSnapshot(this.#platform, this.#state());
   }

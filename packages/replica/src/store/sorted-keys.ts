@@ -38,7 +38,7 @@ export class SortedKeys {
       this.#blocks = [[key]];
       return;
     }
-    // Copy a short block instead of calling splice(), which would reserve room for 16 more items.
+    // For a short block, insert by copying. splice() would grow the array's capacity by 16 items, which wastes memory.
     if (block.length < COPIED_KEYS_MAX) this.#blocks[at] = block.toSpliced(lowerBound(block, key), 0, key);
     else block.splice(lowerBound(block, key), 0, key);
     if (block.length <= BLOCK_KEYS_MAX) return;
@@ -53,7 +53,7 @@ export class SortedKeys {
     if (block === undefined) return false;
     const index = lowerBound(block, key);
     if (block[index] !== key) return false;
-    // Copy the block instead of calling splice(), which would not shrink the array's memory.
+    // Remove the key by copying the block, because splice() would not shrink the array's memory.
     if (block.length === 1) this.#blocks.splice(at, 1);
     else this.#blocks[at] = block.toSpliced(index, 1);
     this.size--;

@@ -1,6 +1,6 @@
 /**
- * Reads a snapshot stream without building a store from it: StateSummary hashes the state, and StateCopy writes the stream again. They need
- * little memory, however large the state is.
+ * Reads a snapshot stream without building a store from it. StateSummary hashes the state, and StateCopy writes a copy of the stream. Both
+ * need little memory, even for a large state.
  */
 import { VARINT_BYTES_MAX, writeVarint } from '../codec/integers.js';
 import type { Platform } from '../seams/platform.js';
@@ -14,15 +14,16 @@ import type { Key, LeaseId, LeaseInfo } from './types.js';
 const EMPTY: Uint8Array = new Uint8Array(0);
 
 /**
- * Passes encoded snapshot entries through. If `compactRevision` is set, drops the entries that a compaction at that revision would remove.
- * The input must then contain no newer versions. Each key is buffered until its newest version shows whether the key survives.
+ * Forwards encoded snapshot entries to a callback. If `compactRevision` is set, the filter drops the entries that a compaction at that
+ * revision would remove. In that case, the input must contain no version newer than `compactRevision`. Each key is held back until its
+ * newest version shows whether the key survives.
  */
 class EntryFilter {
   readonly #platform: Platform;
   readonly #compactRevision: number | undefined;
   /** Output callback. `piece` is valid only during the call. */
   readonly #take: (piece: Uint8Array) => void;
-  /** The bytes of this array from #start up to #end are waiting to be output. */
+  /** Pending output: the bytes of this array from #start up to #end. */
   #source: Uint8Array = EMPTY;
   #start = 0;
   #end = 0;
@@ -90,7 +91,7 @@ class EntryFilter {
   }
 }
 
-/** A sink that passes entries to a filter. */
+/** A StateSink that passes each snapshot entry to an EntryFilter. */
 abstract class EntrySink implements StateSink {
   readonly #leases: Set<LeaseId> = new Set();
   revision = 1;
@@ -206,7 +207,8 @@ export class StateCopy extends EntrySink {
   }
 
   readonly #pass = (piece: Uint8Array): void => {
-    // Recompute the checksum only if the revision is raised. Otherwise the stream is unchanged, and so is its checksum.
+    // Recompute the checksum only if this copy raises the store's revision. Otherwise the copy equals the original and has the same
+    // checksum.
     if (this.#raiseBy > 0) this.#checksum = this.#platform.crc32(piece, this.#checksum);
     this.#write(piece);
   };

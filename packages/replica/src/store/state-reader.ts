@@ -46,11 +46,11 @@ export interface StateSink {
   /** Receives a version, encoded in source[start, end). Its record (record.ts) begins at `recordStart`. */
   version(version: VersionItem, source: Uint8Array, start: number, recordStart: number, end: number): void;
   /**
-   * Fast path for a key that has one version and no lease, and whose `order` field is 0. The entry is source[start, end). `recordStart`
-   * is the offset of the entry's record.
+   * Receives the most common entry in one call: a key with one version, no lease and an `order` field of 0. The entry is source[start,
+   * end), and its record begins at `recordStart`.
    */
   plain(key: Key, modRevision: number, source: Uint8Array, start: number, recordStart: number, end: number): void;
-  /** Called before the source buffer is reused. */
+  /** Called before the reader reuses the buffer that it passed as `source`. */
   flush(): void;
   /** Called at the end of the stream. `trailer` contains the checksum of the whole stream. */
   end(trailer: Uint8Array): void;
@@ -59,7 +59,10 @@ export interface StateSink {
 /** The next item of the stream. */
 type Expectation = 'header' | 'lease' | 'key' | 'newest-version' | 'older-version' | 'nothing';
 
-/** No log entry has room for this many operations. The limit matters because sorting the change index needs a counter for each order. */
+/**
+ * Limit on a version's `order`, the index of its operation within a transaction. No log entry can hold this many operations. A limit is
+ * needed because sorting the change index allocates one counter for each value of `order`.
+ */
 const ORDER_MAX = 2 ** 24;
 
 const EMPTY: Uint8Array = new Uint8Array(0);
@@ -75,8 +78,8 @@ export class StateReader {
   #expected: Expectation = 'header';
   #key: Key = '';
   /**
-   * Fields of the previously read version of the key. They are used to validate the next version, which is older. `#newerNumber` holds
-   * the version number, or 0 for a tombstone.
+   * Fields of the key's version that was read last. Versions arrive newest first, and each is validated against the one before.
+   * `#newerNumber` is the version number, or 0 for a tombstone.
    */
   #newerModRevision = 0;
   #newerCreateRevision = 0;
@@ -86,8 +89,8 @@ export class StateReader {
   #live = 0;
   #checksum = 0;
   /**
-   * Holds the bytes of an incomplete item. `#restEnd` counts the bytes so far, and `#neededBytes` is the count at which parsing
-   * resumes.
+   * Buffer for an incomplete item. `#restEnd` is the number of bytes buffered so far. Parsing resumes when that number reaches
+   * `#neededBytes`.
    */
   #rest: Uint8Array = EMPTY;
   #restEnd = 0;
@@ -264,8 +267,8 @@ export class StateReader {
   }
 
   /**
-   * Fast path for the most common entry: a key that has one version and no lease, and whose `order` field is 0. Returns the offset
-   * after the entry. Returns -1 if the entry is different or malformed, and leaves it to #item().
+   * Fast path for the most common entry: a key with one version, no lease and an `order` field of 0. Returns the offset after the entry.
+   * Returns -1 for any other entry, including a malformed one; #item() then parses that entry.
    */
   #plainEntry(bytes: Uint8Array, at: number, end: number): number {
     const keyLength = readVarint(bytes, at, end);
@@ -359,8 +362,8 @@ export class StateReader {
   }
 
   /**
-   * Checks that this version can come directly before the newer version that was just read. Two versions can share a revision only if
-   * one is a put and the other is a delete. The older one must then have the lower `order` field.
+   * Checks that this version can be the direct predecessor of the newer version that was just read. Two versions can share a revision only
+   * if one is a put and the other is a delete. The older version must then have the lower `order` field.
    */
   #checkOrder(modRevision: number, createRevision: number, number: number, order: number, isNewest: boolean): void {
     if (modRevision > this.#revision || createRevision < 2) {
@@ -379,10 +382,7 @@ export class StateReader {
     }
   }
 
-  /**
-   * Throws if the stream contains a version that compaction should have dropped. Checks this version and the next older one. See
-   * Versions.visibleBelow().
-   */
+  /** Throws if compaction should have dropped this version or the next older one (see Versions.visibleBelow()). */
   #checkVisible(modRevision: number, isDelete: boolean, more: boolean): void {
     if ((isDelete && modRevision < this.#compactRevision) || (more && modRevision <= this.#compactRevision)) {
       throw new StoreCodecError(`a version that compaction at ${this.#compactRevision} has dropped`);

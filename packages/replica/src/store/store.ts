@@ -76,8 +76,8 @@ import { isTombstone, NO_VERSION, type Versions } from './versions.js';
 import { NO_EVENTS, refusal, Writer } from './writer.js';
 
 /**
- * Difference per key between the memory estimate and the size of a snapshot, in bytes. A snapshot omits the in-memory overhead, but spends
- * about five bytes on the key's length and revision.
+ * Bytes per key by which the memory estimate exceeds the size of a snapshot. A snapshot has no in-memory overhead, but needs about five
+ * bytes for the key's length and revision.
  */
 const OBJECT_BYTES = KEY_OVERHEAD_BYTES + VERSION_OVERHEAD_BYTES - 5;
 
@@ -85,7 +85,7 @@ const SLOW_READERS_BYTES_MAX = 256 * 1024 * 1024;
 
 /** The revision of an empty store. */
 const FIRST_REVISION = 1;
-/** Highest revision that a `raise-revision` command may name. It leaves room for more writes than any store will see. */
+/** Highest revision that a `raise-revision` command may request. The limit leaves enough higher revisions for the lifetime of any store. */
 export const REVISION_MAX: number = 2 ** 52;
 
 export class Store {
@@ -112,10 +112,10 @@ export class Store {
    * this only for large deletions, to skip the events that nobody watches.
    */
   watchedWithin: (range: KeyRange) => readonly KeyRange[] = (range) => [range];
-  /** Limit on the events that the deletions of one command return. May be changed between commands. */
+  /** Maximum number of events that the deletions in one command may produce. May be changed between commands. */
   eventsMax: number = Number.POSITIVE_INFINITY;
 
-  /** Only Store.loader() passes `loaded`. */
+  /** Creates an empty store. Only Store.loader() passes `loaded`, the state from a snapshot. */
   constructor(platform: Platform, options: StoreOptions = {}, loaded?: LoadedState) {
     this.#platform = platform;
     this.#plainPut = new PlainPutReader(platform);
@@ -127,7 +127,7 @@ export class Store {
     const { leases } = this.#keyspace;
     const { clusterVersion = FIRST_CLUSTER_VERSION, timeMs = 0, alarms = [], rights } = loaded ?? {};
     this.#control = new Control(leases, clusterVersion, timeMs, alarms, new Rights(platform, leases, rights));
-    // The sweeper can start at the compacted revision, because a snapshot omits the versions that were compacted.
+    // The garbage collector (Sweeper) has nothing to free below the compacted revision, because a snapshot omits compacted versions.
     this.#sweeper = new Sweeper(this.#keyspace, this.#compactRevision);
     this.#txnOperationsMax = options.txnOperationsMax ?? TXN_OPERATIONS_MAX;
     this.#slowReadersBytesMax = options.slowReadersBytesMax ?? SLOW_READERS_BYTES_MAX;
@@ -156,7 +156,7 @@ export class Store {
     return this.#keyspace.tree.liveCount;
   }
 
-  /** Estimated memory of keys, values, leases and history, in bytes. It depends on the progress of the sweep. */
+  /** Estimated memory of keys, values, leases and history, in bytes. Compacted history counts until sweep() has freed it. */
   get bytes(): number {
     const { bytes, leases, changes } = this.#keyspace;
     return bytes + leases.bytes + changes.bytes;
@@ -179,7 +179,7 @@ export class Store {
     return leases.bytes + Math.max(slabs.liveBytes, bytes - tree.liveCount * OBJECT_BYTES);
   }
 
-  /** Memory of the slabs, in bytes, including dead records that the sweep has not yet removed. */
+  /** Bytes allocated for the memory blocks (slabs) that hold records. Includes dead records whose space has not been reclaimed yet. */
   get slabBytes(): number {
     return this.#keyspace.slabs.allocatedBytes;
   }
@@ -311,8 +311,9 @@ export class Store {
   }
 
   /**
-   * Applies a put request that has no options, straight from its encoded bytes. This is faster than decoding it for apply(), which helps
-   * followers and log replay. On success, `this.revision` is the put's revision. If it returns false, nothing has changed: use apply().
+   * Applies a put request that has no options, straight from its encoded bytes. Skipping the decoding speeds up followers and log replay.
+   * On success, `this.revision` is the put's revision. A result of false means that nothing has changed, and the caller must use apply()
+   * instead.
    */
   applyPlainPut(bytes: Uint8Array, start: number, end: number): boolean {
     const put = this.#plainPut;
@@ -381,8 +382,8 @@ export class Store {
   }
 
   /**
-   * Applies a lease or alarm operation. While the corrupt alarm is active, only alarm operations and lease renewals succeed. Renewals
-   * succeed in etcd too, because they bypass its log.
+   * Applies a lease or alarm operation. While the `corrupt` alarm is active, only alarm operations and lease renewals succeed. This matches
+   * etcd, where renewals bypass the log and so are not blocked by the alarm.
    */
   #applyControl(operation: ControlOperation): Applied {
     const control = this.#control;
@@ -413,7 +414,7 @@ export class Store {
     return { response: { kind: 'lease', revision: this.#revision, lease, ttlSeconds }, events: NO_EVENTS };
   }
 
-  /** Removes the leases, which must exist. Each lease's keys are deleted in a separate revision [E28]. */
+  /** Removes the leases, which must exist. Each lease has its keys deleted in a revision of its own [E28]. */
   #endLeases(leases: readonly LeaseId[]): Applied {
     const events: StoreEvent[] = [];
     let isPartial = false;
@@ -438,7 +439,7 @@ export class Store {
     return writer.checkTransaction(operation, path) ?? writer.transaction(operation, path);
   }
 
-  /** Hides old versions in nearly constant time [E16]. sweep() frees their memory. */
+  /** Compacts the history in nearly constant time [E16]. Old versions only become unreadable here; sweep() frees their memory later. */
   #compact(operation: CompactOperation): Response {
     const { revision } = operation;
     if (this.#control.hasAlarm('corrupt')) return refusal('corrupt');
@@ -458,8 +459,8 @@ export class Store {
   }
 
   /**
-   * Raises the revision by the given amount and marks all earlier revisions as compacted (etcd's --bump-revision and --mark-compacted).
-   * Use this when replacing a cluster: clients that watched the old cluster then notice the gap.
+   * Raises the revision by the given amount and marks all earlier revisions as compacted (etcd's --bump-revision and --mark-compacted). Use
+   * this when replacing a cluster, so that watchers of the old cluster notice that they may have missed changes.
    */
   raiseRevision(by: number): void {
     this.#revision += by;
@@ -520,7 +521,7 @@ export class Store {
     return invalid === undefined ? this.#transaction(this.#writer(undefined), operation) : refusal(invalid);
   }
 
-  /** The key at the latest revision. */
+  /** Returns the key's KeyValue at the latest revision, or undefined if the key does not exist. */
   get(key: Key): KeyValue | undefined {
     const version = this.#keyspace.tree.find(key);
     return version === NO_VERSION || isTombstone(version) ? undefined : this.#keyspace.keyValue(key, version);
@@ -556,7 +557,7 @@ export class Store {
     return this.#frozen.size;
   }
 
-  /** Number of versions that sweep() has freed. */
+  /** Total number of old versions that sweep() has freed. */
   get freedVersions(): number {
     return this.#sweeper.freedTotal;
   }
@@ -567,8 +568,8 @@ export class Store {
    */
   sweep(keysMax: number): boolean {
     this.#deletions.expand(keysMax);
-    // Compacted history cannot be freed while a range read from before the compaction still needs it. So buffer the remaining results of
-    // each such read. If the buffered results and the history both exceed the memory limit, abort the read instead.
+    // A range read that began before the last compaction keeps the compacted history in memory. To free that history, buffer the read's
+    // remaining results. Abort the read instead if the buffers exceed the memory limit and the history exceeds that limit too.
     for (const [walk, { compactRevision }] of this.#walks) {
       if (compactRevision >= this.#compactRevision) continue;
       const hasMemory = this.#aheadMemory.bytes <= this.#slowReadersBytesMax;

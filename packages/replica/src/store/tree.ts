@@ -18,34 +18,38 @@ import type { Key } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
 /**
- * Maximum number of items (keys or children) in a node. The first write after a freeze copies one node per level, so larger nodes would
- * slow that write.
+ * Maximum number of items (keys or children) in a node. Larger nodes would slow down the first write after freeze(), which copies one node
+ * per level.
  */
 export const NODE_ITEMS_MAX = 64;
 export const NODE_ITEMS_MIN = 16;
-/** Items per node when a tree is loaded. The spare room keeps the first inserts from splitting every leaf. */
+/**
+ * Items per node when a tree is loaded from a snapshot. Nodes are left partly empty, because otherwise the first insert into each leaf
+ * would split that leaf.
+ */
 const NODE_ITEMS_LOADED = 56;
 
 /** A deletion that is recorded for a whole subtree (range-deletion.ts, scattered-deletion.ts). */
 export interface Mark {
-  /** Expands the deletion by one level: writes tombstones in a leaf, or marks the children of an inner node. */
+  /** Pushes the deletion down one level. In a leaf, it writes the tombstones. In an inner node, it records the deletion on the children. */
   open(node: Node): void;
   /**
-   * The node as it was before this mark was added, including any mark from an earlier deletion. Only scattered deletions set this field.
+   * The node as it was before this deletion was recorded on it, including any earlier pending deletion. Only deletions of a lease's keys
+   * (scattered-deletion.ts) set this field.
    */
   readonly source?: Node;
 }
 
-/** Leaves and inner nodes share a class, so that V8 sees one shape when a search descends. */
+/** Leaves and inner nodes share one class, so that a search sees only one object shape, which V8 optimizes best. */
 export class Node {
   readonly edition: number;
   live: number;
   keys: Key[];
-  /** Undefined in a leaf. */
+  /** The children of an inner node. Undefined in a leaf. */
   children: Node[] | undefined;
-  /** Empty in an inner node. */
+  /** The newest version of each key in a leaf. Empty in an inner node. */
   versions: Version[];
-  /** A deletion that has not been applied to this subtree yet. A marked node must go through opened() before it is read. */
+  /** A deletion that has not been applied to this subtree yet. If this field is set, call opened() on the node before reading it. */
   mark: Mark | undefined;
 
   constructor(
@@ -82,7 +86,7 @@ export class Node {
   }
 }
 
-/** Expands the node's deletion mark, if any, and returns the node. Every search calls this before reading a node. */
+/** Applies the node's pending deletion, if any, and returns the node. Every search calls this before reading a node. */
 export function opened(node: Node): Node {
   if (node.mark !== undefined) node.mark.open(node);
   return node;
@@ -195,7 +199,7 @@ export class Tree {
     return this.#top;
   }
 
-  /** Number of freezes so far. */
+  /** Number of freeze() calls so far. */
   get freezes(): number {
     return this.#edition;
   }
@@ -211,7 +215,10 @@ export class Tree {
     return this.#top;
   }
 
-  /** Replaces the root with the result of `change`. The callback may modify nodes of the given edition, but must copy older nodes. */
+  /**
+   * Replaces the root with the result of `change`. The callback receives the current copy-on-write generation (`edition`). It may modify
+   * nodes of that generation, but must copy older nodes.
+   */
   edit(change: (root: Node, edition: number) => Node): void {
     this.changes++;
     this.#top = change(opened(this.#top), this.#edition);
@@ -222,7 +229,7 @@ export class Tree {
     return newestVersion(this.#top, key);
   }
 
-  /** Like find(), but remembers the position for one replace(), insert() or remove(). */
+  /** Like find(), but also saves the key's position in the tree for one following call of replace(), insert() or remove(). */
   locate(key: Key): Version {
     let node = opened(this.#top);
     let depth = 0;
@@ -242,14 +249,14 @@ export class Tree {
     return index < node.keys.length && node.keys[index] === key ? (node.versions[index] as Version) : NO_VERSION;
   }
 
-  /** The tree's copy of the located key. */
+  /** The tree's own copy of the key that locate() found. */
   get locatedKey(): Key {
     const key = this.#leaf.keys[this.#index];
     if (key === undefined) throw new Error('there is no located key');
     return key;
   }
 
-  /** Sets the newest version of the located key. */
+  /** Sets the newest version of the key that locate() found. */
   replace(version: Version): void {
     this.#own();
     const before = this.#leaf.versions[this.#index];
@@ -258,7 +265,7 @@ export class Tree {
     this.#addLive((isTombstone(version) ? 0 : 1) - (isTombstone(before) ? 0 : 1));
   }
 
-  /** Inserts `key`, which locate() did not find, at the located position. */
+  /** Inserts `key` at the position that locate() saved. That call must have searched for `key` without finding it. */
   insert(key: Key, version: Version): void {
     this.#own();
     insertAt(this.#leaf.keys, this.#index, key);
@@ -267,7 +274,7 @@ export class Tree {
     if (this.#leaf.keys.length > NODE_ITEMS_MAX) this.#split();
   }
 
-  /** Removes the located key. */
+  /** Removes the key that locate() found. */
   remove(): void {
     this.#own();
     const before = this.#leaf.versions[this.#index];
@@ -275,7 +282,8 @@ export class Tree {
     this.#addLive(isTombstone(before) ? 0 : -1);
     removeAt(this.#leaf.keys, this.#index);
     removeAt(this.#leaf.versions, this.#index);
-    // V8 does not shrink an array when items are removed, so a thinned tree would take twice its estimated memory.
+    // Copy the arrays now and then, because V8 does not shrink an array when items are removed. Without the copies, a tree that has lost
+    // many keys would take twice its estimated memory.
     if (this.#leaf.keys.length % NODE_ITEMS_MIN === 0) {
       this.#leaf.keys = this.#leaf.keys.slice();
       this.#leaf.versions = this.#leaf.versions.slice();
@@ -290,8 +298,8 @@ export class Tree {
   }
 
   /**
-   * Makes the saved path writable by copying each node that is older than the last freeze. If a node is already writable, so are its
-   * ancestors.
+   * Makes the path that locate() saved writable, by copying each node that a frozen view may share. If a node is already writable, so are
+   * its ancestors.
    */
   #own(): void {
     this.changes++;
@@ -321,7 +329,7 @@ export class Tree {
     }
   }
 
-  /** Whether the path leads to the last leaf of the tree. */
+  /** True if the path that locate() saved leads to the last leaf of the tree. */
   #isRightEdge(): boolean {
     for (let depth = 0; depth < this.#depth; depth++) {
       if (this.#pathIndexes[depth] !== (this.#pathNodes[depth] as Node).keys.length) return false;
@@ -330,7 +338,7 @@ export class Tree {
   }
 
   #split(): void {
-    // For ascending inserts, split at the end, so that nodes stay full instead of half full.
+    // If keys are being inserted in ascending order, split at the end of the node. A split in the middle would leave every node half full.
     const ascending = this.#index === NODE_ITEMS_MAX && this.#isRightEdge();
     const leaf = this.#leaf;
     const at = ascending ? NODE_ITEMS_MAX : NODE_ITEMS_MAX >> 1;
@@ -452,7 +460,7 @@ export class TreeBuilder {
   #closeLeaf(): void {
     if (this.#keys.length > 0 || this.#leaves.length === 0) {
       this.#separators.push(this.#keys[0] ?? '');
-      // slice() drops the spare capacity of the grown arrays.
+      // slice() copies each array at its exact size, without the spare capacity that push() reserved.
       this.#leaves.push(Node.leaf(0, countLive(this.#versions), this.#keys.slice(), this.#versions.slice()));
       this.#keys.length = 0;
       this.#versions.length = 0;

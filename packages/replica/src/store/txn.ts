@@ -70,7 +70,8 @@ function validateWrites({ success, failure }: TxnOperation): StoreErrorCode | un
 }
 
 function overlaps(branch: readonly Operation[]): boolean {
-  // Skip the check in the common case: a branch with a single non-transaction operation cannot have conflicting writes.
+  // Skip the conflict check in the common case. A branch cannot have conflicting writes if it has just one operation and that operation is
+  // not a nested transaction.
   return (branch.length > 1 || branch[0]?.kind === 'txn') && writesOf(branch) === undefined;
 }
 
@@ -137,8 +138,8 @@ export function choosePath(txn: TxnOperation, root: Node, record: RecordReader):
 }
 
 /**
- * Whether every key in the range satisfies the compare. If the range has no keys, a compare of the value fails, and a compare of any other
- * field treats that field as 0 [E12].
+ * Returns true if every key in the range satisfies the condition. If the range has no keys, a condition on the value fails, and a condition
+ * on any other field treats that field as 0 [E12].
  */
 function isSatisfied(compare: Compare, root: Node, record: RecordReader): boolean {
   if (compare.rangeEnd === undefined) {

@@ -49,8 +49,10 @@ export interface PutUpdate {
    */
   readonly computation: Computation | undefined;
   /**
-   * The key's TTL in milliseconds, or 0 for none. The store grants a lease with the id in the operation's `lease` field, or renews
-   * the key's own TTL lease. If `computation` is set and the key already exists, the TTL is ignored and the key keeps its deadline.
+   * The key's TTL in milliseconds, or 0 for none. If the key already has a TTL lease of its own, the store renews that lease. Otherwise the
+   * store grants a new lease, whose id is the operation's `lease` field.
+   *
+   * The TTL is ignored if `computation` is set and the key already exists. The key then keeps its deadline.
    */
   readonly ttlMs: number;
 }
@@ -66,7 +68,7 @@ export interface PutOperation {
   readonly ignoreValue: boolean;
   /** Keep the present lease: `lease` must be 0n and the key must exist. */
   readonly ignoreLease: boolean;
-  /** Cannot be combined with `ignoreValue` or `ignoreLease`. */
+  /** A computed value or a TTL for this put. Cannot be combined with `ignoreValue` or `ignoreLease`. */
   readonly update?: PutUpdate | undefined;
 }
 
@@ -101,7 +103,7 @@ export interface RangeOperation extends KeyRange {
   readonly sortTarget: SortTarget;
   readonly keysOnly: boolean;
   readonly countOnly: boolean;
-  /** Bounds on the keys' revisions; 0 is no bound. */
+  /** Filters on the keys' modification and creation revisions. A value of 0 means no bound. */
   readonly minModRevision: number;
   readonly maxModRevision: number;
   readonly minCreateRevision: number;
@@ -129,7 +131,10 @@ export function rangeOf(key: Key, rangeEnd: Key | undefined, options: Partial<Ra
 
 export type CompareResult = 'equal' | 'greater' | 'less' | 'not-equal';
 
-/** Compares every key of the range with an operand: `version`, `create` and `mod` with a number, `value` with bytes, `lease` with an id. */
+/**
+ * A condition of a transaction, which compares one field of every key in the range with an operand. The operand is a number for `version`,
+ * `create` and `mod`, bytes for `value`, and a lease id for `lease`.
+ */
 export type Compare = KeyRange & { readonly result: CompareResult } & (
     | { readonly target: 'version' | 'create' | 'mod'; readonly operand: number }
     | { readonly target: 'value'; readonly operand: Uint8Array }
@@ -150,8 +155,8 @@ export interface CompactOperation {
 }
 
 /**
- * Makes the store's revision jump past the given one, and marks the history before the jump as compacted. Use this when replacing a
- * cluster, because its clients may have seen higher revisions than the new cluster has. Requires cluster version 2.
+ * Raises the store's revision above the given one, and marks all earlier history as compacted. Use this when replacing a cluster, because
+ * clients of the old cluster may have seen higher revisions than the new cluster has. Requires cluster version 2.
  */
 export interface RaiseRevisionOperation {
   readonly kind: 'raise-revision';
@@ -187,8 +192,8 @@ export interface LeaseRevokeOperation {
 }
 
 /**
- * Expires the listed leases. A lease survives if its deadline is after `timeMs`, for example because it was just renewed. Each
- * lease's keys are deleted in a separate revision. An empty list only advances cluster time.
+ * Expires the listed leases. A lease survives if its deadline is after `timeMs`, for example because it was just renewed. Each expired
+ * lease has its keys deleted in a revision of its own. An empty list only advances cluster time.
  */
 export interface LeaseExpireOperation {
   readonly kind: 'lease-expire';
@@ -262,7 +267,7 @@ export interface RangeResponse {
   /** The store's current revision, even if the request read an earlier one. */
   readonly revision: number;
   readonly keyValues: readonly KeyValue[];
-  /** Whether the range has more keys than `limit`. */
+  /** True if the range has more keys than the request's `limit`. */
   readonly more: boolean;
   /** Total number of keys in the range, regardless of the request's `limit`. */
   readonly count: number;
@@ -340,7 +345,7 @@ export type StoreErrorCode =
   | 'future-revision'
   | 'duplicate-key'
   | 'too-many-operations'
-  /** A limit of WriteLimits is exceeded. */
+  /** The command exceeds one of its WriteLimits. */
   | 'key-too-long'
   | 'value-too-long'
   | 'too-many-keys'

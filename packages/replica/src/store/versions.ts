@@ -60,9 +60,9 @@ class Page {
   used: number;
   /** First row that has never been used. */
   fresh: number;
-  /** First row of the chain of freed rows, or NO_ROW. */
+  /** First row in this page's linked list of freed rows, or NO_ROW if the list is empty. */
   free: number = NO_ROW;
-  /** Index in the list of pages with free rows; -1 if the page is not in it. */
+  /** This page's index in the list of pages that have free rows, or -1 if the page is not listed. */
   roomyIndex = -1;
 
   constructor(number: number, rows: number) {
@@ -88,12 +88,12 @@ const NO_PAGE: Page = new Page(0, 0);
 export class Versions {
   readonly #slabs: Slabs;
   /**
-   * Pages indexed by number. #ints holds each page's array at the same index, so that a read does not have to go through the Page object.
+   * Pages, indexed by page number. #ints holds each page's typed array at the same index, which saves reads a step through the Page object.
    */
   readonly #pages: Page[] = [NO_PAGE];
   readonly #ints: Int32Array[] = [NO_PAGE.ints];
   readonly #freeNumbers: number[] = [];
-  /** The page that new versions are allocated from. It is kept even when empty, so that rolling back a put does not free the page. */
+  /** The page from which new versions are allocated. This page is never freed, even if rolling back a put leaves it empty. */
   #current: Page = NO_PAGE;
   /** Partly filled pages, excluding the current page. */
   readonly #roomy: Page[] = [];
@@ -146,7 +146,7 @@ export class Versions {
     return (this.#write(modRevision, 0, order, previous) | 1) as Version;
   }
 
-  /** Frees the row. Call it only when no reader can hold this version: see the head of this file. */
+  /** Frees the version's row. Call this only when no reader can hold the version: see "Freeing rows" at the top of this file. */
   free(version: Version): void {
     if (!this.#isUsed(version)) throw new Error('a version was freed that is not there');
     const page = this.#pages[version >>> PAGE_SHIFT] as Page;
@@ -175,8 +175,8 @@ export class Versions {
 
   /**
    * Returns the next older version that survives a compaction at `compactRevision`, or NO_VERSION. A compaction hides every version that
-   * was replaced at or before that revision. All code that reads history calls this method, so results do not depend on whether the sweep
-   * has freed the hidden versions yet.
+   * was replaced at or before that revision. All code that reads history calls this method, so results do not depend on whether the hidden
+   * versions have been freed yet.
    */
   visibleBelow(version: Version, compactRevision: number): Version {
     return this.modRevision(version) <= compactRevision
@@ -185,8 +185,8 @@ export class Versions {
   }
 
   /**
-   * Returns `version`, or NO_VERSION if it is a tombstone older than `compactRevision`. A tombstone at exactly that revision stays visible,
-   * because a watch that starts there must see the delete (as in etcd 3.6 and later) [B76].
+   * Returns NO_VERSION if `version` is a tombstone older than `compactRevision`; otherwise returns `version`. A tombstone at exactly that
+   * revision stays visible, because a watch that starts there must see the delete (as in etcd 3.6 and later) [B76].
    */
   visible(version: Version, compactRevision: number): Version {
     return isTombstone(version) && this.modRevision(version) < compactRevision ? NO_VERSION : version;
@@ -229,7 +229,7 @@ export class Versions {
   }
 
   #isUsed(version: Version): boolean {
-    // If the page was dropped, modRevision() returns NaN and the comparison is false.
+    // If the version's page has been freed, modRevision() returns NaN, and the comparison is false.
     return this.modRevision(version) > 0;
   }
 

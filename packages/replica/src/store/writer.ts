@@ -45,8 +45,8 @@ export function refusal(code: StoreErrorCode): ErrorResponse {
 }
 
 /**
- * Maximum total size of the values that one command computes. The response contains these values, and must not become too large for the
- * client. The limit therefore equals the size of the largest put request that a client may send.
+ * Maximum total size of the values that one command computes, for example by appending. These values are returned in the response, which
+ * must not be too large for the client. The limit equals the size of the largest put request that a client may send.
  */
 export const COMPUTED_BYTES_MAX: number = 1.5 * 1024 * 1024;
 
@@ -69,9 +69,9 @@ interface Computed {
   readonly value: Uint8Array;
 }
 
-/** The output that a command is asked for. See Store.watchedWithin, Store.eventsMax and Store.apply(). */
+/** Specifies which events and how many results a command should return. See Store.watchedWithin, Store.eventsMax and Store.apply(). */
 export interface OutputDemand {
-  /** Undefined if no events are wanted. */
+  /** Returns the watched parts of a range. Undefined if the caller wants no events. */
   readonly watchedWithin: ((range: KeyRange) => readonly KeyRange[]) | undefined;
   readonly eventsMax: number;
   readonly resultsMax: number;
@@ -82,9 +82,9 @@ export class Writer {
   /** Returns the watched parts of a range (see Store.watchedWithin). This field is undefined if the store collects no events. */
   readonly #watchedWithin: ((range: KeyRange) => readonly KeyRange[]) | undefined;
   readonly #eventsMax: number;
-  /** Number of key-values that ranges and deletions may still add to the response. It is negative once there are too many. */
+  /** Number of key-values that range reads and deletions may still add to the response. Negative once the limit has been exceeded. */
   #resultsLeft: number;
-  /** Whether deletions have made more events than Store.eventsMax allows. The list of events is then incomplete. */
+  /** True if the command's deletions exceeded Store.eventsMax. The list of events is then incomplete. */
   hasTooManyEvents = false;
   readonly #limits: WriteLimits | undefined;
   /** The store's revision before the command. */
@@ -101,9 +101,12 @@ export class Writer {
   #computedBytes = 0;
   /** Maximum number of leases that the command can grant. */
   #grantsMax = 0;
-  /** Whether any put requires an existing key. Such a put can fail in the middle of the transaction. */
+  /** True if any put requires its key to exist. Such a put can fail in the middle of a transaction. */
   #needsKey = false;
-  /** Deleting a range or a lease with at least this many keys may just mark the keys and write their tombstones later. */
+  /**
+   * Deleting a range or a lease with at least this many keys may be lazy: the keys are marked as deleted, and their tombstones are written
+   * later.
+   */
   readonly #markedKeysMin: number;
   readonly #timeMs: number;
   /** The deletions whose tombstones are written later. */
@@ -134,12 +137,12 @@ export class Writer {
     return this.#changes === 0 ? this.#revision : this.#revision + 1;
   }
 
-  /** Whether the response would have more key-values than were asked for. The response is then incomplete. */
+  /** True if the response would exceed the caller's limit on key-values (`resultsMax`). The response is then incomplete. */
   get hasTooManyResults(): boolean {
     return this.#resultsLeft < 0;
   }
 
-  /** The changes so far, in order. */
+  /** The events for the command's changes so far, in order. */
   get changedEvents(): readonly StoreEvent[] {
     return this.#events.length === 0 ? NO_EVENTS : this.#events;
   }
@@ -193,7 +196,7 @@ export class Writer {
     return checkRevision(operation.revision, this.#revision, this.#compactRevision);
   }
 
-  /** Checks a put's size limits, then its preconditions [E9]. If both the lease and the key are missing, returns the lease error. */
+  /** Checks a put's size limits, then its preconditions [E9]. If neither the lease nor the key exists, returns the error for the lease. */
   checkPut(operation: PutOperation): ErrorResponse | undefined {
     return (
       this.#checkBytes(operation) ??
@@ -203,7 +206,9 @@ export class Writer {
     );
   }
 
-  /** Like checkPut(), for a put in a transaction. If both the key and the lease are missing, returns the key error, as etcd does. */
+  /**
+   * Like checkPut(), but for a put in a transaction. If neither the key nor the lease exists, returns the error for the key, as etcd does.
+   */
   #checkNestedPut(operation: PutOperation): ErrorResponse | undefined {
     return (
       this.#checkBytes(operation) ??
@@ -231,8 +236,8 @@ export class Writer {
   }
 
   /**
-   * Validates a put request that computes its value, and caches that value. The cache stays valid unless the transaction deletes the key
-   * before it runs the put.
+   * Validates a put that computes its value (such as an increment), and caches the computed value. The cached value becomes stale only if
+   * the transaction deletes the key before running the put.
    */
   #checkUpdate(operation: PutOperation): ErrorResponse | undefined {
     const computation = operation.update?.computation;
@@ -311,7 +316,7 @@ export class Writer {
     let previous: KeyValue | undefined;
     if (head === NO_VERSION || isTombstone(head)) {
       if (operation.ignoreValue || operation.ignoreLease) {
-        // The transaction itself has deleted the key. (etcd panics here.)
+        // The key existed during validation, so an earlier operation of this transaction must have deleted it. (etcd panics in this case.)
         return refusal('key-not-found');
       }
       if (this.#limits !== undefined && keyspace.tree.liveCount >= this.#limits.keysMax)
@@ -357,8 +362,8 @@ export class Writer {
   }
 
   /**
-   * Returns a lease that makes the key expire after its TTL. If the key already has its own TTL lease and shares it with no other key,
-   * that lease is renewed. Otherwise the key gets the lease that the operation names.
+   * Returns the lease that will make the key expire after its TTL. If the key is already the only key of a TTL lease, that lease is
+   * renewed. Otherwise the key gets the lease whose id is in the operation.
    */
   #lasting({ key, lease }: PutOperation, present: LeaseId, ttlMs: number): LeaseId {
     const { leases } = this.#keyspace;
@@ -376,8 +381,8 @@ export class Writer {
   }
 
   /**
-   * Whether the given key is the lease's only key. A large deletion only marks its keys, so deleted keys may still be attached. Looking up
-   * such a key in the tree detaches it, so this method looks up the lease's other keys first.
+   * Returns true if `key` is the lease's only live key. Keys that a lazy deletion has deleted may still be attached to the lease. This
+   * method looks up the other keys in the tree, which detaches the deleted ones.
    */
   #isSole(key: Key, lease: LeaseId): boolean {
     const { leases, tree } = this.#keyspace;
@@ -417,7 +422,7 @@ export class Writer {
     return { kind: 'delete', revision: this.revisionNow, deleted, previous };
   }
 
-  /** Counts key-values for the response. Returns false if they would exceed the limit. */
+  /** Counts `count` more key-values towards the response's limit. Returns false if the limit is exceeded. */
   #takeResults(count: number): boolean {
     this.#resultsLeft -= count;
     return this.#resultsLeft >= 0;
@@ -431,7 +436,10 @@ export class Writer {
     }
   }
 
-  /** Marks a large range as deleted, leaving the tombstones for later. Visits only the watched keys, to create their events. */
+  /**
+   * Deletes a large range lazily: marks its keys as deleted and leaves the tombstones for later. Visits only the watched keys, to create
+   * their events.
+   */
   #deleteMany(range: KeyRange, deleted: number): DeleteResponse {
     this.#changes++;
     for (const watched of this.#watchedWithin?.(range) ?? []) {
@@ -460,12 +468,12 @@ export class Writer {
   }
 
   /**
-   * Marks the keys of a large lease as deleted, and visits only the watched ones. The keys must be live and sorted, and must lie within
-   * the given range.
+   * Deletes the keys of a large lease lazily, visiting only the watched keys to create their events. `keys` must be live and sorted, and
+   * must lie within `span`.
    */
   #deleteLargeLease(keys: readonly Key[], span: KeyRange): void {
     if (countLatest(this.#keyspace.tree.root, span) === keys.length) {
-      // The lease's keys are the only keys in the span, so use a range deletion, which is cheaper.
+      // The range `span` contains no live keys other than the lease's, so a cheaper range deletion has the same effect.
       this.#deleteMany(span, keys.length);
       return;
     }
@@ -520,7 +528,7 @@ function taken(txn: TxnOperation, succeeded: boolean | undefined): readonly Oper
 }
 
 /**
- * Whether a negative revision makes a range request inside a transaction fail as `compacted`.
+ * Returns true if a range request inside a transaction must fail as `compacted` because its revision is negative.
  *
  * Outside a transaction, a negative revision means the latest one. Inside, etcd refuses any revision below the compacted revision, which
  * starts at -1. So -1 still means the latest revision until the first compaction, and every other negative revision fails.

@@ -2,7 +2,10 @@
 
 import { types } from 'node:util';
 
-/** Weight of omitting or misspelling a field when a corruption is picked at random. Each value in ANY_VALUES has weight 1. */
+/**
+ * Relative probability of omitting or misspelling a field, when a corruption is picked at random. Each replacement value in ANY_VALUES has
+ * weight 1.
+ */
 const FIELD_WEIGHT = 6;
 
 function detached(): Uint8Array {
@@ -24,7 +27,7 @@ function fail(): never {
   throw new Error(OWN_FAILURE);
 }
 
-/** True if the error came from the test value itself. Some values throw when they are read or called. */
+/** Returns true if the error was thrown by the test value itself. Some of the values in ANY_VALUES throw when they are read or called. */
 export function isOwnFailure(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   return error.message === OWN_FAILURE || /proxy that has been revoked|^Class constructor Some/.test(error.message);
@@ -48,7 +51,7 @@ class Some {
   readonly some = 1;
 }
 
-/** An array with nothing but holes. */
+/** Returns a sparse array in which no element is set. */
 function sparse(): unknown[] {
   const list: unknown[] = [];
   list.length = 3;
@@ -56,8 +59,8 @@ function sparse(): unknown[] {
 }
 
 /**
- * Values to try as any argument. The list has no host names, absolute paths or parent folders, because the code under test might access
- * them.
+ * Values that tests pass as arbitrary arguments. The list has no host names, absolute paths or parent folders, because the code under test
+ * might access them.
  */
 export const ANY_VALUES: readonly (() => unknown)[] = [
   () => undefined,

@@ -5,14 +5,14 @@
 
 import { sleep } from '../adapters/timeouts.js';
 
-/** Default timeout. On a busy machine each step can take many times as long as usual. */
+/** Default timeout. It is generous, because a busy machine can slow a test down many times over. */
 export const CONDITION_TIMEOUT_MS = 30_000;
 const POLL_MS_MIN = 5;
 const POLL_MS_MAX = 100;
-/** The pause between two checks is this fraction of the time waited so far. */
+/** The pause between two checks of a condition is this fraction of the time waited so far. */
 const POLL_SHARE = 0.05;
 
-/** Thrown if the condition was not true in time. */
+/** Thrown if a condition does not become true before the timeout. */
 export class ConditionTimeout extends Error {
   override readonly name = 'ConditionTimeout';
 }

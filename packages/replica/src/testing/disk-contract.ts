@@ -1,4 +1,4 @@
-/** The contract of Disk, as tests for every implementation. */
+/** A shared test suite that every implementation of Disk must pass. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { type Disk, type DiskDone, DiskError, type DiskErrorCode } from '../seams/disk.js';

@@ -14,11 +14,11 @@ const PORTS_PER_BLOCK = 64;
 const BLOCKS = 300;
 
 let blocksTried = 0;
-/** Next port of the reserved block, and the end of the block. */
+/** The next port to hand out from this process's reserved block of ports, and the end of that block. */
 let nextPort = 0;
 let endPort = 0;
 
-/** Returns ports that no earlier call has returned. Rejects if none is free. */
+/** Returns free ports that no earlier call has returned. Rejects if there are none left. */
 export async function freePorts(count: number): Promise<number[]> {
   const ports: number[] = [];
   while (ports.length < count) {

@@ -2,15 +2,15 @@
 import { type Agent, type RequestOptions, request } from 'node:http';
 
 export interface HttpCall {
-  /** host:port */
+  /** The member's address, as host:port. */
   readonly address: string;
   readonly method: 'DELETE' | 'GET' | 'POST' | 'PUT';
   readonly path: string;
-  /** Sent as JSON. */
+  /** The request body, sent as JSON. */
   readonly body?: unknown;
   readonly headers?: Readonly<Record<string, string>>;
   readonly timeoutMs?: number;
-  /** Default: a new connection. */
+  /** The HTTP agent to use. By default, each call opens a new connection. */
   readonly agent?: Agent;
 }
 
@@ -18,7 +18,7 @@ export type HttpResult =
   | { readonly kind: 'answer'; readonly status: number; readonly body: string }
   /** No connection was made, so the member never received the request. */
   | { readonly kind: 'refused'; readonly reason: string }
-  /** The connection ended, or the time ran out, before the answer. */
+  /** The connection closed or the request timed out before a response arrived. */
   | { readonly kind: 'lost'; readonly reason: string };
 
 export const HTTP_TIMEOUT_MS = 10_000;

@@ -30,9 +30,9 @@ export type DiskOperation =
 export interface MemoryDiskOptions {
   /** Calls `run` once after `delayMs` of simulated time, never synchronously. */
   readonly schedule: (delayMs: number, run: () => void) => void;
-  /** Decides what survives a crash, and how much of a failed operation is done. */
+  /** Random numbers that decide which data survives a crash, and how much of a failed operation takes effect. */
   readonly random: RandomStream;
-  /** Duration of an operation; default 0. */
+  /** Returns the duration of an operation in milliseconds. By default, operations take no time. */
   readonly latencyMs?: ((operation: DiskOperation, path: string, bytes: number) => number) | undefined;
   /** Allocates memory for file contents and read results (see Arena). Default: the heap. */
   readonly allocate?: Allocate;
@@ -151,7 +151,7 @@ export class MemoryDisk implements Disk {
     this.#file('flip', path).alter(offset, (byte) => byte ^ (1 << bit));
   }
 
-  /** Replaces a sector by zeros, like a device that confirmed a write without doing it. */
+  /** Overwrites a sector with zeros, to simulate a device that acknowledged a write but lost the data. */
   loseSector(path: string, offset: number): void {
     const file = this.#file('lose', path);
     const begin = offset - (offset % MEMORY_SECTOR_BYTES);
@@ -330,7 +330,9 @@ export class MemoryDisk implements Disk {
     });
   }
 
-  /** Returns true if the disk has crashed or is hanging. A hanging disk queues `run` until resume(). */
+  /**
+   * Returns true if an operation cannot run now, because the disk has crashed or is hanging. A hanging disk queues `run` until resume().
+   */
   #isStill(run: () => void): boolean {
     if (this.#hanging && !this.#over) this.#held.push(run);
     return this.#over || this.#hanging;

@@ -13,14 +13,14 @@ import { type Allocate, allocate, isAt } from './chunks.js';
 export const MEMORY_SECTOR_BYTES = 512;
 
 const NO_BYTES = new Uint8Array(0);
-/** Initial capacity of an image, in sectors. */
+/** Initial capacity of a file's content buffer (Image), in sectors. */
 const SECTORS_MIN = 4;
 
 /** Content of a file in sectors. Sectors that were never written read as zeros. */
 class Image {
   readonly #allocate: Allocate;
   #bytes: Uint8Array = NO_BYTES;
-  /** 1 for each sector that exists. */
+  /** One flag per sector: 1 if the sector exists, otherwise 0. */
   #there = new Uint8Array(0);
   /** One past the highest existing sector number. */
   end = 0;
@@ -92,7 +92,7 @@ interface Change {
   readonly sizeBytes: number | undefined;
 }
 
-/** Durable writes are merged into the file's image once their total size exceeds the file size plus this margin. */
+/** Synced writes are merged into the file's durable content once their total size exceeds the file size plus this margin. */
 const UNMERGED_BYTES_MAX = 64 * 1024;
 
 export class MemoryFile {
@@ -105,7 +105,7 @@ export class MemoryFile {
   /** Changes since the last sync, oldest first. */
   #changes: Change[] = [];
   #hasShrunk = false;
-  /** Content visible to reads, with the first #shownChanges changes applied. Built lazily from the durable content. */
+  /** The content that reads see. It is built lazily, from the durable content plus the first #shownChanges unsynced changes. */
   #shown: Image | undefined;
   #shownChanges = 0;
   /**
@@ -135,7 +135,7 @@ export class MemoryFile {
     return image.read(offset, end - offset);
   }
 
-  /** `bytes` must not be changed afterwards. */
+  /** Writes `bytes` without copying them. The caller must not modify the array afterwards. */
   write(offset: number, bytes: Uint8Array): void {
     if (bytes.length > 0) this.#changes.push({ offset, bytes, sizeBytes: undefined });
     this.sizeBytes = Math.max(this.sizeBytes, offset + bytes.length);
@@ -151,8 +151,10 @@ export class MemoryFile {
 
   sync(): void {
     const end = Math.ceil(this.sizeBytes / MEMORY_SECTOR_BYTES);
-    // Persist only dirty sectors, so data that an earlier sync failed to write is not retried. The condition below can ignore #unmerged
-    // when it checks #durable.end, because the sync of a truncation always merges those writes first.
+    // Persist only the sectors written since the last sync, so data that an earlier sync failed to write is not retried.
+    //
+    // #durable.end does not include the writes in #unmerged. That is safe here: those writes lie within the file, because syncing a
+    // truncation always merges them first.
     if (this.#base === undefined && !this.#hasShrunk && this.#durable.end <= end) {
       this.#markDurable();
     } else {
@@ -230,7 +232,7 @@ export class MemoryFile {
     return this.#durable;
   }
 
-  /** Returns an image of the file's visible content. This image is separate from the durable image. */
+  /** Returns the content that reads see. The result is a separate object from the durable content. */
   #shownImage(): Image {
     this.#shown ??= this.#durableImage().copy();
     for (; this.#shownChanges < this.#changes.length; this.#shownChanges += 1) {

@@ -51,7 +51,7 @@ export interface MemoryNetworkStats {
 
 const NO_FAULTS: ChannelFaults = { drop: 0, duplicate: 0 };
 const DEFAULT_QUEUE: QueueLimits = { bytes: 64 * 1024 * 1024, frames: 65_536 };
-/** Resolution of random latencies and probabilities. */
+/** Random latencies and probabilities have a resolution of one in this many. */
 const PARTS = 1_000_000;
 /** Each frame is overwritten with this byte after delivery. */
 const POISON = 0xa5;
@@ -255,10 +255,10 @@ export class MemoryEndpoint implements Network {
   readonly #addresses = new Map<number, string>();
   #input: NetworkInput | undefined;
   #closed = false;
-  /** Endpoints to which this endpoint has already introduced itself. */
+  /** Endpoints that have already received this endpoint's handshake. */
   readonly #introducedTo = new WeakSet<MemoryEndpoint>();
 
-  /** Use MemoryNetwork.endpoint(). */
+  /** Call MemoryNetwork.endpoint() instead of this constructor. */
   constructor(self: PeerAddress, options: MemoryEndpointOptions, switchboard: Switchboard) {
     this.self = self;
     this.#options = options;
@@ -318,12 +318,12 @@ export class MemoryEndpoint implements Network {
     }
   }
 
-  /** True unless this member has an outdated address for the given endpoint. */
+  /** Returns false if this member has an outdated address for the given endpoint; otherwise true. */
   knows({ self }: MemoryEndpoint): boolean {
     return (this.#addresses.get(self.id) ?? self.address) === self.address;
   }
 
-  /** Does nothing, because send() sends at once. */
+  /** Does nothing, because send() never buffers frames. */
   flush(): void {}
 
   send(to: number, channel: Channel, chunks: readonly Uint8Array[]): void {
@@ -340,7 +340,7 @@ export class MemoryEndpoint implements Network {
     return this.#options.isRemoved?.(other.id) === true ? 'removed' : undefined;
   }
 
-  /** Records that this member has introduced itself to `other`. Returns true only the first time. */
+  /** Records that this member has sent its handshake to `other`. Returns true only the first time. */
   introduceTo(other: MemoryEndpoint): boolean {
     if (this.#introducedTo.has(other)) return false;
     this.#introducedTo.add(other);
@@ -348,7 +348,10 @@ export class MemoryEndpoint implements Network {
   }
 }
 
-/** Whether a member accepts a handshake, given its own versions and the offered versions. Release 0.1.0 requires an exact match. */
+/**
+ * Returns true if a member with the protocol versions `own` accepts a handshake that offers the versions `offer`. Release 0.1.0 requires an
+ * exact match.
+ */
 function reads(own: Versions, offer: Versions): boolean {
   const isFirst = own.highest === FIRST_VERSION.highest;
   return isFirst ? offer.highest === FIRST_VERSION.highest : commonVersion(own, offer) !== undefined;

@@ -1,4 +1,4 @@
-/** The contract of Network, as tests for every implementation. */
+/** A shared test suite that every implementation of Network must pass. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Channel, Network, PeerAddress } from '../seams/network.js';
@@ -9,7 +9,7 @@ export interface ReceivedFrame {
   readonly text: string;
 }
 
-/** A member that records what the network reports. */
+/** A test member that records every frame and event that it gets from the network. */
 export interface ContractMember extends PeerAddress {
   readonly network: Network;
   readonly received: ReceivedFrame[];
@@ -23,7 +23,7 @@ export interface ContractCluster {
   readonly queueFrames: number;
   /** Starts a member. After stop(), the same id starts again at the same address. */
   member(id: number): Promise<ContractMember>;
-  /** Lets time pass until the condition is true. Rejects if it never is. */
+  /** Lets time pass until the condition is true. Rejects if the condition never becomes true. */
   until(condition: () => boolean, what: string): Promise<void>;
   close(): Promise<void>;
 }
@@ -37,7 +37,7 @@ const CASES: Readonly<Record<string, Case>> = {
     const [one, two] = await pair(cluster);
     const expected = new Map<Channel, string[]>(CHANNELS_MIXED.map((channel) => [channel, []]));
     for (let number = 0; number < 300; number += 1) {
-      // Stay within the limit, so that no frame is dropped.
+      // Wait for earlier frames to arrive, so that the send queue never overflows and drops a frame.
       const sent = number;
       if (sent % cluster.queueFrames === 0)
         await cluster.until(() => two.received.length === sent, 'those before have arrived');
@@ -118,7 +118,7 @@ const CASES: Readonly<Record<string, Case>> = {
   },
 };
 
-/** Declares the tests of the contract. */
+/** Registers the tests that every implementation of Network must pass. */
 export function networkContract(name: string, make: () => Promise<ContractCluster>): void {
   describe(`${name} keeps the Network contract`, () => {
     for (const [title, run] of Object.entries(CASES)) {
@@ -134,14 +134,14 @@ export function networkContract(name: string, make: () => Promise<ContractCluste
   });
 }
 
-/** Members 1 and 2, connected in both directions. */
+/** Starts members 1 and 2, and waits until each can send to the other. */
 async function pair(cluster: ContractCluster): Promise<readonly [ContractMember, ContractMember]> {
   const one = await cluster.member(1);
   const two = await cluster.member(2);
   one.network.setPeers([one, two]);
   two.network.setPeers([one, two]);
   await cluster.until(() => one.introduced.length > 0 && two.introduced.length > 0, 'both have met');
-  // introduced() confirms only the inbound connection. Exchange frames to confirm that each member can also send.
+  // An introduced() event proves only that the inbound connection works. Exchange frames to confirm that each member can also send.
   await cluster.until(() => {
     if (one.received.length === 0) two.network.send(1, 'control', [bytesOf('hello')]);
     if (two.received.length === 0) one.network.send(2, 'control', [bytesOf('hello')]);

@@ -108,7 +108,7 @@ export class ProcessCluster {
     return this.#up().map((member) => member.address);
   }
 
-  /** Adds a member that is configured to join the others, and does not start it. */
+  /** Adds a member that is configured to join the cluster. The member is not started. */
   async addMember(options: AddMemberOptions = {}): Promise<ProcessMember> {
     const [httpPort = 0, peerPort = 0] = await freePorts(2);
     return this.#seat({
@@ -121,7 +121,7 @@ export class ProcessCluster {
     });
   }
 
-  /** The leader, once all running members agree on it. */
+  /** Resolves with the leader, once all running members agree on which member leads. */
   async leader(timeoutMs: number = CONDITION_TIMEOUT_MS): Promise<ProcessMember> {
     return await this.waitFor(
       async () => {
@@ -140,7 +140,7 @@ export class ProcessCluster {
     );
   }
 
-  /** A running member that does not lead. */
+  /** Returns a running member that is not the leader. */
   async follower(): Promise<ProcessMember> {
     const leader = await this.leader();
     const follower = this.#up().find((member) => member !== leader);
