@@ -31,7 +31,7 @@ export interface Caller {
   readonly passwordRevision?: number | undefined;
 }
 
-/** The store methods available to services. judgedStore() adds permission checks to those that return keys or values. */
+/** The store methods that services may call. judgedStore() adds permission checks to the methods that return keys or values. */
 export type ServedStore = StoreReader & Pick<Store, 'walkRange' | 'changesOf'>;
 
 export interface ServedDoor extends MemberDoor {
@@ -67,8 +67,8 @@ export class UserDoor implements ServedDoor {
   }
 
   /**
-   * Whether the caller logged in before the user's last password change. Administrative calls need this extra check, because the regular
-   * permission check for those calls still accepts older tokens, as in etcd.
+   * Whether the caller logged in before the user's last password change. Administrative calls need this extra check: as in etcd, their
+   * regular permission check accepts tokens issued before the change.
    */
   get #predatesPassword(): boolean {
     const caller = this.#caller;
@@ -107,7 +107,7 @@ export class UserDoor implements ServedDoor {
   put(command: Uint8Array, waiter: PutWaiter): void {
     const author = this.#door.rights().auth.isEnabled ? this.#author : undefined;
     if (author === undefined || !this.#plainPut.read(command, 0, command.length)) {
-      // Forward the command without a user name. If authentication is enabled, the store rejects it as anonymous.
+      // Pass the command on without a user name. If authentication is enabled, the store rejects the command as anonymous.
       this.#door.put(command, waiter);
       return;
     }
@@ -115,8 +115,8 @@ export class UserDoor implements ServedDoor {
   }
 
   /**
-   * Checks permissions before proposing, to keep denied commands out of the log. Confirms a denial with a linearizable read, because this
-   * member may not have applied a recent grant yet.
+   * Checks permissions before proposing, to keep denied commands out of the log. If the check fails, does a linearizable read and checks
+   * again, because this member may not have applied a recently granted permission yet.
    */
   #proposeIfPermitted(demand: Demand, command: Uint8Array, waiter: PutWaiter): void {
     if (this.refusalOf(demand) === undefined) {
@@ -137,8 +137,8 @@ export class UserDoor implements ServedDoor {
       put: (revision) => waiter.put(revision),
       done: (result) => {
         const isOld = result.ok && result.value.kind === 'error' && result.value.code === 'auth-old';
-        // The store answers `auth-old` if users or roles have changed since the command's auth revision. The command was not applied, so a
-        // retry is safe. With a JSON Web Token a retry would fail again, because the token fixes the auth revision.
+        // The store answers `auth-old` if users or roles changed while the command was in flight. The command was not applied, so a retry
+        // is safe. Do not retry for a caller with a JSON Web Token: the token carries the old auth revision, so the retry would fail too.
         const mayRepeat = this.#caller?.revision === undefined && proposals < PROPOSALS_MAX;
         if (isOld && mayRepeat) this.#propose(command, waiter, proposals + 1);
         else waiter.done(result);

@@ -13,7 +13,10 @@ import type { AppliedCommand, StateMachine } from './state/state-machine.js';
 import type { WorkMeter } from './state/work-meter.js';
 import type { ClusterTime } from './upkeep/cluster-time.js';
 
-/** Once this many events have been gathered, they are delivered in the middle of the turn, so that their memory can be freed. */
+/**
+ * Maximum number of watch events to buffer while applying entries. At this limit the events are delivered early, so that their memory can
+ * be freed.
+ */
 const GATHERED_EVENTS_MAX = 4_096;
 
 export interface ApplierOwner {
@@ -33,9 +36,9 @@ export interface ApplierOwner {
 export class Applier {
   readonly #owner: ApplierOwner;
   readonly #tooManyResults: Failure;
-  /** Number of events in this turn. */
+  /** Number of watch events produced in this iteration of the replica's main loop. */
   #events = 0;
-  /** Number of those events that have been delivered. */
+  /** Number of watch events in `#events` that have already been delivered. */
   #delivered = 0;
 
   constructor(owner: ApplierOwner) {
@@ -82,7 +85,8 @@ export class Applier {
     // A `raise-revision` command skips revisions, so resynchronise the watchers as if a snapshot had been installed.
     if (applied.kind === 'raise-revision') watches.replaced();
     if (applied.hasTooManyEvents === true) {
-      // All watchers catch up from the history, which ends those with too many events (catch-up.ts).
+      // The command produced too many events to publish directly. Make all watchers catch up from the history instead. Catching up closes
+      // the watchers whose events do not fit into memory (catch-up.ts).
       watches.replaced();
       return;
     }

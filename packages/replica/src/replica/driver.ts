@@ -37,11 +37,17 @@ import type { ReplicaOwner, ReplicaSeams } from './owner.js';
 import { Replica } from './replica.js';
 import type { Tenure } from './tenure/tenure.js';
 
-/** Maximum number of back-to-back turns before yielding to the event loop for sockets and timers. */
+/**
+ * Maximum number of back-to-back iterations of the replica's main loop. The driver then yields to the event loop, so that sockets and
+ * timers are served.
+ */
 const TURNS_AT_ONCE_MAX = 8;
-/** A turn waits for more inputs during at most this many extra rounds of the event loop. */
+/** Maximum number of extra event loop iterations for which the replica waits to gather more inputs before processing them. */
 const GATHER_ROUNDS_MAX = 8;
-/** No extra round begins once the turn has waited this many milliseconds. */
+/**
+ * Maximum milliseconds for which the replica gathers more inputs before processing them. The limit is checked between event loop
+ * iterations.
+ */
 const GATHER_MS_MAX = 1;
 
 export interface DriverSeams extends ReplicaSeams {
@@ -77,18 +83,20 @@ export class Driver implements NetworkInput {
   readonly #tickMs: number;
   /** When the next tick is due, in the clock's milliseconds. */
   #dueMs: number;
-  /** Number of ticks that an idle member may postpone. If this is 3, the member runs four ticks at once when the fourth is due. */
+  /**
+   * Number of ticks that an idle member may postpone. Example: with a value of 3, the member skips three ticks and then runs four at once.
+   */
   #together = 0;
   #turnRequested = false;
   #turnsAtOnce = 0;
   #requestedMs = 0;
   #gatherRounds = 0;
-  /** Whether the pending turn has been requested again in this round of the event loop. */
+  /** Whether more inputs have arrived in this event loop iteration, while the replica's main loop was already scheduled to run. */
   #hasNewInputs = false;
   #postponedRequested = false;
   #isOver = false;
 
-  /** Requests the replica's first turn. */
+  /** Schedules the first iteration of the replica's main loop. */
   constructor(options: ReplicaOptions, seams: DriverSeams, recovered: RecoveredState, owner: DriverOwner) {
     this.#owner = owner;
     this.#loop = seams.loop;
@@ -111,8 +119,8 @@ export class Driver implements NetworkInput {
   }
 
   /**
-   * True if the load is light and at most one request is pending. In this state, the member need not batch requests, and it can block on
-   * a disk write without delaying another request (decision 0004).
+   * True if the load is light and at most one request is pending. The member then need not batch requests, and it can block on a disk write
+   * without delaying another request (docs/decisions/0004-one-request-at-a-time.md).
    */
   get isCalm(): boolean {
     const { turns, requests, reads } = this.replica;
@@ -122,8 +130,8 @@ export class Driver implements NetworkInput {
   // ---- inputs ----------------------------------------------------------------------------------------------------
 
   frame(from: MemberId, channel: Channel, frame: Uint8Array): void {
-    // An idle member must run its overdue ticks before it handles the frame. Skip #wake() if no tick is due, because restarting the timer
-    // for every frame would slow down linearizable reads.
+    // An idle member postpones its ticks, and must run the overdue ones before it handles the frame. Call #wake() only if a tick is due:
+    // #wake() restarts the timer, and doing so for every frame would slow down linearizable reads.
     if (this.#together > 0 && this.#clock.nowMs() >= this.#dueMs) this.#wake();
     if (this.#isOver) return;
     try {
@@ -159,12 +167,12 @@ export class Driver implements NetworkInput {
 
   // ---- turns -----------------------------------------------------------------------------------------------------
 
-  /** Schedules one turn, however often it is called before that turn runs. */
+  /** Schedules one iteration of the replica's main loop (a turn). Further calls before that iteration runs do not schedule another. */
   requestTurn(): void {
     this.#hasNewInputs = this.#turnRequested;
     if (this.#turnRequested || this.#isOver) return;
     this.#turnRequested = true;
-    // The replica requests its first turn within its constructor, when `replica` is still undefined.
+    // The replica calls this method from its constructor, when `this.replica` is still undefined.
     const isRunning = (this.replica as Replica | undefined)?.turns.isRunning ?? true;
     if (this.#turnsAtOnce < TURNS_AT_ONCE_MAX && !isRunning && this.isCalm) {
       this.#turnsAtOnce += 1;
@@ -202,7 +210,7 @@ export class Driver implements NetworkInput {
     }
   };
 
-  /** Renews the lock on the data folder, then runs the pending turn. */
+  /** Renews the lock on the data folder, then runs the pending iteration of the replica's main loop. */
   #confirm(tenure: Tenure): void {
     tenure.confirm((error) => {
       if (error === undefined) this.#loop.soon(this.#turn);

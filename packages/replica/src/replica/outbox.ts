@@ -37,10 +37,14 @@ export class Outbox {
     this.spares = new SpareHeartbeats(owner.rounds, send);
   }
 
-  /** Sends or postpones the messages in Raft's output (a Ready), except those that must wait for the log write. */
+  /**
+   * Handles the messages in a batch of Raft's output (a Ready): sends each one now or postpones it. Messages that must wait for the log
+   * write are not handled here.
+   */
   sendReady({ messages, committedEntries }: Ready, nowTick: number): void {
     if (messages.length === 0) return;
-    // Never delay the commit notice for a configuration change: the next change is blocked until all members have seen this one.
+    // Never delay telling followers that a configuration change is committed. The next change is blocked until all members have seen this
+    // one.
     const mayWait = committedEntries.length > 0 && committedEntries.every(({ type }) => type === 'normal');
     const asksAll = this.#owner.turns.isQuiet && !this.#owner.isEncrypted;
     let sent = 0;
@@ -51,7 +55,7 @@ export class Outbox {
         sent += 1;
       }
     }
-    // Flush now, so that peers can work while this member writes its log or answers clients.
+    // Send the queued frames now, so that peers can work while this member writes its log or answers clients.
     if (sent > 0) this.#owner.network.flush();
     if (sent < messages.length) this.#owner.requestPostponed();
   }
@@ -75,7 +79,8 @@ export class Outbox {
   }
 
   sendPeer(to: MemberId, message: PeerMessage): void {
-    // The forwarding member must apply the entry before it answers its client, so send it the commit index now.
+    // Send any postponed commit index before a reply to a forwarded request. The forwarding member needs the commit index to apply the
+    // entry, and only then answers its client.
     if (message.kind === 'forward-reply') this.notices.sendTo(to);
     this.#owner.turns.messagesSent += 1;
     this.#owner.network.send(to, channelOf(message), this.#encoder.encode(message));

@@ -13,20 +13,20 @@ export interface ReplicaSeams {
   readonly platform: Platform;
 }
 
-/** The object that drives a replica. */
+/** The object that schedules a replica's work and receives its notifications. */
 export interface ReplicaOwner {
-  /** Schedules a call of turn(). Repeated requests are coalesced. */
+  /** Schedules a call of Replica.turn(), which runs one iteration of the main loop. Repeated requests are coalesced. */
   requestTurn(): void;
   /** Schedules a call of sendPostponed() after COMMIT_NOTICE_PAUSE_MS. Repeated requests are coalesced. */
   requestPostponed(): void;
   /** The replica cannot go on: the disk failed, or this member was removed. Call nothing but stop() afterwards. */
   halted(reason: Failure | DiskError): void;
-  /** Reports an error thrown by an application's response or watch callback. The replica's turn continues. */
+  /** Reports an error thrown by an application's response or watch callback. The replica continues its work. */
   faulted(error: unknown): void;
-  /** Reports the duration of a turn or a tick. */
+  /** Reports the duration of a tick, or of one iteration of the replica's main loop. */
   turnEnded?(milliseconds: number): void;
-  /** Receives the duration of each phase of a turn. */
+  /** Receives the duration of each kind of work in the replica's main loop. */
   readonly work?: WorkListener | undefined;
-  /** `leader` is 0 while none is known. */
+  /** Called when the leader changes. `leader` is 0 while no leader is known. */
   leaderChanged?(leader: MemberId): void;
 }

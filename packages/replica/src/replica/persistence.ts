@@ -15,7 +15,7 @@ export interface PersistenceOwner {
   send(message: Message): void;
   /** True once the member has halted and must send no more messages. */
   hasHalted(): boolean;
-  /** Called after a write, when the messages that waited for it have been sent. */
+  /** Called after a log write has completed and the messages that waited for the write have been sent. */
   written(): void;
   failed(error: DiskError): void;
 }
@@ -30,7 +30,10 @@ interface Unpersisted {
 export class Persistence {
   readonly #owner: PersistenceOwner;
   #unpersisted: Unpersisted[] = [];
-  /** A commit index update that did not require a sync (Ready.mustSync was false). It is saved with the next write. */
+  /**
+   * A new commit index that has not been written yet, because Raft did not require a sync for it (Ready.mustSync was false). The next log
+   * write saves the index.
+   */
   #lazyHardState: Ready['hardState'];
 
   constructor(owner: PersistenceOwner) {

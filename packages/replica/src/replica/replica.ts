@@ -80,7 +80,7 @@ export class Replica implements NetworkInput {
   #state: StateMachine;
   readonly #persistence: Persistence;
   readonly #outbox: Outbox;
-  /** The leader most recently reported to the owner. */
+  /** The leader that was most recently passed to ReplicaOwner.leaderChanged(). */
   #leader: MemberId = NO_MEMBER;
   readonly #firstElection: FirstElection;
   #nowTick = 0;
@@ -122,7 +122,8 @@ export class Replica implements NetworkInput {
       send: (message) => this.#outbox.send(message),
       hasHalted: () => this.#halted,
       written: () => {
-        // The leader is waiting for this member to acknowledge the write, so flush now instead of in the next turn.
+        // The leader is waiting for this member to acknowledge the write. Send the queued frames now instead of in the next iteration of
+        // the main loop.
         seams.network.flush();
         this.#requestTurnIfDue();
       },
@@ -222,7 +223,7 @@ export class Replica implements NetworkInput {
     this.submit(data, { done });
   }
 
-  /** Like execute(), with an object in place of the callback. */
+  /** Like execute(), but reports the result to a waiter object instead of a callback. */
   submit(data: Uint8Array, waiter: CommandWaiter): void {
     const refusal = this.#storeDuties.refusalOf(data);
     if (refusal === undefined) this.#router.submitCommand(data, waiter, false);
@@ -259,8 +260,8 @@ export class Replica implements NetworkInput {
     if (this.#halted) return;
     this.#peers.lost(peer);
     this.#raft.reportUnreachable(peer);
-    // Normally this member later asks the peer what became of its forwarded commands. A removed member would get no answer, so it fails
-    // those commands now.
+    // Normally, after a broken connection, this member asks the peer for the status of the commands forwarded to it. If this member has
+    // been removed, the peer would not answer, so fail those commands now.
     if (this.#state.directory.isRemoved(this.#options.memberId)) this.#requests.giveUp(peer);
     else this.#requests.disconnected(peer);
   }
@@ -297,7 +298,7 @@ export class Replica implements NetworkInput {
 
   refused(peer: MemberId, reason: 'removed' | 'other-cluster' | 'version', why?: string): void {
     if (this.#halted) return;
-    // Log a reported removal only once: the peer repeats it on every connection attempt.
+    // A peer reports this member's removal on every connection attempt. Log only the first such report.
     const isNew = reason !== 'removed' || this.#peers.removalReportedBy(peer);
     if (isNew) this.#seams.trace.event('refused-by-peer', { peer, reason, why });
     this.#stopIfGivenUp();
@@ -349,7 +350,8 @@ export class Replica implements NetworkInput {
 
   #stopIfGivenUp(): void {
     const { removalReporters } = this.#peers;
-    // Do not stop while a configuration change is unapplied: it may add voters that need this member for a quorum.
+    // Peers may have reported that this member was removed. Do not stop while a configuration change is still unapplied, because the change
+    // may add voters that need this member for a quorum.
     if (removalReporters.size === 0 || this.#raft.core.hasUnappliedConfig) return;
     if (isGivenUp(this.#state.config, removalReporters, this.#leaderless.ticks, this.#options.electionTicks))
       this.#halt(removed);
@@ -360,7 +362,8 @@ export class Replica implements NetworkInput {
     if (this.#halted) return true;
     const reason =
       this.#storeDuties.reasonToStop ?? reasonToStop(this.#options, this.#state, this.#raft, this.#peers.met);
-    // Wait for forwarded requests: one of them may be the request that removed this member, and its client needs the answer.
+    // A removed member stops only after its forwarded requests are answered. One of them may be the removal request itself, whose client
+    // needs the answer.
     if (reason === undefined || (reason === removed && this.#requests.forwarded > 0)) return false;
     this.#halt(reason);
     return true;
@@ -369,8 +372,8 @@ export class Replica implements NetworkInput {
   // ---- the turn --------------------------------------------------------------------------------------------------
 
   /**
-   * Requests a turn if there is work to do. Often there is no work after a tick, a heartbeat or a completed write. This method does not
-   * see all work: for example, the code that receives a snapshot requests a turn itself.
+   * Schedules an iteration of the main loop if there is work to do. Often there is none after a tick, a heartbeat or a completed write.
+   * This method does not detect all work: for example, the snapshot receiver schedules its own iterations.
    */
   #requestTurnIfDue(): void {
     const isDue = this.#raft.hasReady() || this.#reads.hasWaiting || this.#snapshots.hasSlice || this.watches.hasWork;
@@ -391,7 +394,7 @@ export class Replica implements NetworkInput {
     this.#reads.issue(this.#raft, this.#nowTick);
     if (this.#raft.hasReady()) this.#carryOut(this.#raft.ready());
     this.turns.snapshotBytes += this.#snapshots.turn();
-    // Process only one batch per turn, so that lagging watchers do not delay other work.
+    // Let lagging watchers catch up by only one batch per iteration of the main loop, so that they do not delay other work.
     if (this.watches.poll(WATCH_SLICE)) this.#owner.requestTurn();
     if (this.#raft.hasReady()) this.#owner.requestTurn();
     this.#checkDrained();

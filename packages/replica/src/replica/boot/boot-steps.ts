@@ -16,8 +16,8 @@ export type BootStep =
   /** Waits up to `forMs` for a connection from a cluster that has already added this member. The result is a Caller, or undefined. */
   | { readonly kind: 'await-caller'; readonly forMs: number }
   /**
-   * Pauses, then asks each peer for its view of the cluster. If a peer asks too, this member answers with its own view (`own`). The result
-   * has the type Consulted.
+   * Pauses, then asks each peer for its view of the cluster. The result has the type Consulted. If a peer sends the same query meanwhile,
+   * this member answers with the view in `own`.
    */
   | ({ readonly kind: 'consult'; readonly pauseMs: number } & Question);
 

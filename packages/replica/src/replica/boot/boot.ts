@@ -63,8 +63,8 @@ export interface Booted {
 }
 
 /**
- * A cluster may have just added this member, so the member waits this long for an incoming connection. The wait is long enough because
- * peers retry their connections within a second (tcp-limits.ts).
+ * Milliseconds that a new member waits for an incoming connection, in case an existing cluster has just added the member. This is long
+ * enough, because peers retry their connections within a second (tcp-limits.ts).
  */
 const CALLER_MS = 1_500;
 /** Number of random hexadecimal groups in an instance id, which identifies a data folder. */
@@ -100,7 +100,8 @@ function* claimFolder(name: string, { disk, platform, random }: BootSeams): Boot
     if (disk.list(WAL_DIRECTORY).length > 0) {
       throw new StartRefused('the data folder has a log but no identity: its member is unknown');
     }
-    // A snapshot without an identity file suggests an interrupted restore. Starting an empty cluster here would look like data loss.
+    // A snapshot without an identity file suggests an interrupted restore. Refuse to start: a new, empty cluster would make it seem that
+    // the restored data was lost.
     if (disk.list(SNAPSHOT_DIRECTORY).length > 0) {
       throw new StartRefused(
         'the data folder has a snapshot but no identity: if a restore was interrupted, delete the folder and restore again',

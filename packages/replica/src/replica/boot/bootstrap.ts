@@ -1,15 +1,16 @@
 /**
- * Initialises an empty data folder on a member's first start. The identity file and the log are written in this order, where "ids" means
- * the cluster id and the member id:
+ * Initialises an empty data folder on a member's first start. The writes happen in this order:
  *
- *   identity with name and instance, no ids  ->  log with ids (and a founder's first entry)  ->  identity with ids
+ * 1. The identity file, with the member's name and the folder's instance id, but without cluster id and member id.
+ * 2. The log, with cluster id and member id. A founding member also writes its first entry.
+ * 3. The identity file again, now with cluster id and member id.
  *
- * So if the identity file has ids but the log is missing, the log must have been lost. The member then refuses to start
+ * So if the identity file has both ids but the log is missing, the log must have been lost. The member then refuses to start
  * (WalOptions.mustExist), because it has forgotten its votes and must not vote again [B35].
  *
- * The founders of a static cluster all write identical first entries, derived only from the member list. These entries count as committed
- * although term 1 had no leader, because no member can have different entries at those indexes. The first election, in term 2, needs a
- * majority as usual.
+ * The founding members of a static cluster all write identical first entries, derived only from the member list. These entries count as
+ * committed although term 1 had no leader, because no member can have different entries at those indexes. The first election, in term 2,
+ * needs a majority as usual.
  */
 import { type ConfigChange, encodeConfigChange, type MemberId } from '@quorate/raft';
 import type { Disk, DiskDone, Platform } from '../../seams/index.js';
@@ -72,8 +73,8 @@ export function recordOf({ id, name, peerUrls }: FoundingMember): RecordedMember
 }
 
 /**
- * The first entries of a static cluster: one committed configuration entry of term 1 per member, ordered by id. The bytes must never change
- * between releases, because a member may bootstrap long after the others.
+ * Builds the first log entries of a static cluster: one committed configuration entry per member, in term 1, ordered by member id. The
+ * bytes must never change between releases, because a member that bootstraps much later, on a newer release, must write the same entries.
  */
 export function commonFoundingBatch(members: readonly FoundingMember[]): WalBatch {
   const entries = members

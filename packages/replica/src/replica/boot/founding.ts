@@ -3,19 +3,20 @@
  * decision is based on the other members' views of the cluster (peer-view.ts). docs/decisions/0010-static-founding.md describes the
  * remaining risk.
  *
- * Two clusters cannot arise: all founders compute the same ids and write the same entries. The danger is a lost data folder [B35]: a
- * member could bootstrap again under its old id, having forgotten its votes and the writes that it acknowledged. So a member bootstraps
- * only if a majority (counting itself) responds, and no peer reports that a member with this id has run before. Waiting for a majority
- * costs nothing, because electing a leader needs a majority anyway.
+ * Bootstrapping cannot create two clusters, because all founding members compute the same ids and write the same entries. The danger is a
+ * lost data folder [B35]: a member could bootstrap again under its old id, having forgotten its votes and the writes that it acknowledged.
+ * So a member bootstraps only if a majority (counting itself) responds, and no peer reports that a member with this id has run before.
+ * Waiting for a majority costs nothing, because electing a leader needs a majority anyway.
  *
  * In detail, a member bootstraps if both conditions hold:
  * 1. No peer that responds belongs to another cluster, or knows this member's id as removed or started (`isStarted` in peer-view.ts).
  * 2. All peers have responded, or a second has passed and a majority has responded.
  *
- * A wiped member that slips through learns from the log that another folder has its id, and stops. A sole founder has no peer to ask: it
- * bootstraps again, and stops when a member of the old cluster reaches it (standing.ts).
+ * A member that lost its data folder may still pass these checks. That member later learns from the log that its id belongs to another data
+ * folder, and stops. If the list has only one member, there is no peer to ask. That member bootstraps again, and stops when a member of the
+ * old cluster reaches it (standing.ts).
  *
- * The founders' first entries must never change between releases [M5]. A test checks their bytes.
+ * The founding members' first entries must never change between releases [M5]. A test checks their bytes.
  */
 import { type MemberId, majorityOf } from '@quorate/raft';
 import type { KnownMember, PeerView } from '../members/peer-view.js';
@@ -79,7 +80,7 @@ export function judgeJoining(plan: JoiningPlan, views: readonly PeerView[], isLa
   const found = candidates.find((candidate) => typeof candidate !== 'string');
   if (found === undefined) {
     const reason = candidates.filter((candidate) => typeof candidate === 'string').join('; ');
-    // A lagging peer may not know yet that this member was added.
+    // Wait until the timeout before refusing to start, because a lagging peer may not know yet that this member was added.
     return isLastCall ? refuse(`error validating peerURLs: ${reason}`) : { kind: 'wait', reason };
   }
   const known = judgeMember(found.memberId, views);
@@ -105,7 +106,10 @@ function judgeMember(memberId: MemberId, views: readonly PeerView[]): { kind: 'r
   return undefined;
 }
 
-/** Finds this member in a peer's view, or describes the mismatch. As in etcd, the view must have exactly the listed members. */
+/**
+ * Finds this member in a peer's view of the cluster, or returns a string that describes the mismatch. As in etcd, the view must contain
+ * exactly the members in this member's static list.
+ */
 function matchMembers(plan: JoiningPlan, view: PeerView): Joining | string {
   const { clusterId, members } = view;
   const self = members.find((member) => areEqual(member.peerUrls, plan.peerUrls));

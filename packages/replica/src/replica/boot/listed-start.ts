@@ -19,7 +19,7 @@ import {
 import { commonFoundingBatch, type FoundingMember } from './bootstrap.js';
 import { judgeFounding, judgeJoining, type Verdict } from './founding.js';
 
-/** Durations in milliseconds. */
+/** Timeouts and pauses used while creating or joining a static cluster, in milliseconds. */
 export interface FoundingTimes {
   /** How long to wait for every member to answer. After that, answers from a majority are enough. */
   readonly lastCallMs: number;
@@ -27,7 +27,10 @@ export interface FoundingTimes {
   readonly joinLastCallMs: number;
   /** How long to wait for any answer from the cluster being joined. */
   readonly joinTimeoutMs: number;
-  /** How long to trust a member list from `join`. The list can go stale, because members may restart elsewhere with new data folders. */
+  /**
+   * How long to trust a member list returned by the `join` callback. The list can go stale, because members may restart elsewhere with new
+   * data folders.
+   */
   readonly listTimeoutMs: number;
   /** Initial backoff between rounds of queries. Grows up to `pauseMaxMs`. */
   readonly pauseMs: number;
@@ -70,7 +73,7 @@ export function* meetListed(
   const others = members.filter(({ id }) => id !== self.id).map(toPeer);
   if (state === 'existing') {
     const plan = { peerUrls: self.peerUrls, listed: members.map(({ peerUrls }) => peerUrls) };
-    // Cluster id 0 tells the peers that this member is joining a cluster, not creating one.
+    // Report cluster id 0 to the peers, which means that this member is joining a cluster rather than creating one.
     const question = { others, about: 0, own: viewOf(0, self.id) };
     const joining = yield* consult(seams, times, question, (views, elapsedMs) =>
       judgeJoining(plan, views, elapsedMs >= times.joinLastCallMs),

@@ -85,17 +85,22 @@ function* loadSnapshot(
   }
 }
 
-/** During replay, a sweep is due when the store's memory has grown by this factor, and by at least SWEEP_GROWTH_BYTES_MIN. */
+/**
+ * While the log is replayed, compacted history is freed each time the store's memory has grown by this factor. The growth must also exceed
+ * SWEEP_GROWTH_BYTES_MIN.
+ */
 const SWEEP_GROWTH = 1.25;
 const SWEEP_GROWTH_BYTES_MIN = 2 * 1024 * 1024;
 
 /**
- * Frees compacted history during replay. A running member does that at each tick. Without it, every key and value in the log would stay in
- * memory, and a member that ran well could fail to restart. Each sweep visits all keys, so sweeps are spaced in proportion to the store.
+ * Frees compacted history while the log is replayed, as a running member does at each tick. Otherwise every key and value in the log would
+ * stay in memory, and a member that ran well could fail to restart.
+ *
+ * Each cleanup pass (a sweep) visits all keys, so the interval between sweeps grows with the size of the store.
  */
 class ReplayGarbage {
   readonly #store: Store;
-  /** The store's memory estimates after the last sweep. */
+  /** The store's estimated memory use after compacted history was last freed. */
   #bytes: number;
   #heapBytes: number;
 
@@ -118,7 +123,7 @@ function hasGrown(beforeBytes: number, nowBytes: number): boolean {
   return nowBytes > Math.max(SWEEP_GROWTH * beforeBytes, beforeBytes + SWEEP_GROWTH_BYTES_MIN);
 }
 
-/** Buffers the most recently applied entries, keeping just enough to cover LOG_MEMORY_BYTES. */
+/** Buffers the most recently applied entries. Older entries are dropped as long as at least LOG_MEMORY_BYTES remain. */
 class RecentEntries {
   /** Non-empty batches of consecutive entries, oldest first. */
   readonly #runs: { readonly run: EntryRun; readonly bytes: number }[] = [];
@@ -133,7 +138,7 @@ class RecentEntries {
     for (const { run } of this.#runs) yield* run;
   }
 
-  /** The position before the first entry. */
+  /** The log position just before the oldest buffered entry. */
   get before(): LogPosition {
     return this.#before;
   }

@@ -8,7 +8,10 @@ import { restoredBatch } from '../state/restore.js';
 import type { StateMachine } from '../state/state-machine.js';
 import { type FolderSeams, initialiseFolder } from './bootstrap.js';
 
-/** Writes the snapshot, then the log, and the identity last, so that no member can start from a half-written folder. */
+/**
+ * Writes a restored data folder: first the snapshot, then the log, then the identity file. The identity file comes last so that no member
+ * can start from a half-written folder.
+ */
 export class RestoredFolder {
   readonly #seams: FolderSeams;
   readonly #identity: Identity;

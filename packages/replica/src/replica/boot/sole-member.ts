@@ -28,8 +28,10 @@ import type { WalBatch } from '../../wal/wal.js';
 import { SEVERED_CONTEXT } from '../members/directory.js';
 
 /**
- * The plan for making this member the only one in its cluster. `change` carries the log entries to append. `done` means that it is
- * already the only member. `stranger` means that it is not in the cluster's configuration.
+ * The plan for making this member the only one in its cluster.
+ * - `change`: the plan carries the log entries to append.
+ * - `done`: this member is already the only one.
+ * - `stranger`: this member is not in the cluster's configuration.
  */
 export type SoleMemberPlan =
   | { readonly kind: 'change'; readonly batch: WalBatch }

@@ -10,16 +10,16 @@ export type FailureCode =
   /** This member went a whole election timeout without knowing a leader. */
   | 'no-leader'
   | 'not-leader'
-  /** The leader was lost or the request timed out before a response arrived. */
+  /** No response arrived, because the leader was lost or the request timed out. The request may have been applied. */
   | 'outcome-unknown'
-  /** A read timed out, or a change timed out before it was proposed. */
+  /** A read timed out, or a write or membership change timed out before it was proposed. */
   | 'timeout'
   /** Too many requests are in progress: try again later. */
   | 'busy'
   /** This member is stopping, has stopped, or was removed. */
   | 'stopped'
   | 'request-too-large'
-  /** The write was applied, but its answer is too large for the heap, or to be sent from the leader to this member. */
+  /** The write was applied, but its response is too large: either for the JavaScript heap, or for the leader to send to this member. */
   | 'answer-too-large'
   | 'member-not-found'
   | 'member-exists'

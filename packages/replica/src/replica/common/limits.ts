@@ -23,20 +23,20 @@ export const WAITING_READS_MAX: number = 100_000;
 export const LOG_MEMORY_BYTES: number = 16 * MiB;
 /** Maximum size to which the in-memory log may grow while a follower is catching up. */
 export const LOG_MEMORY_BYTES_MAX: number = 128 * MiB;
-/** Each log entry counts as at least this many bytes wherever entries are held as objects (see RaftConfig.entryBytesMin). */
+/** Minimum size in bytes that a log entry counts as, in limits on entries held in memory as objects (see RaftConfig.entryBytesMin). */
 export const ENTRY_BYTES_MIN = 256;
 /**
- * Heap that one key-value in an answer, or one watch event, needs until it is sent as JSON. The heap quota divided by this figure limits the
- * results and the events of one command.
+ * Heap bytes that one key-value in a response, or one watch event, occupies until it has been sent as JSON. One command may produce at most
+ * (heap quota / this figure) key-values, and as many events.
  */
 export const RESULT_HEAP_BYTES = 1_280;
 /** Granularity at which the size of the in-memory log is tracked. */
 export const LOG_MEMORY_STEP_BYTES: number = 1 * MiB;
 /** Maximum number of unacknowledged snapshot chunks per transfer. The window is large enough to keep a receiver busy during a sync. */
 export const SNAPSHOT_WINDOW_CHUNKS: number = 16;
-/** Maximum number of snapshot chunks to send in one turn. A chunk takes about a millisecond. */
+/** Maximum number of snapshot chunks to send per iteration of the replica's main loop. Sending a chunk takes about a millisecond. */
 export const SNAPSHOT_CHUNKS_PER_TURN_MAX: number = 2;
-/** Bytes of a snapshot serialised per turn. */
+/** Bytes of a snapshot to serialise per iteration of the replica's main loop. */
 export const SNAPSHOT_SLICE_BYTES: number = 256 * KiB;
 /**
  * Maximum snapshot bytes to serialise per tick. Serialising then takes at most about a fifth of a member's time and barely delays
@@ -49,7 +49,7 @@ export const SNAPSHOT_LOG_BYTES_MIN: number = 32 * MiB;
 export const LEARNERS_MAX = 1;
 /** Number of keys to scan per tick when freeing the versions that a compaction has discarded. */
 export const SWEEP_KEYS_PER_TICK: number = 2_000;
-/** Maximum number of leases and keys, combined, to expire in one log entry. Applying a full entry takes 1 to 2 ms. */
+/** Maximum number of leases plus keys that one log entry may expire. Applying an entry of this size takes 1 to 2 ms. */
 export const EXPIRED_AT_ONCE_MAX = 250;
 /**
  * Milliseconds between checkpoints of cluster time in the log. If all members restart, cluster time resumes from the last checkpoint, so
@@ -62,12 +62,12 @@ export const QUOTA_PUT_OVERHEAD_BYTES = 256;
 export const QUOTA_CLEAR = 0.9;
 /** If the store is already too large for its quota, the quota is raised to this multiple of the store's size. */
 export const QUOTA_GROWTH = 1.1;
-/** Maximum number of events to deliver, or keys to visit, in one turn while lagging watchers catch up. */
+/** Maximum number of events to deliver, or keys to visit, for lagging watchers per iteration of the replica's main loop. */
 export const WATCH_SLICE = 2_000;
 
-/** Read index requests are numbered upwards from a random start below this bound. The bound keeps the numbers from reaching 2^53. */
+/** Upper bound for the random first id of read index requests. The ids count upwards from there, and the bound keeps them below 2^53. */
 export const READ_CONTEXT_BOUND: number = 2 ** 52;
-/** Forwarded requests are numbered upwards from a random start below this bound. The bound keeps the numbers from reaching 2^53. */
+/** Upper bound for the random first id of forwarded requests. The ids count upwards from there, and the bound keeps them below 2^53. */
 export const FORWARD_ID_BOUND: number = 2 ** 52;
 
 /** The limits that simulations can lower, so that rare cases occur more often. */
@@ -79,7 +79,7 @@ export interface ReplicaLimits {
   readonly inflightBytesMax: number;
   /** The leader refuses proposals as busy while its uncommitted entries exceed this many bytes. */
   readonly uncommittedBytesMax: number;
-  /** Maximum bytes of committed entries to apply in one turn. */
+  /** Maximum bytes of committed entries to apply per iteration of the replica's main loop. */
   readonly committedBytesPerTurnMax: number;
   /** Overrides LOG_MEMORY_STEP_BYTES. The other limits on the in-memory log (LOG_MEMORY_BYTES, LOG_MEMORY_BYTES_MAX) scale with it. */
   readonly logMemoryStepBytes: number;

@@ -31,7 +31,7 @@ export class NumberWindow<Value> {
     return key >= this.#from && key < this.#to ? this.#slots[this.#slot(key)] : undefined;
   }
 
-  /** Overwrites any existing value. */
+  /** Stores the value under `key`, overwriting any existing value. */
   set(key: number, value: Value): void {
     if (this.#size === 0) {
       this.#from = key;
@@ -59,7 +59,7 @@ export class NumberWindow<Value> {
     return value;
   }
 
-  /** Removes and returns the matching values, lowest numbers first. */
+  /** Removes and returns the matching values, in ascending order of their keys. */
   takeIf(matches: (value: Value, key: number) => boolean): Value[] {
     const taken: Value[] = [];
     for (let key = this.#from, end = this.#to; key < end; key += 1) {

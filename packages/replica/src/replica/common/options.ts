@@ -36,10 +36,11 @@ export interface ReplicaOptions extends HistoryOptions, QuotaOptions {
   /** URLs for clients; default: the URL of `clientAddress`. */
   readonly clientUrls?: readonly string[] | undefined;
   /**
-   * The data folder's instance id. It is set only if the member got its id before its first start (static cluster or `member add`).
-   * Several folders could claim such a member id, so the cluster accepts only the first one to publish its instance id.
+   * The random id of this member's data folder (its instance id). Set only if the member id was assigned before the first start, as in a
+   * static cluster or by `member add`. Several data folders could claim such a member id, so the cluster accepts only the first folder that
+   * publishes its instance id.
    *
-   * If this option is set, the member also keeps its recorded peer URLs, even if its own address differs.
+   * If this option is set, the member also keeps the peer URLs stored in the member list, even if its own address differs.
    */
   readonly folderOfGivenId?: string | undefined;
   /** Maximum number of learners that can be added by peer URL. Default: LEARNERS_MAX. */

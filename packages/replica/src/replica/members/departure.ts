@@ -60,7 +60,7 @@ export class Departure {
 
   /**
    * Whether this member may stop now. A former leader waits one heartbeat interval, because peers may still be forwarding requests to it.
-   * The wait lets the member refuse such a request instead of breaking the connection.
+   * During the wait, those requests get a refusal instead of a broken connection.
    */
   isFree(nowTick: number): boolean {
     this.tick(nowTick);

@@ -22,8 +22,8 @@ import { urlsOf } from './peer-urls.js';
 /** Maximum length of a member name. The name must fit in a 64 KiB file as JSON, which takes up to six bytes per character. */
 export const NAME_CHARS_MAX = 10_000;
 /**
- * Size of the encoded directory at which the leader accepts no more members or peer URLs. Snapshots and membership queries carry the
- * whole directory, and both allow 16 MiB.
+ * Once the encoded member directory reaches this size, the leader accepts no more members or peer URLs. A limit is needed because snapshots
+ * and membership queries carry the whole directory, and allow at most 16 MiB for it.
  */
 export const DIRECTORY_FULL_BYTES: number = 1024 * 1024;
 
@@ -88,14 +88,16 @@ export const areMembers: Check = (value) => Array.isArray(value) && value.every(
 interface DirectoryRecord {
   readonly members: readonly RecordedMember[];
   readonly removed: readonly MemberId[];
-  /** See Directory.isSevered. Omitted when false. */
+  /** True if `--force-new-cluster` was used (see Directory.isSevered). Omitted when false. */
   readonly severed?: true;
 }
 
 /** The `context` of a configuration change made by `--force-new-cluster` (sole-member.ts). An ordinary removal has an empty context. */
 export const SEVERED_CONTEXT: Uint8Array = encodeMembers([]);
 
-/** First byte of a log entry that contains a Publication. Store commands start with a version byte instead. */
+/**
+ * First byte of a log entry that updates a member's name or addresses (a Publication). Store commands start with a version byte instead.
+ */
 export const PUBLICATION_TAG = 0xfe;
 
 export function encodeMembers(members: readonly RecordedMember[]): Uint8Array {
@@ -178,8 +180,9 @@ export class Directory {
   }
 
   /**
-   * Updates a member's name and addresses, unless the member has been removed. Ignores peer URLs that another member now uses. The first
-   * publication with an instance id binds the member id to that data folder.
+   * Updates a member's name and addresses, unless the member has been removed. Ignores peer URLs that another member now uses.
+   *
+   * An update may carry the id of the member's data folder (`instance`). The first such update binds the member id to that folder.
    */
   applyPublication(publication: Publication): void {
     const member = this.#members.get(publication.id);

@@ -10,8 +10,8 @@ export interface KnownMember {
   readonly name: string;
   readonly peerUrls: readonly string[];
   /**
-   * True if there is evidence that the member has ever started: it published its addresses, made a connection, or appears in Raft's
-   * vote or log.
+   * True if there is evidence that the member has been started at least once. The evidence is that the member published its addresses, made
+   * a connection, or received the responder's vote.
    */
   readonly isStarted: boolean;
   /** Current host:port. Absent if the responder has no contact with the member or runs an earlier release. */
@@ -20,8 +20,8 @@ export interface KnownMember {
 
 export interface PeerView {
   /**
-   * False while the responder is bootstrapping. The ids below are then provisional. A responder that is joining an existing cluster
-   * reports cluster id 0.
+   * False while the responding member is still bootstrapping; `clusterId` and `memberId` are then provisional. A member that is joining an
+   * existing cluster reports cluster id 0.
    */
   readonly isMember: boolean;
   readonly clusterId: number;
@@ -33,8 +33,8 @@ export interface PeerView {
 }
 
 /**
- * Answers a membership query. `heardOf` lists members that have started, even if the directory does not show that yet. `reachedAt`
- * holds the members' current addresses.
+ * Builds the response to a membership query. `heardOf` lists members that are known to have started, even if the member directory does not
+ * show that yet. `reachedAt` holds the members' current addresses.
  */
 export function peerViewOf(
   ids: { readonly clusterId: number; readonly memberId: MemberId },
@@ -59,8 +59,8 @@ interface Traced {
 }
 
 /**
- * Returns the ids of members that must have started at some time. A member counts if it got this member's vote, or if it published its
- * addresses in a log entry. Uncommitted entries are included, because the commit index may be stale after a restart.
+ * Returns the ids of members that have provably been started at least once. The proof is that this member voted for the member, or that the
+ * member published its addresses in a log entry. Uncommitted entries count too, because the commit index may be stale after a restart.
  */
 export function tracesIn({ core: { log, vote } }: Traced): MemberId[] {
   const found = [vote];
@@ -68,7 +68,8 @@ export function tracesIn({ core: { log, vote } }: Traced): MemberId[] {
     const { type, data } = log.entry(index);
     if (type !== 'normal' || data[0] !== PUBLICATION_TAG) continue;
     const { id = NO_MEMBER, instance = '', clientUrls = [] } = decodePublication(data) ?? {};
-    // Only the member itself publishes an instance id or client URLs. Peer URLs prove nothing, because an operator can set them.
+    // An instance id or client URLs prove that the member has started, because only the member itself publishes them. Peer URLs are no
+    // proof, because an operator can set them.
     if (instance !== '' || clientUrls.length > 0) found.push(id);
   }
   return found;
@@ -78,7 +79,10 @@ export function encodePeerView(view: PeerView): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(view));
 }
 
-/** Throws a RangeError if malformed. */
+/**
+ * Decodes a peer's view of the cluster. Throws a SyntaxError for invalid JSON, and a RangeError if a field is missing or has the wrong
+ * type.
+ */
 export function decodePeerView(json: Uint8Array): PeerView {
   const view = JSON.parse(new TextDecoder().decode(json)) as Partial<PeerView>;
   const isSound =

@@ -20,11 +20,11 @@ export class Peers {
   /** For each connected peer, the ticks at which it connected and at which it last sent a message. */
   readonly #contacts = new Map<MemberId, { readonly sinceTick: number; heardTick: number }>();
   #nowTick = 0;
-  /** The highest version that each member supports, from its latest handshake. */
+  /** The highest protocol version that each member supports, from its latest handshake. */
   readonly #versions = new Map<MemberId, number>();
   /** Peers that report that this member was removed. */
   readonly #removalReporters = new Set<MemberId>();
-  /** Each member's previous addresses. A handshake that reports a previous address does not update the member's address. */
+  /** Each member's previous addresses. An address in a handshake is ignored if it is one of these. */
   readonly #outdated = new Map<MemberId, Set<string>>();
   readonly #graceTicks: number;
   /** Removed members that are still connected, and the tick at which to disconnect each. */
@@ -49,8 +49,8 @@ export class Peers {
     this.#versions.set(peer.id, version);
     this.#contact(peer.id);
     if (peer.address === '') return false;
-    // Ignore an address that the directory has since replaced. A peer that has moved keeps reporting its old, unreachable address until it
-    // applies the address change.
+    // Ignore an address that the member directory has since replaced. A peer whose address was changed keeps reporting the old, unreachable
+    // address until the peer applies that change.
     if (this.#outdated.get(peer.id)?.has(peer.address) === true) return false;
     if (this.#introduced.get(peer.id) === peer.address) return false;
     this.#introduced.set(peer.id, peer.address);
@@ -106,7 +106,7 @@ export class Peers {
     else contact.heardTick = this.#nowTick;
   }
 
-  /** The highest version that a member supports; undefined if it is not connected. */
+  /** The highest protocol version that a member supports; undefined if the member is not connected. */
   versionOf(id: MemberId): number | undefined {
     return this.#contacts.has(id) ? this.#versions.get(id) : undefined;
   }
@@ -143,7 +143,7 @@ export class Peers {
     return this.#met;
   }
 
-  /** True if a removed member's grace period is over, so update() must be called. */
+  /** True if it is time to disconnect a removed member. The caller must then call update(). */
   isUpdateDue(nowTick: number): boolean {
     for (const untilTick of this.#departing.values()) if (untilTick <= nowTick) return true;
     return false;
@@ -164,8 +164,8 @@ export class Peers {
   }
 
   #moved(id: MemberId, from: string, to: string): void {
-    // Forget the peer's old address if a handshake reported it, because handshake addresses override the directory. If the handshake
-    // reported a different address, keep that one: it may be newer than the address in the directory.
+    // The peer has moved. Addresses from handshakes override the member directory, so forget the handshake's address if it is the old one.
+    // Keep any other address from a handshake, because it may be newer than the directory.
     if (this.#introduced.get(id) === from) this.#introduced.delete(id);
     const outdated = this.#outdated.get(id) ?? new Set();
     outdated.add(from);
@@ -188,7 +188,8 @@ export class Peers {
     const peers: PeerAddress[] = [];
     for (const [id, address] of addresses) {
       if (id === this.#self || directory.isRemoved(id)) continue;
-      // Include peers known only from a handshake: they may have been added by entries that this member does not have yet.
+      // Also include peers known only from a handshake. Such a peer may have been added by a log entry that this member has not received
+      // yet.
       if (known.has(id) || this.#introduced.has(id) || members.length === 0) peers.push({ id, address });
     }
     return peers;

@@ -36,9 +36,12 @@ export interface AdminAnswer {
   readonly clusterId: number;
   readonly memberId: MemberId;
   readonly members: readonly DirectoryMember[];
-  /** Log index that the receiver must apply before it replies to its client. Earlier releases omit this field. */
+  /** Log index that the forwarding member must apply before it replies to its client. Earlier releases omit this field. */
   readonly index?: number;
-  /** The answer to a `places` request: a log index for each request id (see TakenRequests.find()). Absent if the leader cannot tell. */
+  /**
+   * The log index of each forwarded command that a `places` request asked about (see TakenRequests.find()). Absent if the leader cannot
+   * tell.
+   */
   readonly places?: readonly (number | null)[];
 }
 
@@ -88,7 +91,7 @@ const ANSWER: Shape<AdminAnswer> = {
   places: [(value) => Array.isArray(value) && value.every(isPlace)],
 };
 
-/** Undefined if malformed. */
+/** Decodes the response to a membership request. Returns undefined if the bytes are malformed. */
 export function decodeAnswer(bytes: Uint8Array): AdminAnswer | undefined {
   return shaped(bytes, ANSWER);
 }
@@ -100,7 +103,7 @@ const FAILURE: Shape<Failure> = {
   message: isText,
 };
 
-/** Undefined if malformed. */
+/** Decodes a failure. Returns undefined if the bytes are malformed. */
 export function decodeFailure(bytes: Uint8Array): Failure | undefined {
   return shaped(bytes, FAILURE);
 }

@@ -1,4 +1,4 @@
-/** Chooses a message's channel, so that urgent messages never wait for large ones (see the Network seam). */
+/** Chooses the network channel for a message, so that urgent messages never queue behind large ones (see the Network interface). */
 import type { Channel } from '../../seams/index.js';
 import type { PeerMessage } from '../../wire/index.js';
 import { REPLY_REASONS } from './forwards.js';
@@ -10,8 +10,8 @@ export function channelOf(message: PeerMessage): Channel {
   if (message.kind === 'raft') return message.message.type === 'append' ? 'append' : 'control';
   if (message.kind === 'snapshot-begin' || message.kind === 'snapshot-chunk') return 'snapshot';
   if (message.kind === 'snapshot-ack') return 'control';
-  // This reply tells a follower which log entry holds its command. It must arrive before that entry, so use the same channel as
-  // entries.
+  // A `placed` reply tells a follower which log entry holds its forwarded command. The reply must arrive before that entry, so send both on
+  // the same channel.
   if (message.kind === 'forward-reply' && message.reason === REPLY_REASONS.placed) return 'append';
   return message.body.length < FORWARD_BULK_BYTES ? 'control' : 'append';
 }

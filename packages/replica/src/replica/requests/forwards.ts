@@ -31,7 +31,7 @@ import { ByteReader, ByteWriter, type Forward, type ForwardReply } from '../../w
 import { FORWARD_PART_BYTES_MAX } from '../common/limits.js';
 
 /**
- * The kind of a forwarded request, stored in its first byte. Earlier releases know only the kinds `admin` and `answered`, and treat any
+ * The kind of a forwarded request, stored in the request's first byte. Earlier releases know only `admin` and `answered`, and treat any
  * other kind as `answered`.
  */
 export const FORWARD_KINDS = {
@@ -53,7 +53,7 @@ export const REPLY_REASONS = {
   placed: 'placed',
   /** The body holds the entry's index, followed by the response. */
   applied: 'applied',
-  /** The body is a part of an `applied` answer that is too large for one frame. */
+  /** The body is one part of an `applied` reply. Such a reply is split when it is too large for one frame. */
   part: 'part',
 } as const;
 
@@ -103,8 +103,8 @@ export function readPosition({ body }: ForwardReply): LogPosition {
 }
 
 /**
- * Splits a large reply into parts of equal size. A message's size determines its channel, so a small last part could take another channel
- * and overtake the earlier parts.
+ * Splits a large reply into parts of equal size. The size must be equal because a message's size determines its channel: a small last part
+ * could take another channel and overtake the earlier parts.
  */
 export function partsOf(body: Uint8Array): readonly Uint8Array[] {
   const count = Math.max(1, Math.ceil(body.length / FORWARD_PART_BYTES_MAX));
@@ -112,7 +112,7 @@ export function partsOf(body: Uint8Array): readonly Uint8Array[] {
   return Array.from({ length: count }, (_, at) => body.subarray(at * bytes, (at + 1) * bytes));
 }
 
-/** `response` is a view into the frame. */
+/** Decodes an `applied` reply. The returned `response` is a view into the network frame, not a copy. */
 export function readApplied({ body }: ForwardReply): { readonly index: number; readonly response: Uint8Array } {
   const reader = new ByteReader(body);
   return { index: reader.varint(), response: reader.rest() };

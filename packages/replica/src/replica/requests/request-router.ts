@@ -66,8 +66,8 @@ const NO_BYTES = new Uint8Array(0);
  */
 const LOST_ELECTIONS = 4;
 /**
- * The leader may report an index at most this far ahead of the applied index. No in-memory log is this long, so a larger gap is invalid.
- * The limit protects memory: the NumberWindow of pending proposals needs a slot for every index in the gap.
+ * Maximum distance between this member's applied index and a log index that the leader reports. No in-memory log is this long, so a larger
+ * distance is invalid. The limit protects memory: the table of pending proposals (a NumberWindow) needs a slot for every index in between.
  */
 const ENTRIES_AHEAD_MAX: number = 2 ** 25;
 
@@ -86,7 +86,9 @@ export interface RequestRouterOwner {
   /** The deadline of a request that begins now. */
   deadlineTick(): number;
   send(to: MemberId, message: PeerMessage): void;
-  /** Sends the commit index to a member immediately, because one of its clients is waiting for the entry that was just applied. */
+  /**
+   * Sends the commit index to a follower immediately. A client of that follower is waiting for the entry that the leader has just applied.
+   */
   sendCommitNotice(to: MemberId): void;
   /** Leader only. Executes a membership request. */
   perform(request: AdminRequest): void;
@@ -205,7 +207,10 @@ export class RequestRouter {
     }
   }
 
-  /** Whether the member can be expected to receive the next entry. It might miss the entry if it needs a snapshot or is being removed. */
+  /**
+   * Whether the follower can be expected to receive the next log entry. A follower might miss the entry if it needs a snapshot or is being
+   * removed.
+   */
   #keepsUp(member: MemberId): boolean {
     const { core } = this.#owner.raft;
     return core.progress.get(member)?.state === 'replicate' && core.pendingConfigIndex <= core.log.applied;
@@ -311,7 +316,7 @@ export class RequestRouter {
     }
     const { platform } = this.#owner;
     const answer = sensible(() => {
-      // Leaders of earlier releases do not send the entry's index.
+      // A leader that runs an earlier release does not send the entry's index.
       const { index, response } =
         reply.reason === REPLY_REASONS.applied ? readApplied(reply) : { index: 0, response: reply.body };
       return { index, result: success(decodeResponse(platform, copyBytes(platform, response))) };
@@ -402,10 +407,11 @@ export class RequestRouter {
   }
 
   readonly #commandOwner: CommandOwner = {
-    // The retry uses a copy of the data, because the next leader overwrites the command's timestamp in place. The original bytes must not
-    // change, since the log or a frame may still refer to them.
+    // Retry with a copy of the command, because the next leader writes a new timestamp into the command's bytes. The original bytes must
+    // not change, since the log or a network frame may still refer to them.
     resubmit: (request) => {
-      // Do not retry a forwarded request here. The forwarding member may retry it too, which would apply it twice.
+      // The leader does not retry a request that another member forwarded. That member may retry the request too, and the request would
+      // then be applied twice.
       if (request.isForwarded) {
         this.#owner.requests.end(request, notLeader);
         return;
@@ -428,8 +434,8 @@ export class RequestRouter {
     const body = isCommand
       ? forwardBody('followed', request.data)
       : forwardBody('admin', encodeJson(request.operation));
-    // Query the leader about an overdue reply only if the command is small. A large command travels on another connection, so the query
-    // could reach the leader before the command does.
+    // Ask the leader about an overdue reply only if the command is small. A large command travels on a different connection than the
+    // question, so the question could reach the leader first.
     const isAskedAfter = isCommand && body.length < FORWARD_BULK_BYTES;
     const lostTick = isAskedAfter ? this.#owner.nowTick() + LOST_ELECTIONS * electionTicks : Number.POSITIVE_INFINITY;
     const requestId = requests.forward(request, leader, raft.term, lostTick);

@@ -29,7 +29,7 @@ interface RequestBase {
 
 export interface CommandWaiter {
   done(result: Result<Response>): void;
-  /** Called when the command is in the log. May return a listener that receives the entry's outcome instead of this waiter. */
+  /** Called once the command is in the log. May return a listener, which then receives the entry's outcome in place of this waiter. */
   logged?(position: LogPosition): Proposed | undefined;
 }
 
@@ -47,7 +47,7 @@ export type AdminRequest = Extract<Request, { kind: 'admin' }>;
 export interface Proposed {
   readonly term: number;
   readonly deadlineTick: number;
-  /** True if applied() ignores the response, so that no results need to be built for it. */
+  /** True if applied() ignores the command's response, so that the store need not collect key-values for it. */
   readonly ignoresResponse?: boolean;
   applied(response: Response | undefined): void;
   overwritten(): void;
@@ -63,8 +63,9 @@ export interface CommandOwner {
 }
 
 /**
- * A pending command. It avoids closures to save memory, because thousands of commands can be in flight.
- * An exception from the caller's callback is reported and does not interrupt the replica.
+ * A pending command. This class uses no closures, to save memory when thousands of commands are in flight.
+ *
+ * If the caller's callback throws, the error is reported and the replica keeps running.
  */
 export class CommandRequest implements RequestBase, Proposed {
   readonly kind = 'command' as const;
@@ -168,8 +169,10 @@ export class Requests {
   readonly #forwarded = new NumberWindow<Forwarded>();
   #delayed: Delayed[] = [];
   /**
-   * The outcomes of applied entries, by log index. After a lost reply, this member may apply a forwarded command before learning the
-   * command's index. The outcome is then looked up here. This cache exists only during recovery from lost replies.
+   * Cache of the outcomes of applied entries, by log index. It exists only while this member recovers from lost replies.
+   *
+   * If the leader's reply is lost, this member may apply a forwarded command before learning the command's log index. Once the index is
+   * known, the outcome is looked up here.
    */
   #outcomes: Map<number, Outcome> | undefined;
   #nextForwardId: number;
@@ -222,7 +225,7 @@ export class Requests {
     for (const former of this.#takeDisplacedAt(index)) decide(former, term, response);
   }
 
-  /** A separate method, because a closure in applied() would make V8 allocate its variables for every entry. */
+  /** This method keeps the closure out of applied(). With a closure there, V8 would allocate the captured variables for every log entry. */
   #takeDisplacedAt(index: number): readonly Proposed[] {
     return this.#takeDisplaced((at) => at === index);
   }
@@ -268,7 +271,7 @@ export class Requests {
     this.#delayed.push({ index, deadlineTick, answer });
   }
 
-  /** Answers the delayed requests up to `appliedIndex`. */
+  /** Sends the delayed answers that were waiting for entries up to `appliedIndex` to be applied. */
   release(appliedIndex: number): void {
     if (this.#delayed.length > 0) this.#answerDelayed(({ index }) => index <= appliedIndex);
   }
@@ -281,8 +284,8 @@ export class Requests {
   }
 
   /**
-   * Registers a request that is sent to the leader of `term`. Returns the id that the answer will have, or undefined if too many
-   * requests are in progress. The answer is presumed lost if it has not arrived by `lostTick`.
+   * Registers a request that is being forwarded to the leader of `term`. Returns the request id, which the reply will carry, or undefined
+   * if too many requests are in progress. The reply is presumed lost if it has not arrived by `lostTick`.
    */
   forward(request: Request, to: MemberId, term: number, lostTick: number): number | undefined {
     if (this.#forwarded.size >= WAITING_REQUESTS_MAX) {
@@ -341,13 +344,13 @@ export class Requests {
 
   /**
    * Returns the ids of forwarded commands whose replies are presumed lost, because the leader did not answer in time or the connection
-   * broke. After an id is returned, it is skipped for the next `questionTicks` ticks.
+   * broke. The same id is not returned again for `questionTicks` ticks.
    */
   takeLost(leader: MemberId, term: number, nowTick: number, questionTicks: number): readonly number[] {
     if (this.#forwarded.size === 0 || (this.#outcomes?.size ?? 0) > OUTCOMES_MAX) this.#outcomes = undefined;
     if (this.#forwarded.size === 0) return NONE;
     const isLost = ({ to, lostTick }: Forwarded): boolean => to === leader && lostTick <= nowTick;
-    // Give up on requests from earlier terms: the leader may have restarted since and forgotten them.
+    // Give up on requests forwarded in an earlier term. The leader may have restarted since then and forgotten those requests.
     const isMoot = (one: Forwarded): boolean => one.term !== term || one.giveUpTick <= nowTick;
     for (const { request } of this.#forwarded.takeIf((one) => isLost(one) && isMoot(one))) {
       this.end(request, outcomeUnknown);

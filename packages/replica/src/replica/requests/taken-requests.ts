@@ -4,8 +4,8 @@
  * This prevents a duplicated frame from causing two writes. It also lets a member whose reply was lost ask for the request's log position
  * instead of resending the request.
  *
- * Each time a member starts, it picks a random first request id and counts up from there (see Requests), so ids may go down after a
- * restart. Each run of the member's process therefore gets its own ring buffer of recent requests.
+ * Each time a member starts, it picks a random first request id and counts up from there (see Requests). Ids may therefore go down after a
+ * restart, so the leader keeps a separate ring buffer of recent requests for each run of the member's process.
  */
 import type { MemberId } from '@quorate/raft';
 import { assert } from '../common/assert.js';

@@ -15,8 +15,8 @@ import { StateMachine, type StateMachineLoader } from '../state/state-machine.js
 import type { WorkListener } from '../state/work-meter.js';
 
 /**
- * Each received byte lets the loader preallocate this many bytes, up to the sender's estimate. Early allocation saves garbage collections
- * (Slabs.expect()), but allocating everything at once would stall the member.
+ * Bytes of memory that the snapshot loader may preallocate per byte received, up to the sender's estimate of the snapshot's size.
+ * Allocating early saves garbage collections (Slabs.expect()), but allocating everything at once would stall the member.
  */
 const PREALLOCATION_FACTOR = 64;
 
@@ -53,9 +53,9 @@ interface Transfer {
   readonly writer: SnapshotWriter;
   /** Bytes received. */
   receivedBytes: number;
-  /** Bytes that the disk has confirmed. */
+  /** Bytes that have been written to disk. */
   writtenBytes: number;
-  /** Bytes that the loader has been asked to preallocate. */
+  /** Bytes of memory that the snapshot loader has been asked to preallocate. */
   expectedBytes: number;
   /** The last chunk has arrived. */
   isWhole: boolean;
@@ -106,9 +106,10 @@ export class SnapshotReceiver {
     if (transfer === undefined || transfer.isWhole) return;
     const { from, begin } = transfer;
     transfer.leaderlessTicks = leader === from ? 0 : transfer.leaderlessTicks + 1;
-    // Raft would reject the snapshot if its index is already committed here or its term is stale.
+    // Raft would reject the snapshot if this member has already committed the snapshot's index, or if the sender's term is stale.
     const isRefused = commit >= begin.metadata.index || term > begin.term;
-    // Otherwise keep the transfer while its sender is the leader. Long gaps between chunks are normal, because the sender is rate-limited.
+    // If Raft could still accept the snapshot, keep the transfer as long as its sender is the leader. Long gaps between chunks are normal,
+    // because the sender is rate-limited.
     if (!isRefused && transfer.leaderlessTicks < this.#options.giveUpTicks) return;
     this.#options.trace.event('snapshot-dropped', { from, index: begin.metadata.index, term: begin.term });
     // Any further chunks of the aborted transfer will be rejected.
@@ -154,7 +155,7 @@ export class SnapshotReceiver {
       return;
     }
     if (chunk.offset !== transfer.receivedBytes) {
-      // Frames were lost or repeated: the sender continues from the acknowledged offset.
+      // Chunks were lost or repeated. Acknowledge the current offset again, so that the sender continues from there.
       this.#acknowledge(transfer);
       return;
     }
@@ -170,7 +171,8 @@ export class SnapshotReceiver {
       transfer.loader.expect(expectedBytes - transfer.expectedBytes);
       transfer.expectedBytes = expectedBytes;
       transfer.loader.push(bytes);
-      // Check for truncation before finalising the file, because a finalised file would be loaded at the next start.
+      // Check that the snapshot is complete before finalising its file. The next start would load a finalised file even if it were
+      // truncated.
       if (chunk.last) transfer.loader.checkComplete();
     } catch (error) {
       // Halt on an unsupported snapshot format. Retrying cannot help until this member is upgraded.

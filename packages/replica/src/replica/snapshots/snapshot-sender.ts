@@ -40,11 +40,11 @@ interface Transfer {
   readonly source: StateChunks;
   /** The next chunk, read ahead to detect the end of the stream. Empty if the source has no data ready yet. */
   ahead: Uint8Array | undefined;
-  /** Bytes taken from the source. */
+  /** Number of snapshot bytes read from `source` so far. */
   produced: number;
   /** Chunks that were sent and not acknowledged, in order. */
   unacknowledged: Chunk[];
-  /** Position in `unacknowledged` of the next chunk to send. Resetting it to 0 resends those chunks. */
+  /** Position in `unacknowledged` of the next chunk to send. Resetting the position to 0 resends all unacknowledged chunks. */
   sent: number;
   /** True if a chunk has been sent since the follower's last acknowledgement. */
   isAsked: boolean;
@@ -65,7 +65,9 @@ export class SnapshotSender {
     this.#budgetBytes = options.bytesPerTickMax;
   }
 
-  /** The lowest index of any snapshot being sent. Later log entries must be retained for the receiver. */
+  /**
+   * The lowest log index among the snapshots being sent. Entries after this index must be kept, because the receiver will need them next.
+   */
   get floorIndex(): number {
     let floor = Number.POSITIVE_INFINITY;
     for (const transfer of this.#transfers.values()) floor = Math.min(floor, transfer.state.metadata.index);
@@ -76,7 +78,7 @@ export class SnapshotSender {
     return this.#transfers.size;
   }
 
-  /** Whether pump() has work to do. The owner must then request a turn. */
+  /** Whether pump() has a chunk to send. If so, the caller must schedule another iteration of the replica's main loop. */
   get hasChunk(): boolean {
     if (this.#transfers.size === 0 || this.#budgetBytes <= 0) return false;
     return [...this.#transfers.values()].some(hasChunk);
@@ -125,7 +127,7 @@ export class SnapshotSender {
     const { bytesPerTickMax, resendTicks, giveUpTicks } = this.#options;
     this.#budgetBytes = Math.min(this.#budgetBytes + bytesPerTickMax, 2 * bytesPerTickMax);
     for (const [to, transfer] of this.#transfers) {
-      // Time spent waiting for the rate limit does not count towards the follower's timeout.
+      // Do not time out the follower while this transfer is only waiting for the rate limit.
       if (!transfer.isAsked && this.#budgetBytes <= 0) transfer.lastHeardTick = this.#nowTick;
       if (this.#nowTick - transfer.lastHeardTick >= giveUpTicks) {
         this.#end(to, 'failed');
@@ -146,7 +148,10 @@ export class SnapshotSender {
     for (const to of this.#transfers.keys()) this.#drop(to);
   }
 
-  /** Sends a turn's chunks, round-robin across transfers, as far as their windows and the rate limit allow. Returns the bytes sent. */
+  /**
+   * Sends the next few chunks, round-robin across transfers, as far as their send windows and the rate limit allow. Returns the number of
+   * bytes sent.
+   */
   pump(): number {
     let bytes = 0;
     let chunks = 0;
@@ -154,7 +159,7 @@ export class SnapshotSender {
       if (this.#budgetBytes <= 0 || chunks === SNAPSHOT_CHUNKS_PER_TURN_MAX) break;
       if (!hasChunk(transfer)) continue;
       chunks += 1;
-      // Move the transfer to the end of the map, so that the other transfers come first.
+      // Round-robin: move this transfer to the end of the map, so that the other transfers are served before it.
       this.#transfers.delete(to);
       this.#transfers.set(to, transfer);
       const chunk = transfer.unacknowledged[transfer.sent] ?? this.#produce(transfer);
@@ -205,7 +210,7 @@ export class SnapshotSender {
   }
 }
 
-/** Whether the transfer has a chunk to send again, or has both more data and room in its window. */
+/** Whether the transfer can send a chunk now. The chunk is either a retransmission, or new data that fits in the send window. */
 function hasChunk({ unacknowledged, sent, ahead }: Transfer): boolean {
   return sent < unacknowledged.length || (ahead !== undefined && unacknowledged.length < SNAPSHOT_WINDOW_CHUNKS);
 }

@@ -22,7 +22,7 @@ export interface SnapshotTakerOptions {
   readonly trace: Tracer;
   readonly clock: Clock;
   readonly took: WorkListener['took'];
-  /** Bytes serialised per turn. */
+  /** Bytes to serialise per iteration of the replica's main loop. */
   readonly sliceBytes: number;
   /** Called once the snapshot is durable. */
   taken(snapshot: SnapshotFile): void;
@@ -38,7 +38,7 @@ interface Running {
   /** All bytes are written; the file only needs its final name. */
   exhausted: boolean;
   readonly begunMs: number;
-  /** Milliseconds spent serialising. */
+  /** Milliseconds spent serialising this snapshot. */
   encodingMs: number;
 }
 
@@ -57,7 +57,7 @@ export class SnapshotTaker {
     return this.#running !== undefined;
   }
 
-  /** Whether the next step() may have work to do. */
+  /** Whether the next call of step() may make progress on the snapshot. */
   get hasSlice(): boolean {
     return this.#running?.writing === false && this.#budgetBytes > 0;
   }
@@ -81,7 +81,9 @@ export class SnapshotTaker {
     this.#budgetBytes = SNAPSHOT_BYTES_PER_TICK_MAX;
   }
 
-  /** Writes the next slice if the disk is ready and this tick's budget allows. Returns the number of bytes written. */
+  /**
+   * Writes the next slice of the snapshot, if the disk is ready and this tick's byte budget allows. Returns the number of bytes written.
+   */
   step(persistedIndex: number): number {
     const running = this.#running;
     if (running === undefined || !this.hasSlice) return 0;

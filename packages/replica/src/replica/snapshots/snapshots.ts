@@ -21,8 +21,8 @@ const GIVE_UP_ELECTIONS = 20;
 /** Upper bound of the random initial transfer id. Leaves room to count upwards without reaching 2^53. */
 const TRANSFER_ID_BOUND = 2 ** 52;
 /**
- * Spreads the voters' snapshots over time. With 8, the voters' snapshot thresholds are 8/8, 9/8 and 10/8 of the base threshold, and so
- * on.
+ * Gives each voter a different snapshot threshold, so that the voters do not take snapshots at the same time. Example: with 8, the first
+ * voter uses 8/8 of the base threshold, the second 9/8, and the third 10/8.
  */
 const SNAPSHOT_STAGGER = 8;
 
@@ -61,7 +61,7 @@ export class Snapshots {
   #arrived: ArrivedSnapshot | undefined;
   #aborted = false;
   takenTotal = 0;
-  /** Counters by the id of the other member. */
+  /** Snapshot transfer counters for each peer, by member id. */
   readonly #exchanged = new Map<MemberId, ExchangedSnapshots>();
 
   constructor(options: ReplicaOptions, newest: SnapshotFile | undefined, owner: SnapshotsOwner) {
@@ -122,12 +122,12 @@ export class Snapshots {
     return this.#taker.active || this.isReceiving || this.floorIndex !== Number.POSITIVE_INFINITY;
   }
 
-  /** The log must stay in memory after this index, which is the index of the oldest snapshot that is still being sent. */
+  /** The index of the oldest snapshot that is still being sent. Log entries after this index must stay in memory. */
   get floorIndex(): number {
     return this.#sender.floorIndex;
   }
 
-  /** Whether a snapshot that is being taken or sent may have work for the next turn. */
+  /** Whether a snapshot that is being taken or sent may have work for the next iteration of the main loop. */
   get hasSlice(): boolean {
     return this.#taker.hasSlice || this.#sender.hasChunk;
   }
@@ -167,8 +167,8 @@ export class Snapshots {
   }
 
   /**
-   * Advances the snapshot work and returns the number of bytes serialised. Call this once per turn, after handling Raft's Ready. If
-   * Raft has not accepted a received snapshot by then, the snapshot is discarded.
+   * Advances the snapshot work and returns the number of bytes serialised. Call this once per iteration of the main loop, after handling
+   * Raft's output (a Ready). A received snapshot that Raft has not accepted by then is discarded.
    */
   turn(): number {
     const arrived = this.#arrived;
@@ -222,12 +222,13 @@ export class Snapshots {
       this.#receiver.begin(from, begin);
       return;
     }
-    // Skip the transfer: this member already has the entries in the snapshot. Raft's response tells the leader its log position.
+    // Skip the transfer, because this member already has the entries that the snapshot covers. Raft's response tells the leader how far
+    // this member's log reaches.
     this.#stepInstall(from, begin);
     this.#owner.sendPeer(from, { kind: 'snapshot-ack', transferId: begin.transferId, offset: 0, status: 'installed' });
   }
 
-  /** Passes a fully received snapshot to Raft, which accepts or rejects it in the next turn. */
+  /** Passes a fully received snapshot to Raft, which accepts or rejects it in the next iteration of the main loop. */
   #offer(arrived: ArrivedSnapshot): void {
     if (this.#aborted) return;
     this.#arrived = arrived;
@@ -242,8 +243,8 @@ export class Snapshots {
   #maybeTake(): void {
     const { store } = this.#owner.state();
     if (this.#taker.active || this.#receiver.active || this.#owner.state().appliedIndex <= this.index) return;
-    // Take a snapshot when the log outgrows the serialised state. The in-memory size is not used, because it can be three times larger,
-    // which would make restarts replay more log. The threshold is capped at the last snapshot's size. Otherwise a growing state could
+    // Take a snapshot when the log outgrows the serialised state. Do not compare with the state's size in memory: that size can be three
+    // times larger, so restarts would replay more log. Cap the threshold at the last snapshot's size, so that a growing state cannot
     // postpone snapshots forever.
     const bytes = Math.min(store.streamBytes, this.#newest?.bytes ?? 0);
     const dueBytes = Math.max(this.#options.snapshotLogBytesMin, bytes) * this.#patience();
@@ -251,7 +252,10 @@ export class Snapshots {
     this.#taker.start(this.#owner.state().freeze());
   }
 
-  /** Staggers snapshots across voters. Their logs grow at the same rate, so they would otherwise all take snapshots at once. */
+  /**
+   * Returns the factor by which this voter raises its snapshot threshold; each voter uses a different factor. All voters' logs grow at the
+   * same rate, so with equal thresholds they would all take snapshots at once.
+   */
   #patience(): number {
     const { voters } = this.#owner.state().config;
     return 1 + Math.max(0, voters.indexOf(this.#options.memberId)) / SNAPSHOT_STAGGER;

@@ -25,7 +25,10 @@ export function raisedTo(data: Uint8Array): number | undefined {
   return data.length === 1 && version > FIRST_VERSION ? version : undefined;
 }
 
-/** Whether an entry is a store command, as opposed to a new leader's empty entry, a publication or a version upgrade. */
+/**
+ * Whether an entry is a store command. The other kinds are a new leader's empty entry, an update to a member's name or addresses, and a
+ * version upgrade.
+ */
 export function holdsCommand(data: Uint8Array): boolean {
   return data.length > 0 && data[0] !== PUBLICATION_TAG && raisedTo(data) === undefined;
 }

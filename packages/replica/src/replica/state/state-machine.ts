@@ -28,7 +28,7 @@ import { raisedTo } from './command-version.js';
 import { encodeHead, StateStream } from './state-stream.js';
 import type { CommandKind, WorkMeter } from './work-meter.js';
 
-/** Event collection is off by default. The WatchHub enables it while there are watchers. */
+/** The store collects no watch events by default. The WatchHub enables collection while there are watchers. */
 const STORE_OPTIONS: StoreOptions = { collectEvents: false };
 
 export interface AppliedCommand extends Applied {
@@ -47,7 +47,7 @@ export class StateMachine {
   readonly #platform: Platform;
   readonly store: Store;
   readonly directory: Directory;
-  // Stored as separate fields to avoid allocating a `position` object for every entry.
+  // The position of the last applied entry. Separate fields avoid allocating a `position` object for every entry.
   #index: number;
   #term: number;
   #config: ConfigState;
@@ -145,7 +145,7 @@ export class StateMachine {
       } else if (this.store.applyPlainPut(run.payload(at), run.start(at), run.end(at))) {
         this.#advance(run.firstIndex + at, run.term(at), this.#config);
       } else {
-        // Nobody reads the response, so build no results.
+        // Nobody reads the response during replay, so do not collect any key-values for it.
         this.apply(run.at(at), undefined, 0);
       }
     }
@@ -161,7 +161,8 @@ export class StateMachine {
   }
 
   #advance(index: number, term: number, config: ConfigState): void {
-    // One message covers both checks. With `index` in two messages, V8 would convert the number to a string before either check.
+    // Use one error message for both checks, for speed. If two messages contained `index`, V8 would convert `index` to a string before
+    // running either check.
     if (index !== this.#index + 1 || !(term >= this.#term)) {
       assertionFailed(`applying entry ${index} of term ${term} after entry ${this.#index} of term ${this.#term}`);
     }

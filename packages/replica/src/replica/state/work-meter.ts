@@ -10,9 +10,9 @@ import type { Command } from '../../store/index.js';
 export type CommandKind = Command['operation']['kind'] | 'no-command';
 
 export type Work =
-  /** Time to apply all entries of one turn. */
+  /** Time spent applying entries in one iteration of the main loop. */
   | 'batch-applied'
-  /** Time spent delivering events to watchers during one turn. Reported as a total and as an average per event. */
+  /** Time spent delivering events to watchers in one iteration of the main loop. Reported as a total and as an average per event. */
   | 'events-published'
   | 'event-published'
   /** Time spent freeing compacted versions: per slice, and for the whole sweep. */
@@ -35,7 +35,7 @@ export interface WorkListener {
 
 export const noWorkListener: WorkListener = { took: () => {}, applied: () => {} };
 
-/** Measures how long it takes to apply the entries of one turn. */
+/** Measures how long it takes to apply the entries in one iteration of the replica's main loop. */
 export class WorkMeter {
   readonly #clock: Clock;
   readonly #listener: WorkListener;
@@ -83,7 +83,7 @@ export class WorkMeter {
     return this.#sweptSinceMs !== undefined;
   }
 
-  /** Runs and times one slice of the sweep. The `sweep` callback returns true if work remains. */
+  /** Runs and times one step of the sweep that frees compacted versions. The `sweep` callback returns true if work remains. */
   sweep(sweep: () => boolean): void {
     const begunMs = this.#clock.nowMs();
     const hasMore = sweep();
@@ -96,7 +96,7 @@ export class WorkMeter {
     this.#sweptSinceMs = undefined;
   }
 
-  /** Call this after applying the last command of a turn. */
+  /** Call this after applying the last command in an iteration of the main loop. */
   endCommands(): void {
     const count = this.#plainPuts;
     const milliseconds = this.#passed();

@@ -12,7 +12,10 @@
 import { type Clock, DiskError, type EventLoop, type Timer } from '../../seams/index.js';
 
 export interface Tenure {
-  /** True if the lock file has not been renewed for half of `stillMs`, so another process may have taken over the folder. */
+  /**
+   * True if another process may have taken over the data folder. This is assumed once the lock file has not been renewed for half of the
+   * takeover timeout (`stillMs`).
+   */
   readonly isDoubtful: boolean;
   /** Renews the lock file. Reports an error if another process has taken over the folder, or if ownership cannot be checked. */
   confirm(done: (error: DiskError | undefined) => void): void;
@@ -30,7 +33,8 @@ export interface TenureOptions {
 }
 
 /**
- * Number of lock renewals within the takeover timeout (`stillMs`). Several can fail or be late before ownership of the folder is in doubt.
+ * Number of times that the lock is renewed per takeover timeout (`stillMs`). Several renewals can fail or be late before ownership of the
+ * data folder is in doubt.
  */
 const RENEWALS = 10;
 
