@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-/** The program `quorate-etcd`. */
+/** Entry point of the `quorate-etcd` program. */
 import { requireNodeVersion } from './runtime/node-version.js';
 
 requireNodeVersion();

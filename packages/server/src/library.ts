@@ -1,3 +1,3 @@
-/** The package `quorate`: member, server and command line. */
+/** Entry point of the `quorate` package. Exports the member, the server and the command line. */
 export * from '@quorate/replica';
 export * from './index.js';

@@ -9,16 +9,16 @@ export interface Setting<T> {
   /** The default value, if any. See also `required`. */
   readonly default: T | undefined;
   /**
-   * Says whether the user must provide this setting.
+   * When the user must provide this setting:
    * - `raft`: required unless SERVICE_DEBUG is set.
    * - `founder`: required unless SERVICE_DEBUG or QUORATE_EXPECT is set.
    */
   readonly required: 'always' | 'raft' | 'founder' | 'no';
-  /** One line for help and the manual. */
+  /** One-line description, shown in `--help` and in the documentation. */
   readonly doc: string;
-  /** Whether the value is never printed. */
+  /** Whether the value is a secret, which must never be printed. */
   readonly secret: boolean;
-  /** The OpenOptions field that receives this setting's value unchanged. */
+  /** Name of the OpenOptions field into which this setting's value is copied, without conversion. */
   readonly option?: keyof OpenOptions | undefined;
 }
 

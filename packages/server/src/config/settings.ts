@@ -21,8 +21,8 @@ const FOLDER = /^(?!(["'`]).*\1$)(?!\s|.*\s(?:#|$))\P{Cc}+$/u;
 const NAME = /^(?!(["'`]).*\1$)[^\s,\p{Cc}]{1,128}$/u;
 
 /**
- * The configurable limits on key size and value size cannot exceed these ceilings. A key and a value of these sizes still fit into one
- * request if QUORATE_HTTP_BODY_MAX_BYTES is at its maximum.
+ * Upper bounds for the key size and value size settings. A key and a value of these sizes fit into one request, provided that
+ * QUORATE_HTTP_BODY_MAX_BYTES is at its maximum.
  */
 export const KEY_BYTES_CEILING: number = 64 * 1024;
 export const VALUE_BYTES_CEILING: number = 8 * MEBIBYTE;
@@ -38,8 +38,8 @@ export interface Config extends TlsConfig, AuthConfig {
   readonly valueBytesMax: number;
   readonly keysMax: number;
   /**
-   * These five fields are always defined unless SERVICE_DEBUG is on. The exception is `raftLeader`, which may also be undefined if
-   * `expect` is set.
+   * This field and the next four may be undefined only if SERVICE_DEBUG is on. In addition, `raftLeader` may be undefined if `expect` is
+   * set.
    */
   readonly raftLeader: boolean | undefined;
   readonly raftStoreDir: string | undefined;
@@ -51,7 +51,7 @@ export interface Config extends TlsConfig, AuthConfig {
   readonly expect: number | undefined;
   /** Whether a removed member joins again when it starts. */
   readonly rejoin: boolean;
-  /** How long a member may be unreachable before it is removed automatically. Undefined disables automatic removal. */
+  /** How long a member may be unreachable before the cluster removes it. If undefined, members are never removed automatically. */
   readonly removeAbsentAfterMs: number | undefined;
   readonly raftTimeoutMs: number;
   readonly debug: boolean;
@@ -272,7 +272,7 @@ export function memberOptions(config: Config): Partial<OpenOptions> {
   return Object.fromEntries(given.map((key) => [settings[key].option, config[key]]));
 }
 
-/** `SERVER_ADDRESS` becomes `server-address`. */
+/** Converts a variable name to a flag name. Example: `SERVER_ADDRESS` becomes `server-address`. */
 export function flagName(name: string): string {
   return name.toLowerCase().replaceAll('_', '-');
 }

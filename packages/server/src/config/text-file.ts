@@ -7,7 +7,7 @@ const UTF16_BE_MARK = [0xfe, 0xff];
 /** Decodes a file's contents. Invalid bytes become U+FFFD, which isDecoded() detects. */
 export function decodeTextFile(bytes: Buffer): string {
   if (begins(bytes, UTF8_MARK)) return bytes.toString('utf8', UTF8_MARK.length);
-  // If there is no byte order mark, assume that the first character is ASCII. In UTF-16, one of its two bytes is then zero.
+  // Without a byte order mark, detect UTF-16 by a zero among the first two bytes. This assumes that the first character is ASCII.
   if (begins(bytes, UTF16_LE_MARK) || (bytes[0] !== 0 && bytes[1] === 0)) return decode('utf-16le', bytes);
   if (begins(bytes, UTF16_BE_MARK) || (bytes[0] === 0 && bytes[1] !== 0)) return decode('utf-16be', bytes);
   return bytes.toString();

@@ -4,7 +4,7 @@ import { type Address, formatAddress, parseAddress } from './address.js';
 export interface Url {
   /** The URL as given, without a slash at the end. */
   readonly text: string;
-  /** host:port. */
+  /** The URL's address, as host:port. */
   readonly address: string;
   readonly isSecure: boolean;
 }
@@ -42,7 +42,7 @@ export interface ListedMember {
   readonly peerUrls: readonly string[];
 }
 
-/** Parses `a=http://x:1,b=http://y:1,b=http://z:1`. A name appears once for each of its URLs. */
+/** Parses a list of `name=URL` pairs. A name with several URLs is repeated. Example: `a=http://x:1,b=http://y:1,b=http://z:1`. */
 export function parseInitialCluster(list: string): readonly ListedMember[] | string {
   const byName = new Map<string, string[]>();
   for (const part of list.split(',')) {

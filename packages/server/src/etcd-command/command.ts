@@ -13,7 +13,10 @@ import { haveSameAddresses } from './same-addresses.js';
 /** A folder contains member data if this file exists in it. */
 const IDENTITY_FILE = 'identity.json';
 
-/** Resolves with the exit code: 0, 1 for values that etcd refuses, or 2 for invalid flags. */
+/**
+ * Resolves with the exit code. The code is 0 on success, 2 if the flags cannot be parsed, and 1 for other failures, such as a flag value
+ * that etcd would refuse.
+ */
 export async function runEtcdCommand(
   argv: readonly string[],
   io: CliIo,

@@ -215,7 +215,7 @@ export const etcdFlags: readonly EtcdFlag[] = [
 
 export const flagsByName: ReadonlyMap<string, EtcdFlag> = new Map(etcdFlags.map((one) => [one.name, one]));
 
-/** `listen-client-urls` becomes `ETCD_LISTEN_CLIENT_URLS`. */
+/** Converts a flag name to a variable name. Example: `listen-client-urls` becomes `ETCD_LISTEN_CLIENT_URLS`. */
 export function variableOf(name: string): string {
   return `ETCD_${name.toUpperCase().replaceAll('-', '_')}`;
 }

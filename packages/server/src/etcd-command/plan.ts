@@ -24,7 +24,10 @@ export type Plan =
       readonly config: Config;
       readonly etcdOptions: EtcdOptions;
       readonly warnings: readonly string[];
-      /** Set if two flags give different peer URLs for this member. A DNS lookup must then confirm that the URLs are equivalent. */
+      /**
+       * Set if two flags give different peer URLs for this member. The caller must then check by DNS that the URLs point to the same
+       * addresses.
+       */
       readonly doubt: UrlDoubt | undefined;
     }
   | { readonly ok: false; readonly errors: readonly string[]; readonly warnings: readonly string[] };
@@ -144,7 +147,7 @@ function readHosts(reader: Reader): readonly string[] | undefined {
   return hosts;
 }
 
-/** The advertised client address, or '' if the operating system assigns the port. */
+/** Returns the advertised client address. Returns '' if there is none, or if its port is 0 (to be chosen by the operating system). */
 function advertisedClient({ advertisedClients: [first] }: GivenUrls): string {
   return first === undefined || parseAddress(first.address)?.port === 0 ? '' : first.address;
 }
@@ -174,8 +177,8 @@ function isSame(kind: string, value: string, normal: string): boolean {
 }
 
 /**
- * Rejects names and paths that contain quotes, comments or carriage returns, as left behind by `docker run --env-file`. Skips the check
- * if the member already has data, so that existing members still start.
+ * Rejects names and paths that contain quotes, comments or carriage returns, which `docker run --env-file` leaves in values. Skips the
+ * check if the member already has data, so that an existing member with such a name or path can still start.
  */
 function requireMeaning(reader: Reader, hasData: boolean): void {
   if (hasData) return;

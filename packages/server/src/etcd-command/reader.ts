@@ -4,7 +4,7 @@ import { bindProblem, parseUrls, type Url } from '../config/urls.js';
 import type { FlagValues } from './arguments.js';
 import { flagsByName } from './flags.js';
 
-/** Two lists of peer URLs that must resolve to the same addresses, and the error to report otherwise. */
+/** Two lists of peer URLs that must resolve to the same addresses. `problem` is the error message to report if they do not. */
 export interface UrlDoubt {
   readonly listed: readonly string[];
   readonly advertised: readonly string[];

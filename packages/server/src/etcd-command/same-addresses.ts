@@ -1,12 +1,12 @@
 /**
- * Checks whether two URL lists resolve to the same addresses. In etcd, a member may be listed by host name and still advertise an IP
- * address. DNS lookups are retried for 30 s, since a new container's name may not resolve immediately.
+ * Checks whether two URL lists resolve to the same addresses. This is needed because etcd lets a member be listed by host name but
+ * advertise an IP address. DNS lookups are retried for 30 s, since a new container's name may not resolve immediately.
  */
 import { lookup } from 'node:dns/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Address, parseAddress } from '../config/address.js';
 
-/** Resolves with the addresses of a host. Rejects while the name is unknown. */
+/** Looks up the IP addresses of a host name. Rejects if the name is unknown. */
 export type Resolve = (host: string) => Promise<readonly string[]>;
 
 const KNOWN_AFTER_MS = 30_000;

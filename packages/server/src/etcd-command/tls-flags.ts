@@ -47,7 +47,8 @@ export function readTls(reader: Reader, { clients, metrics, peers }: SecureUrls)
       ...common,
       allowedHosts: listOf(reader, 'client-cert-allowed-hostname'),
       namesUsers: reader.boolean('client-cert-auth'),
-      // This is only a default. Each listen address has its own `offers` setting, which decides whether plaintext is allowed there.
+      // This is only a default. Each listen address can override it with the `offers` setting, which says whether that address accepts
+      // plaintext.
       plain: 'refused',
     },
     members: forPeers && {

@@ -30,7 +30,7 @@ export interface EtcdEndpointOptions
     ServicesOptions {
   readonly settings: EtcdSettings;
   readonly connectionsMax: number;
-  /** Authenticates callers. Default: checks this member's users with CALLER_DEFAULTS. */
+  /** Authenticates callers. By default, the endpoint creates its own instance from this member's users and CALLER_DEFAULTS. */
   readonly callers?: Callers | undefined;
 }
 

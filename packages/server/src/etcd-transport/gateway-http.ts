@@ -29,7 +29,9 @@ export class HttpCall implements CallContext {
   #isHalfClosed = false;
   #isOver = false;
 
-  /** If the request's `Grpc-Timeout` elapses, the `expired` callback must send the error response. The call is then cancelled. */
+  /**
+   * When the request's `Grpc-Timeout` elapses, this class calls `expired`, which must send the error response. The call is then cancelled.
+   */
   constructor(incoming: IncomingMessage, outgoing: ServerResponse, expired: (failure: RpcFailure) => void) {
     this.#incoming = incoming;
     this.#outgoing = outgoing;
@@ -100,7 +102,7 @@ export class HttpCall implements CallContext {
     this.#onCancel?.();
   }
 
-  /** Marks the call as answered. Closes the connection if the request is incomplete. */
+  /** Marks the call as answered. Closes the connection if the request has not fully arrived. */
   over(): void {
     clearTimeout(this.#timer);
     this.#isOver = true;

@@ -33,7 +33,7 @@ export interface GatewayOptions {
   readonly messageBytesMax: number;
   /** Maximum size of a write request, in bytes (etcd's limit, lower than `messageBytesMax`). */
   readonly requestBytesMax: number;
-  /** Maximum number of unary calls at the same time. */
+  /** Maximum number of concurrent unary calls. */
   readonly callsMax: number;
   /** Limits on responses that clients have not read yet (see UnreadLimits). Default: 256 MiB and 60 s. */
   readonly waitingBytesMax?: number | undefined;
@@ -82,7 +82,7 @@ export class Gateway {
     return this.#options.messageBytesMax * JSON_EXPANSION;
   }
 
-  /** Registers the methods. Until then, requests fail with UNAVAILABLE. */
+  /** Registers the methods to serve. Requests that arrive before this call fail with UNAVAILABLE. */
   serve(served: readonly Served[]): void {
     for (const one of served) this.#served.set(one.method.path, one);
   }
@@ -203,8 +203,8 @@ export class Gateway {
       }
       const message = decoded(codec, body, reply);
       if (message === undefined) return;
-      // The size limits apply to the request's protobuf encoding, which is never longer than its JSON. A JSON body within the limit
-      // therefore always passes. Only a longer body has to be encoded as protobuf and measured.
+      // The size limits apply to the request's protobuf encoding, which is never longer than its JSON. So a JSON body within the limit
+      // needs no further check. A longer body must be encoded as protobuf and measured.
       const isLong = body.length > this.#options.requestBytesMax;
       call.requestBytes = isLong ? codec.encode(message).length : body.length;
       if (call.requestBytes > this.#options.messageBytesMax) {

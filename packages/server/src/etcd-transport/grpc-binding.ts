@@ -115,7 +115,8 @@ class GrpcContext implements CallContext {
   }
 
   /**
-   * Calls the handler's onCancel() listener when a malformed message ends the stream. gRPC itself reports no cancellation in this case.
+   * Tells the handler that a malformed message has ended the stream, by calling its onCancel() listener. gRPC itself reports no
+   * cancellation in this case.
    */
   refused(): void {
     this.#isRefused = true;

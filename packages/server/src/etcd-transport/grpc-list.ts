@@ -1,10 +1,10 @@
 /**
  * Sends range results over gRPC. The response may not fit in memory, so it is encoded in slices as the client reads.
  *
- * Messages are length-prefixed, so encoding takes two passes: the first computes the size and the second writes the results. A response
- * that fits in one slice needs only one pass.
+ * A gRPC message starts with its length, so encoding takes two passes: the first computes the size and the second writes the results. A
+ * response that fits in one slice needs only one pass.
  *
- * A list of any length holds about 64 KiB of memory, and 30 bytes for each key if it is sorted (etcd/sorted-lists.ts).
+ * A response of any length uses about 64 KiB of memory. Sorting adds 30 bytes per key (etcd/sorted-lists.ts).
  */
 import { GrpcStatus, type UnaryCall } from '@quorate/grpc';
 import { MessageTooLargeError, RangeResponse, TxnResponse } from '@quorate/proto';
@@ -23,24 +23,24 @@ import { keyValueBytes, keyValueBytesMax, writeKeyValue } from './key-value-writ
 
 const PART_BYTES = 64 * 1024;
 /**
- * Maximum size of a response that is encoded in a single pass. All such responses use the `shared` buffer below. gRPC copies the response
- * in reply(), and no other list may begin before that call.
+ * Maximum size of a response that is encoded in a single pass. All such responses are encoded in one buffer, `shared`. So each response
+ * must be passed to reply(), which copies it, before the encoding of the next response starts.
  */
 const SHORT_BYTES_MAX = 256 * 1024;
 const shared = nodePlatform.allocate(SHORT_BYTES_MAX);
 /** Maximum size of a protobuf message. */
 const MESSAGE_BYTES_MAX = 2 ** 31 - 1;
 
-/** A part of a response: encoded fields, or the results of a range. */
+/** One piece of a response: either fields that are already encoded, or an iterator over a range's results. */
 type Piece = Uint8Array | RangeWalk;
 
 export class GrpcList {
   readonly #call: UnaryCall;
   readonly #list: List;
   readonly #ended: (code: GrpcStatus) => void;
-  /** Encoded size of each range's results, accumulated by the first pass. */
+  /** Encoded size of each range's results, in bytes. The first of the two encoding passes computes these sizes. */
   readonly #resultBytes: number[];
-  /** Pieces that the second pass has not sent yet. */
+  /** Pieces of the response that have not been sent yet. */
   #pieces: Piece[] = [];
   #part: Uint8Array = shared;
   #partBytes = 0;
@@ -186,7 +186,7 @@ export class GrpcList {
     });
   }
 
-  /** Whether the client has cancelled the call, or has left its response unread. */
+  /** Whether the call was cancelled, either by the client or because the client left the response unread for too long. */
   #hasEnded(): boolean {
     if (!this.#call.isCancelled) return false;
     this.#release();

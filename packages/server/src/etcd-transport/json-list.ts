@@ -94,10 +94,7 @@ function fieldsOf(message: MessageInit<RangeResponse>): readonly JsonPart[] {
   return cut(RangeResponse.toJsonParts(message), 1, 1);
 }
 
-/**
- * Removes bytes from both ends of the JSON. `first` is the byte count for the start, and `last` for the end. The parts at both ends must
- * be text.
- */
+/** Removes `first` bytes from the start of the JSON and `last` bytes from its end. The first and last elements of `parts` must be text. */
 function cut(parts: readonly JsonPart[], first: number, last: number): readonly JsonPart[] {
   const end = parts.length - 1;
   return parts

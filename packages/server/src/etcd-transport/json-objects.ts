@@ -1,6 +1,6 @@
 /**
- * Cuts a stream of bytes into JSON objects, which may follow each other with or without white space and may be split anywhere. Only braces
- * and strings are examined; the parser finds other errors. Scanning raw bytes is safe, because multi-byte UTF-8 characters never
+ * Splits a byte stream into JSON objects. White space between objects is optional, and a chunk may end anywhere. The splitter looks only at
+ * braces and strings, and leaves other errors to the JSON parser. Scanning raw bytes is safe, because multi-byte UTF-8 characters never
  * contain ASCII bytes.
  */
 
@@ -16,7 +16,7 @@ export type CutResult = 'ok' | 'not-an-object' | 'too-large';
 export class JsonObjects {
   readonly #bytesMax: number;
   readonly #onObject: (text: string) => void;
-  /** Bytes of the object that is not complete yet. */
+  /** Bytes received so far of the current, incomplete JSON object. */
   readonly #gathered: GatheredBytes = new GatheredBytes();
   #depth = 0;
   #isInString = false;

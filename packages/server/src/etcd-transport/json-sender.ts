@@ -1,6 +1,7 @@
 /**
- * Sends JSON responses with backpressure. A queued response refers to large values in the store instead of copying them (see JsonPart).
- * An unread response would keep those values in memory and count as a call in flight, so it is dropped after a timeout.
+ * Sends JSON responses with backpressure. A queued response refers to large values in the store instead of copying them (see JsonPart). A
+ * response that the client does not read is dropped after a timeout. Otherwise it would keep those values in memory and count as a call in
+ * flight forever.
  */
 import type { ServerResponse } from 'node:http';
 import type { JsonPart } from '@quorate/proto';
@@ -11,9 +12,12 @@ const SLICE_BYTES = 49_152;
 const STANDSTILL_MS = 2000;
 
 export interface UnreadLimits {
-  /** Maximum bytes buffered across all clients. Above this limit, the server delays new responses and drops those of stalled clients. */
+  /**
+   * Maximum bytes buffered across all clients. Above this limit, the server delays new responses and drops the responses of clients that
+   * have stopped reading.
+   */
   readonly waitingBytesMax: number;
-  /** Milliseconds that a client may leave an answer unread. */
+  /** How long a client may go without reading its response before the response is dropped, in milliseconds. */
   readonly unreadMs: number;
 }
 

@@ -11,7 +11,7 @@ const MOD_REVISION = 0x18;
 const VERSION = 0x20;
 const VALUE = 0x2a;
 const LEASE = 0x30;
-/** Each of the seven fields above has a tag of one byte and a varint of at most ten. */
+/** Maximum encoding overhead of a key-value pair. Each of its seven fields takes a one-byte tag and a varint of up to ten bytes. */
 const FRAMING_BYTES_MAX = 7 * 11;
 
 /** Encoded size of the range iterator's current key-value pair, including its tag and length. */

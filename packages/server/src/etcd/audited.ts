@@ -29,7 +29,9 @@ const READS: ReadonlySet<string> = new Set([
 
 const DENIED: ReadonlySet<number> = new Set([GRPC_CODES.PERMISSION_DENIED, GRPC_CODES.UNAUTHENTICATED]);
 
-/** Access-denied errors that must be matched by message, because other errors use the same gRPC codes. */
+/**
+ * Messages of further errors that count as denied access. Their gRPC codes cannot identify them, because other errors use the same codes.
+ */
 const DENIED_TEXTS: ReadonlySet<string> = new Set([
   'etcdserver: user name is empty',
   'etcdserver: user name not found',

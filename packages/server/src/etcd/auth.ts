@@ -17,7 +17,7 @@ const TYPES: Readonly<Record<PermissionType, Permission['type'] | undefined>> = 
   READWRITE: 'readwrite',
 };
 
-/** etcd's login error for a member that cannot sign JSON Web Tokens because it has only the public key. */
+/** The error that etcd returns for a login if the member has only the public key, and so cannot sign JSON Web Tokens. */
 const NO_TOKENS: RpcFailure = { code: GRPC_CODES.UNKNOWN, message: 'auth: verifying-only mode' };
 
 type Header = ReturnType<EtcdOwner['headers']['now']>;
@@ -144,7 +144,7 @@ export class AuthService {
   #change(change: AuthChange, reply: Reply<{ header: Header }>): void {
     this.#owner.door.execute({ operation: { kind: 'auth', ...change }, limits: undefined }, (result) => {
       if (!result.ok && result.code === 'configuration-refused') {
-        // The change was refused because users and roles are too large, or because a member's release does not support them.
+        // This code has two causes: the users and roles take up too much space, or some member runs a release that does not support users.
         reply.fail({ code: GRPC_CODES.FAILED_PRECONDITION, message: `etcdserver: ${result.message}` });
       } else if (!result.ok && result.code === 'invalid-argument') reply.fail(invalidArgument(result.message));
       else if (!result.ok) reply.fail(memberFailure(result));

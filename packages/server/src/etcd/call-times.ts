@@ -1,6 +1,6 @@
 /**
- * Records call durations in one histogram that backs several etcd metrics. Those metrics use different bucket bounds, so the histogram uses
- * the union of all bounds. Each metric can then be derived exactly.
+ * Records call durations in one histogram, from which several etcd metrics are derived. Each metric has its own bucket bounds. The
+ * histogram uses the union of all those bounds, so every derived metric is exact.
  */
 import type { HistogramSnapshot } from '@quorate/replica';
 
@@ -8,7 +8,7 @@ function doubling(first: number, length: number): readonly number[] {
   return Array.from({ length }, (_, i) => first * 2 ** i);
 }
 
-/** etcd's bounds, in seconds. */
+/** The bucket bounds of etcd's histograms, in seconds. */
 export const CALL_BOUNDS: Readonly<
   Record<'handling' | 'request' | 'range' | 'hash' | 'snapshot' | 'defrag', readonly number[]>
 > = {

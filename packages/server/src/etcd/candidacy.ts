@@ -1,16 +1,16 @@
 /**
- * Runs one Lock or Campaign call: adds the session's key to the named queue and waits for its turn.
+ * Runs one Lock or Campaign call. The call adds its session's key to the named queue, then waits until that key is first.
  *
- *     session --> enter --+--(no older key)-------------------> won
- *                         +--(wait)--> turn --(key exists)----> won
- *                                        +--(key is gone)-----> lost
+ *     get a session --> join queue --+--(no older key)-----------------------------> won
+ *                                    +--(wait for older keys)--+--(own key exists)--> won
+ *                                                              +--(own key is gone)-> lost
  *
  * All calls of a session share one key, `name/lease`, so a client that retries on another member keeps its position in the queue. But a
  * cancelled call normally deletes that key, which could take the lock away from another call of the same session. There are two cases.
  *
- * First, the original call may be cancelled after the retry has won, for example because its member was paused or had no leader. To
- * protect the retry, every call writes the key when it joins the queue. A cancelled call deletes the key only if that call was the last
- * to write it.
+ * First, the original call may be cancelled after the retry has won, for example because the original call's member was paused or had no
+ * leader. To protect the retry, every call writes the key when it joins the queue. A cancelled call deletes the key only if no other call
+ * has written the key since.
  *
  * Second, the retry may be cancelled while the original call wins. To protect itself, the original call writes the key again before it
  * responds.
@@ -97,8 +97,8 @@ export class Candidacy {
     const place: Place = { key, lease, createRevision, revision, hasWaited: !isOldest };
     const { call, name } = this.#options;
     if (call.isCancelled) {
-      // A cancelled call normally deletes its key. But keep the key if it already existed and is first in the queue, because then an
-      // earlier call of the same session holds the lock.
+      // A cancelled call normally deletes its key. The exception is a key that already existed and is first in the queue. That key means
+      // that an earlier call of the same session holds the lock.
       if (isNew || !isOldest) this.#giveUp(place, etcdFailure('RequestCanceled'));
       else this.#end(etcdFailure('RequestCanceled'));
       return;
@@ -129,8 +129,8 @@ export class Candidacy {
   }
 
   /**
-   * Makes this call the key's last writer, and then wins. Another call of the same session has written the key during the wait. If that
-   * call were cancelled while it is still the last writer, it would delete the key and so release the lock.
+   * Writes the key again, then reports that this call has won. The write is needed because another call of the same session wrote the key
+   * during the wait. A cancelled call deletes the key if it was the last writer, so that other call could otherwise release the lock.
    */
   #claim(place: Place): void {
     const { key, lease, createRevision } = place;

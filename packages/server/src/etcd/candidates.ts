@@ -27,7 +27,7 @@ import { ttlSecondsMin } from './lease.js';
 import type { EtcdOwner } from './owner.js';
 import type { RpcFailure } from './service.js';
 
-/** Time to live of leases that the server creates for callers without one. The server does not renew them. */
+/** Time to live of the lease that the server creates when a Lock or Campaign call names no lease. The server never renews that lease. */
 const SESSION_TTL_SECONDS = 60;
 
 export type Outcome<Value> =
@@ -57,7 +57,7 @@ export function oldestOf(name: Key): RangeOperation {
   return rangeOf(candidatesOf(name), endOf(name), { sortTarget: 'create', sortOrder: 'ascending', limit: 1 });
 }
 
-/** End of the range with the prefix `name/`: '0' follows '/' in ASCII. */
+/** Returns the exclusive end of the key range with the prefix `name/`. That end is `name0`, because '0' follows '/' in ASCII. */
 export function endOf(name: Key): Key {
   return `${name}0`;
 }
@@ -135,7 +135,7 @@ interface WaitOptions {
   readonly done: Done<undefined>;
 }
 
-/** A candidate that waits for its turn. */
+/** Waits until a candidate is first in its lock or election queue. */
 export class Wait {
   readonly #owner: EtcdOwner;
   readonly #candidates: Candidates;
@@ -193,7 +193,7 @@ export class Wait {
           this.#look();
           return true;
         },
-        // The delete event may have been compacted away, so read the queue again.
+        // Compaction may have removed the delete event that this watch is waiting for. Read the queue again to see if the key is gone.
         compacted: () => {
           this.#look();
         },

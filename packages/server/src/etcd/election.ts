@@ -42,8 +42,8 @@ export class ElectionService {
   }
 
   /**
-   * If the session expires while the candidate waits, the campaign fails with NOT_LEADER. etcd differs: it reports that the candidate has
-   * won, and then fails the candidate's first Proclaim call.
+   * If the session expires while the candidate waits, the campaign fails with NOT_LEADER. In the same situation, etcd reports that the
+   * candidate has won, and then fails the candidate's first Proclaim call.
    */
   #campaign(request: CampaignRequest, call: CallContext, reply: Reply<CampaignResponse>): void {
     const name = Uint8Array.from(request.name);
@@ -109,7 +109,7 @@ export class ElectionService {
   }
 }
 
-/** A candidate's key and creation revision. The revision detects a key that was deleted and recreated. */
+/** An election candidate's key and its creation revision. The revision reveals whether the key has been deleted and recreated. */
 interface Candidate {
   readonly key: Key;
   readonly revision: number;

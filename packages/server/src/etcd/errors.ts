@@ -27,11 +27,11 @@ const STORE_ERRORS: Readonly<Record<Exclude<StoreErrorCode, UpdateRefusal>, Etcd
   'future-revision': 'FutureRevision',
   'duplicate-key': 'DuplicateKey',
   'too-many-operations': 'TooManyOps',
-  // Only the HTTP key API sets these limits, so etcd clients never hit them.
+  // Only the HTTP key API enforces the next three limits, so etcd clients never get these errors.
   'key-too-long': 'RequestTooLarge',
   'value-too-long': 'RequestTooLarge',
   'too-many-keys': 'NoSpace',
-  // The command is unknown, so it must have been proposed by a member that runs a different version.
+  // This member does not recognize the log command. A member that runs a different version must have proposed the command.
   'no-command': 'NotCapable',
   'user-empty': 'UserEmpty',
   'role-empty': 'RoleEmpty',
@@ -59,7 +59,7 @@ export function invalidArgument(reason: string): RpcFailure {
   return { code: GRPC_CODES.INVALID_ARGUMENT, message: `etcdserver: ${reason}` };
 }
 
-/** Maps member errors to etcd errors. Omits `answer-too-large`, which in etcd is an error of the gRPC layer. */
+/** Maps member errors to etcd errors. `answer-too-large` has no entry, because etcd leaves that error to its gRPC layer. */
 const MEMBER_ERRORS: Readonly<Record<Exclude<ErrorCode, StoreErrorCode | 'answer-too-large'>, EtcdErrorName>> = {
   'no-leader': 'NoLeader',
   'not-leader': 'NotLeader',
@@ -81,9 +81,9 @@ const MEMBER_ERRORS: Readonly<Record<Exclude<ErrorCode, StoreErrorCode | 'answer
   'not-enough-started': 'MemberNotEnoughStarted',
   unhealthy: 'Unhealthy',
   'bad-transferee': 'BadLeaderTransferee',
-  // For example, no running member can take over as leader, or a membership change conflicts with the current membership.
+  // Example causes: no running member can take over as leader, or a membership change conflicts with the current membership.
   'configuration-refused': 'Unhealthy',
-  // Peer URLs are the only arguments of these services that can be invalid.
+  // Report an invalid argument as bad member URLs. In the calls that use this table, peer URLs are the only arguments that can be invalid.
   'invalid-argument': 'MemberBadUrls',
 };
 
@@ -92,7 +92,10 @@ const ETCD_NAMES: Readonly<Record<Exclude<ErrorCode, 'answer-too-large'>, EtcdEr
   ...MEMBER_ERRORS,
 };
 
-/** The gateway's usual status, 429, would make HTTP clients repeat a write that has been applied. */
+/**
+ * HTTP status for a response that is too large. The gateway would normally send 429, but HTTP clients retry on 429 and could repeat a write
+ * that was already applied.
+ */
 const CONTENT_TOO_LARGE = 413;
 
 /** The error for a request that the member could not carry out. */
@@ -103,8 +106,8 @@ export function memberFailure({ code, message }: { readonly code: ErrorCode; rea
 }
 
 /**
- * Like memberFailure(), but for writes. If a write uses a Quorate extension that the cluster version does not support yet, the error is
- * InvalidArgument. The client can then fall back to emulating the extension.
+ * Like memberFailure(), but for writes. A write may use a Quorate extension that the cluster version does not support yet. Such a write
+ * fails with InvalidArgument, so that the client can emulate the extension instead.
  */
 export function writeFailure(failure: { readonly code: ErrorCode; readonly message: string }): RpcFailure {
   return failure.code === 'configuration-refused' ? invalidArgument(failure.message) : memberFailure(failure);
@@ -116,7 +119,10 @@ export function errorFailure(error: unknown): RpcFailure {
   return { code: GRPC_CODES.INTERNAL, message: String(error) };
 }
 
-/** Fails a call whose response could not be encoded. An oversized response gets grpc-go's error; other errors are bugs and are rethrown. */
+/**
+ * Fails a call whose response could not be encoded. If the response was too large, the client gets the same error as from grpc-go. Any
+ * other encoding error is a bug and is rethrown.
+ */
 export function encodingFailed(error: unknown, call: Pick<Reply<never>, 'fail'>): void {
   if (!(error instanceof MessageTooLargeError)) {
     call.fail({ code: GRPC_CODES.INTERNAL, message: 'internal error' });

@@ -54,7 +54,7 @@ import {
   txnOperation,
 } from './translate.js';
 
-/** The store's responses to writes. */
+/** The kinds of response that the store returns for a write. */
 type Changed = Extract<Response, { readonly kind: 'put' | 'delete' | 'txn' }>;
 
 export class KvService {

@@ -54,7 +54,7 @@ export class LeaseService {
     }
     const lease = request.ID === 0n ? randomLeaseId() : request.ID;
     const ttlSeconds = Math.max(request.TTL, ttlSecondsMin(settings.electionMs));
-    // The leader fills in `timeMs` when it proposes the command.
+    // Leave `timeMs` at 0. The leader fills in the time when it proposes the command.
     const operation = { kind: 'lease-grant', lease, ttlSeconds, timeMs: 0 } as const;
     door.execute({ operation, limits: undefined }, (result) => {
       if (!result.ok) reply.fail(memberFailure(result));

@@ -14,7 +14,7 @@ export function limited(served: readonly Served[], limits: RequestLimits): reado
     return retryAfterMs === undefined ? undefined : { ...TOO_MANY, retryAfterMs };
   };
   return served.map((one): Served => {
-    // Exempt duplex streams: etcd clients abandon a watch or lease when its stream is rejected.
+    // Do not rate-limit bidirectional streams. etcd clients give up on a watch or lease if the server rejects its stream.
     if (one.method.kind === 'duplex') return one;
     if (one.kind === 'stream') {
       return {
@@ -28,7 +28,7 @@ export function limited(served: readonly Served[], limits: RequestLimits): reado
     }
     return {
       ...one,
-      // Disable the fast path, so that `handler` counts every call exactly once.
+      // Disable the fast path. Every call then goes through `handler`, which counts it against the rate limits exactly once.
       direct: undefined,
       handler: (request, call, reply) => {
         const refusal = refusalOf(call);

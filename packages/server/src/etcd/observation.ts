@@ -1,6 +1,6 @@
 /**
- * Implements Election.Observe, which streams the current leader of an election. A new leader or a newly proclaimed value is sent as an
- * update. While a slow client's send buffer is full, the client can miss short-lived leaders.
+ * Implements Election.Observe, which streams the current leader of an election. The client gets a message when the leader changes or
+ * proclaims a new value. A slow client can miss a leader that comes and goes while the client's send buffer is full.
  */
 import type { LeaderRequest, LeaderResponse } from '@quorate/proto';
 import type { WatchEvent, Watcher, WatchOptions } from '@quorate/replica';

@@ -1,10 +1,12 @@
 /**
  * Fast path for the most common read: a single key without options. Works on encoded bytes and creates no message objects.
  *
- *     request   0a key-length key, and 38 01 if serializable
- *     answer    header | 12 length ( 0a key | 10 create | 18 mod | 20 version | 2a value ) | 20 count
+ * The protobuf layouts, with field tags in hexadecimal:
  *
- * The ordinary path handles all other requests, and any response that contains a lease or a long value. Tests compare both paths.
+ *     request   0a key-length key, followed by 38 01 if the read is serializable
+ *     response  header | 12 length ( 0a key | 10 create | 18 mod | 20 version | 2a value ) | 20 count
+ *
+ * The ordinary path handles all other requests, and any response that contains a lease or a long value. Tests compare the two paths.
  */
 import {
   type KeyValue,

@@ -20,17 +20,17 @@ import type { DirectCall } from './service.js';
 
 const KEY_TAG = 0x0a;
 const VALUE_TAG = 0x12;
-/** The log command is this many bytes longer than the request, because a four-byte header replaces two one-byte tags. */
+/** A put's log command is this many bytes longer than its PutRequest. The command adds a four-byte header and drops two one-byte tags. */
 const MORE_BYTES = 2;
 
 /**
- * Returns the command for the bytes of a PutRequest, or undefined if the request has more than a key and a value. The formats differ only
- * around key and value:
+ * Converts an encoded PutRequest to a log command. Returns undefined if the request has more than a key and a value. The two formats are
+ * almost the same (0a and 12 are protobuf tags):
  *
  *     request            0a key-length key 12 value-length value
  *     command       head(4) key-length key    value-length value
  *
- * So this function copies the request, shifts the key by one byte to overwrite the value's tag, and writes the command's head in front.
+ * This function copies the request, shifts the key by one byte to overwrite the value's tag, and writes the command's head in front.
  */
 export function plainPutCommand(request: Uint8Array): Uint8Array | undefined {
   if (request[0] !== KEY_TAG) return undefined;

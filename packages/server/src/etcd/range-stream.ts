@@ -7,7 +7,7 @@ import { nextSlice, type RangeWalk, slicedWork } from '@quorate/replica/internal
 import { type CallContext, type Duplex, TOO_SLOW } from './service.js';
 import { keyValueMessage } from './translate.js';
 
-/** Streams the results of `walk`, which must have been created in the current event loop turn. */
+/** Streams the results of the range iterator `walk`. Call this in the same event loop turn that created the iterator. */
 export function streamRange(
   walk: RangeWalk,
   parts: Duplex<RangeRequest, RangeStreamResponse>,

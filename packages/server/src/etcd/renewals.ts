@@ -1,15 +1,15 @@
 /**
- * Renews leases, avoiding a Raft log entry where possible. A renewal through the log grants the TTL plus some extra time, called slack
- * (see the store's control.ts). Further renewals can skip the log as long as a full TTL remains.
+ * Renews leases, avoiding a Raft log entry where possible. A renewal through the log grants the TTL plus some extra time, called slack (see
+ * the store's control.ts). Further renewals can skip the log as long as a full TTL remains.
  *
  * Before skipping the log, a member must check that the lease has not been revoked. The leader can check locally, because no member
- * acknowledges a revocation before the leader has applied it. Followers, and a leader with unapplied entries, do a linearizable read first.
- * A leader that was just deposed may miss a revocation.
+ * acknowledges a revocation before the leader has applied it. A follower does a linearizable read first, and so does a leader with
+ * unapplied entries. One gap remains: a leader that was just deposed may miss a revocation.
  *
- * If the lease was granted again or the caller lost its permission, the renewal goes through the log.
+ * A renewal always goes through the log if the lease was revoked and granted again, or if the caller has lost its permission.
  *
- * Clock skew between members does not matter. This member times the slack on its own clock, starting when it submits the renewal, which is
- * always before the leader timestamps the log entry.
+ * Clock skew between members does not matter, because this member measures the slack on its own clock. It starts measuring when it submits
+ * the renewal, which is always before the leader timestamps the log entry.
  */
 import {
   type LeaseId,
@@ -35,7 +35,7 @@ function now(): Moment {
   return { monotonicMs: performance.now(), wallMs: Date.now() };
 }
 
-/** First cluster version in which a renewal extends the deadline by more than the TTL. */
+/** First cluster version in which a lease renewal grants extra time (slack) on top of the TTL. */
 const SLACK_VERSION = 3;
 
 function isWithin(slackMs: number, from: Moment, to: Moment): boolean {
@@ -54,8 +54,8 @@ interface Logged {
 export class Renewals {
   readonly #owner: RenewalsOwner;
   /**
-   * The last logged renewal of each lease. New renewals go into #latest, and older ones are in #former. Two maps make cleanup cheap:
-   * #former is dropped as a whole when the slack of all its renewals has run out.
+   * For each lease, the last renewal that went through the Raft log. New renewals go into #latest, which periodically replaces #former.
+   * This makes cleanup cheap: the old #former is dropped as a whole, once the extra time (slack) of all its renewals has run out.
    */
   #latest = new Map<LeaseId, Logged>();
   #former = new Map<LeaseId, Logged>();
@@ -109,9 +109,10 @@ export class Renewals {
   }
 
   #log(lease: LeaseId, askedAt: Moment, done: Done): void {
-    // The leader fills in `timeMs` when it proposes the command.
+    // Leave `timeMs` at 0. The leader fills in the time when it proposes the command.
     const operation = { kind: 'lease-renew', lease, timeMs: 0 } as const;
-    // Check the cluster version before proposing. The version never decreases, so the result still holds when the renewal is applied.
+    // Check the cluster version before proposing the renewal. A version that is high enough now will still be high enough when the renewal
+    // is applied, because the version never decreases.
     const hasSlack = this.#hasSlack();
     this.#owner.door.execute({ operation, limits: undefined }, (result) => {
       if (hasSlack && result.ok && result.value.kind === 'lease')

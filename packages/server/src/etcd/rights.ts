@@ -11,9 +11,9 @@ export type Right =
   | 'anyone'
   /** UserDoor (user-door.ts) authorizes each store operation that the method performs. */
   | 'operations'
-  /** Authorized before the method runs. */
+  /** Check the caller's permissions before the method runs. */
   | { readonly before: (request: never) => Demand }
-  /** The caller's rights are checked when the response is built, so the check and the response see the same state. */
+  /** Check the caller's permissions while the response is being built, so that the check and the response see the same state. */
   | { readonly answer: (request: never) => Demand };
 
 const USER: Right = { before: () => ({ kind: 'user' }) };

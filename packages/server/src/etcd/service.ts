@@ -7,22 +7,22 @@
 import { GRPC_CODES, type Method, type ResponseHeader } from '@quorate/proto';
 import type { RangeWalk } from '@quorate/replica/internal';
 
-/** A gRPC status code and its text. Clients recognize errors by the text, so it is exactly etcd's. */
+/** A gRPC status code and its message. The message must match etcd's exactly, because clients recognize errors by their text. */
 export interface RpcFailure {
   readonly code: number;
   readonly message: string;
   /** Milliseconds after which the client may try again; sent as `retry-after`, in seconds. */
   readonly retryAfterMs?: number | undefined;
-  /** The JSON gateway's status, if it is not the usual one for `code`. */
+  /** HTTP status for the JSON gateway to send. By default, the gateway derives the status from `code`. */
   readonly httpStatus?: number;
 }
 
-/** The header or trailer that says when to try again. */
+/** Returns the `retry-after` header or trailer for a failure, or undefined if the failure has no retry delay. */
 export function retryAfter({ retryAfterMs }: RpcFailure): readonly [name: string, seconds: string] | undefined {
   return retryAfterMs === undefined ? undefined : ['retry-after', String(Math.ceil(retryAfterMs / 1000))];
 }
 
-/** Error for a client that reads range results so slowly that they pin too much memory. */
+/** The error sent to a client that reads its range results too slowly, and so keeps too much of the server's memory in use. */
 export const TOO_SLOW: RpcFailure = {
   code: GRPC_CODES.UNAVAILABLE,
   message: 'etcdserver: the list was read too slowly',
@@ -36,22 +36,22 @@ export interface CallContext {
   readonly certificateName?: string | undefined;
   /** host:port of the client. */
   readonly address?: string | undefined;
-  /** Length of the request as received. */
+  /** Size of the received request, in bytes. */
   readonly requestBytes: number;
-  /** Whether the client no longer waits for the answer. */
+  /** Whether the client has stopped waiting for the response. */
   readonly isCancelled: boolean;
   /** Calls `listener` if the call ends without having been answered. The listener runs at most once. */
   onCancel(listener: () => void): void;
 }
 
-/** The data for a RangeResponse, or for a TxnResponse if the transaction contains only range reads. */
+/** The data for a response that consists of range results: a RangeResponse, or the TxnResponse of a transaction that only reads ranges. */
 export interface List {
   readonly header: ResponseHeader;
-  /** One iterator per range, created in the current event loop turn. Only transactions have several ranges. */
+  /** One iterator per range; only a transaction has more than one. The iterators must have been created in the current event loop turn. */
   readonly walks: readonly RangeWalk[];
   /** Whether the transaction's conditions were true. Undefined for a plain range. */
   readonly succeeded?: boolean | undefined;
-  /** Called at least once, when the results are no longer needed. */
+  /** Called when the results are no longer needed. May be called more than once. */
   readonly ended: () => void;
 }
 
@@ -90,8 +90,8 @@ export interface Duplex<Request, Response> {
   /** Queues the message. Returns false if the sender should wait for onDrain() before sending more. */
   send(message: Response): boolean;
   /**
-   * Like send(), but takes a message that is already encoded, as a list of parts. Many streams can share the same parts, so their bytes
-   * must never change. `head` is copied and sent before the parts.
+   * Like send(), but takes an already encoded message as a list of byte arrays. Never modify these arrays, because many streams may share
+   * them. The optional `head` is copied and sent first.
    */
   sendEncoded(parts: readonly Uint8Array[], head?: Uint8Array): boolean;
   /** Whether the send buffer of this stream or its connection is full. Wait for onDrain() before creating a large message. */

@@ -1,5 +1,5 @@
 /**
- * Runs each call as the user that the call's token or client certificate identifies.
+ * Runs each call on behalf of the user identified by the call's token or client certificate.
  *
  * Each active caller gets its own instances of the services. These instances access the store through a UserDoor (user-door.ts), a wrapper
  * that checks the caller's permissions. So the services need no authorization logic, and their state is never shared between users.
@@ -23,7 +23,7 @@ const OBSERVE = '/v3electionpb.Election/Observe';
 type Unary = Extract<Served, { readonly kind: 'unary' }>;
 type Stream = Extract<Served, { readonly kind: 'stream' }>;
 
-/** A caller's services, by the path of their method. */
+/** One caller's service instances. `served` holds their handlers, keyed by gRPC method path. */
 interface Services {
   readonly caller: Caller | undefined;
   readonly door: UserDoor;
@@ -40,7 +40,7 @@ export class ServicesByCaller {
   /** Cache of the last lookup: consecutive calls usually come from the same caller. */
   #last: Services | undefined;
 
-  /** `make` creates a full set of services for the given owner. */
+  /** `make` creates one instance of every service from the given dependencies. */
   constructor(owner: EtcdOwner, callers: Callers, make: (owner: EtcdOwner) => readonly Served[]) {
     this.#owner = owner;
     this.#callers = callers;
@@ -71,7 +71,7 @@ export class ServicesByCaller {
     return { caller, door, served: new Map(served.map((one) => [one.method.path, one])) };
   }
 
-  /** Returns the caller's services, or the authentication error. */
+  /** Returns the service instances that belong to the caller, or an error if authentication fails. */
   #servicesFor(call: Pick<CallContext, 'metadata' | 'certificateName'>): Services | RpcFailure {
     const caller = this.#callers.identify({
       authorization: authorizationOf(call),
@@ -139,7 +139,8 @@ export class ServicesByCaller {
           });
           return;
         }
-        // The local users and roles may be stale. Check again after a linearizable read before rejecting the call.
+        // Do not reject the call yet, because this member's copy of the users and roles may be stale. Check again after a linearizable
+        // read.
         this.#owner.door.read('linearizable', (result) => {
           const again = result.ok ? this.#authorized(right, kept, call) : memberFailure(result);
           if ('served' in again) serve(again, kept, call, reply);
@@ -172,7 +173,8 @@ export class ServicesByCaller {
           const { served } = path === WATCH || path === OBSERVE ? this.#boundToPassword(services, call) : services;
           (served.get(path) as Stream).handler(duplex, call);
         } else if (path === WATCH) {
-          // Send the error in a watch response, which makes etcd clients log in again. A stream error would not trigger a new login.
+          // Send the authentication error inside a watch response, because that makes etcd clients log in again. Ending the stream with the
+          // error would not.
           const refusing = this.#make({ ...this.#owner, refusalOf: () => services });
           (refusing.find((one) => one.method.path === path) as Stream).handler(duplex, call);
         } else duplex.end(services);
@@ -181,8 +183,8 @@ export class ServicesByCaller {
   }
 
   /**
-   * Ties the services to the caller's current password, so that changing the password revokes access. Streams need this because their
-   * token is verified only when they open. Callers who authenticate with a certificate are not affected.
+   * Returns services that stop granting access when the caller's password changes. Streams need this, because a stream's token is verified
+   * only once, when the stream opens. Callers who authenticate with a certificate are not affected.
    */
   #boundToPassword(services: Services, call: CallContext): Services {
     const { caller, door } = services;
@@ -193,7 +195,7 @@ export class ServicesByCaller {
     });
   }
 
-  /** Authorizes the request. Returns the caller's services, or the error. */
+  /** Checks the caller's permission for the request. Returns the caller's service instances, or the error to send. */
   #authorized(right: Right, request: unknown, call: CallContext): Services | RpcFailure {
     const services = this.#servicesFor(call);
     if (!('served' in services) || typeof right === 'string' || 'answer' in right) return services;
@@ -213,8 +215,8 @@ export function authorizationOf(call: Pick<CallContext, 'metadata'>): string | u
 }
 
 /**
- * Wraps `reply` to check permissions at response time. A service reads and responds in one event loop turn, so the check sees the state
- * that the service read.
+ * Wraps `reply`, so that the caller's permissions are checked when the response is sent. The check sees the same state as the service did,
+ * because a service reads and responds within one event loop turn.
  */
 function judged(
   reply: Reply<unknown>,

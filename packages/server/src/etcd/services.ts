@@ -18,9 +18,9 @@ import { ServicesByCaller } from './services-by-caller.js';
 import { WatchService } from './watch.js';
 
 export interface ServicesOptions {
-  /** Undefined if the audit log is disabled. */
+  /** The audit log, or undefined if auditing is disabled. */
   readonly audit?: Audit | undefined;
-  /** Undefined if there are no rate limits. */
+  /** The rate limits, or undefined if there are none. */
   readonly requestLimits?: RequestLimits | undefined;
 }
 

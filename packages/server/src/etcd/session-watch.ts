@@ -32,13 +32,13 @@ const GATHERED_BYTES_MAX = 3.5 * 1024 * 1024;
 /** Shared writer that #head() uses to encode the leading fields of each response. */
 const writer = new Writer();
 
-/** The stream that the watches share. */
+/** A watch's view of the stream that carries it. Several watches share one stream. */
 export interface WatchOwner {
   readonly etcd: EtcdOwner;
   readonly stream: Duplex<WatchRequest, WatchResponse>;
   /** Ends the stream. */
   readonly fail: (failure: RpcFailure) => void;
-  /** Called when the stream is full. The owner calls resume() on the watch when there is room. */
+  /** Called when the stream's send buffer is full. The stream then calls the watch's resume() as soon as there is room. */
   awaitRoom(watch: SessionWatch): void;
   /** Called when the watch ends because its permission was revoked. */
   denied(id: number): void;
@@ -94,7 +94,7 @@ export class SessionWatch implements WatchSink {
     return this.watcher.isSynced && this.#gathered === undefined;
   }
 
-  /** Called when the stream has room again. */
+  /** Called when the stream's send buffer has room again. */
   resume(): void {
     if (!this.watcher.isBehind) this.#sendGathered();
     this.watcher.resume();
@@ -119,8 +119,8 @@ export class SessionWatch implements WatchSink {
   }
 
   /**
-   * Returns whether the send buffer is full. The buffer is shared with other watches on the same connection. If it is full, this watch is
-   * queued to be resumed later.
+   * Returns whether the send buffer is full. If so, also queues this watch to be resumed later. All watches on a connection share that
+   * buffer.
    */
   isFull(): boolean {
     if (!this.#stream.isFull) return false;
@@ -153,8 +153,8 @@ export class SessionWatch implements WatchSink {
       before !== undefined &&
       (before.bytes + bytes > GATHERED_BYTES_MAX || before.revisions + revisions > GATHERED_REVISIONS_MAX)
     ) {
-      // Put the batch's last revision in the header. etcd uses the store's current revision instead, but then a client that resumes from
-      // the header's revision can miss events.
+      // Put the revision of the last event of this batch in the header. etcd puts the store's current revision there. With etcd's choice, a
+      // client that resumes from the header's revision can miss events.
       this.#sendGathered(before.through);
     }
     this.#gathered ??= { batches: [], revisions: 0, bytes: 0, through: 0 };
@@ -174,7 +174,7 @@ export class SessionWatch implements WatchSink {
     try {
       this.#send(batches.flat(), encodedBatches(batches, this.#wantsPrevious), revision);
     } catch (error) {
-      // End the stream, so that the client does not miss events silently.
+      // The events could not be encoded. End the stream, so that the client does not miss them silently.
       encodingFailed(error, this.#owner);
     }
   }

@@ -37,7 +37,7 @@ export function streamSnapshot(
       end();
       return;
     }
-    // Copy the bytes, because they must not change once they are queued for sending, and the snapshot still owns the chunk's memory.
+    // Copy the bytes, because the chunk's memory still belongs to the snapshot. Bytes that are queued for sending must not change.
     for (let from = 0; from < chunk.length; from += BLOB_BYTES) send(chunk.slice(from, from + BLOB_BYTES));
     next = setImmediate(sendChunk);
   };

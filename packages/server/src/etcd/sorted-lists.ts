@@ -9,10 +9,16 @@ import { memoryThere, type Operation, slicedWork } from '@quorate/replica/intern
 
 /** A request that sorts at most this number of results bypasses the queue. */
 const SHORT_KEYS_MAX = 10_000;
-/** Maximum number of sorted results that large requests may hold in total. A request that exceeds this limit by itself runs alone. */
+/**
+ * Maximum number of sorted results in memory, summed over all large requests. A single request above this limit runs only when no other
+ * large request is running.
+ */
 const KEYS_MAX = 4_000_000;
 
-/** A request may sort one result for this many bytes of the JavaScript heap. A single range always fits, because a key takes more. */
+/**
+ * Sets the limit for sorting: one request may sort at most (JavaScript heap size / this number) results. A single range never reaches that
+ * limit, because each stored key already takes more heap than this.
+ */
 const HEAP_BYTES_PER_KEY = 64;
 
 interface Waiting {
@@ -48,7 +54,8 @@ export class SortedLists {
         if (hasEnded) return;
         hasEnded = true;
         this.#keys -= keys;
-        // Begin the next list later: the list that has just ended may still be using buffers that all lists share.
+        // Start the next request later, not from this callback. The request that has just ended may still be using the shared encoding
+        // buffers.
         if (this.#waiting.length > 0) slicedWork.add(this.#beginNext, this);
       });
     };
@@ -57,7 +64,7 @@ export class SortedLists {
     return true;
   }
 
-  /** Begins the first waiting list if there is room for its keys. Returns whether a list has begun. */
+  /** Starts the first waiting request if there is enough memory to sort its results. Returns whether a request was started. */
   readonly #beginNext = (): boolean => {
     const [next] = this.#waiting;
     if (next === undefined || !this.#hasRoom(next.keys)) return false;

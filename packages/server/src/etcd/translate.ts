@@ -112,7 +112,7 @@ export function putOperation(request: PutRequest): PutOperation {
 function updatingPut(request: PutRequest): PutOperation {
   const { key, value, prevKv: returnPrevious, change, ttlMs, ignoreValue, lease, ignoreLease } = request;
   if (ignoreValue) throw new Refused(invalidArgument('ignore_value excludes change and ttl_ms'));
-  // Quorate's clients deliberately set both `lease` and `ignore_lease`, so allow that. etcd rejects this combination. Without it, a real
+  // Allow `lease` together with `ignore_lease`. Quorate's clients set both on purpose, so that a real etcd rejects the request. Otherwise
   // etcd would accept the put and silently ignore `change` and `ttl_ms`.
   if (lease !== 0n && !ignoreLease) throw new Refused(invalidArgument('lease excludes change and ttl_ms'));
   if (ttlMs < 0) throw new Refused(invalidArgument(`ttl_ms is ${ttlMs}; allowed: milliseconds from 0`));
@@ -133,7 +133,10 @@ export function deleteOperation(request: DeleteRangeRequest): DeleteOperation {
   };
 }
 
-/** Translates a TxnRequest. `operationsMax` is the remaining operation budget, which nested transactions share [E10]. */
+/**
+ * Translates a TxnRequest. `operationsMax` limits its number of operations. A nested transaction gets what is left of that limit after its
+ * parent's operations are counted [E10].
+ */
 export function txnOperation(request: TxnRequest, operationsMax: number): TxnOperation {
   const operations = Math.max(request.compare.length, request.success.length, request.failure.length);
   if (operations > operationsMax) throw new Refused(etcdFailure('TooManyOps'));
@@ -152,7 +155,7 @@ function operationOf(operation: RequestOp, operationsMax: number): Operation {
   if (operation.requestPut !== undefined) return putOperation(operation.requestPut);
   if (operation.requestDeleteRange !== undefined) return deleteOperation(operation.requestDeleteRange);
   if (operation.requestTxn !== undefined) return txnOperation(operation.requestTxn, operationsMax);
-  // etcd returns this misleading error for an empty operation.
+  // etcd reports "key not found" for an empty operation. Return the same misleading error.
   throw new Refused(etcdFailure('KeyNotFound'));
 }
 
@@ -186,8 +189,8 @@ function unknownResult(range: Pick<Compare, 'key' | 'rangeEnd'>, isOfValue: bool
 }
 
 /**
- * Translates a comparison with an unknown target. etcd treats the two sides as equal, so only the operator `equal` gives true. The fixed
- * result is expressed as a version comparison: `version > -1` is always true, and `version < -1` is always false.
+ * Translates a comparison whose target field is unknown. etcd treats the two sides as equal, so the result is true for the operator `equal`
+ * and false otherwise. This function encodes true as `version > -1`, and false as `version < -1`.
  */
 function unknownTarget(key: Key, result: CompareResult): Compare {
   return { key, rangeEnd: undefined, target: 'version', result: result === 'equal' ? 'greater' : 'less', operand: -1 };

@@ -1,4 +1,4 @@
-/** Encodes watch events for etcd's messages. */
+/** Encodes watch events in etcd's protobuf format. */
 import { type Event, WatchResponse, Writer } from '@quorate/proto';
 import type { WatchEvent } from '@quorate/replica';
 import { REFERENCED_BYTES_MIN } from './service.js';
@@ -47,7 +47,7 @@ function joined(parts: readonly Uint8Array[]): EncodedEvents {
   return { parts: areSmall ? [Buffer.concat(parts)] : parts, bytes };
 }
 
-/** Joins the encodings of several arrays of events. */
+/** Encodes several batches of events and concatenates the results. */
 export function encodedBatches(batches: readonly (readonly WatchEvent[])[], withPrevious: boolean): EncodedEvents {
   return joined(batches.flatMap((events) => encodedEvents(events, withPrevious).parts));
 }

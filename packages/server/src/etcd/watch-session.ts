@@ -1,13 +1,13 @@
 /**
  * Manages the watches on one stream.
  *
- * The member's watch hub delivers whole revisions and buffers nothing. When the stream is full, the hub pauses the watcher and later
- * resumes it from the store's history. A stalled client therefore costs only one cursor per watch and at most one queued message, which
- * references large values in the store instead of copying them.
+ * Events come from the member's watch hub, which delivers whole revisions and buffers nothing. When the stream's send buffer is full, the
+ * hub pauses the watch. It later resumes the watch from the store's history. So a stalled client costs only one cursor per watch and at
+ * most one queued message. That message references large values in the store instead of copying them.
  *
- * A progress response for the whole stream guarantees that no event at or below its revision will follow [E23] [B72]. The session
- * therefore sends one only when all watches have reached their start revision and caught up. The response is queued after their events,
- * and reports the lowest revision that the watches have reached.
+ * A progress response for the whole stream guarantees that no event at or below its revision will follow [E23] [B72]. To keep that
+ * guarantee, a progress response is sent only when all watches have reached their start revision and caught up. The response is queued
+ * after their events, and reports the lowest revision that the watches have reached.
  */
 import { GRPC_CODES, type WatchCreateRequest, type WatchRequest, WatchResponse } from '@quorate/proto';
 import { etcdFailure } from './errors.js';
@@ -24,7 +24,7 @@ const EMPTY_RANGE = 'mvcc: watcher range is empty';
 const DUPLICATE_ID = 'mvcc: duplicate watch ID provided on the WatchStream';
 const NEGATIVE_START = 'etcdserver: mvcc: required revision has been compacted';
 const TOO_MANY = 'etcdserver: too many requests';
-/** Maximum number of ids that stay reserved after compaction has ended their watches. The oldest id is released first. */
+/** When compaction ends a watch, its id stays reserved. This is the maximum number of such ids; beyond it, the oldest is released. */
 const ENDED_IDS_MAX = 10_000;
 /**
  * Maximum number of watches to resume per event loop turn. A single watch can refill the send buffer, so resuming them all would waste
@@ -160,7 +160,7 @@ export class WatchSession implements WatchOwner {
     this.#resuming = undefined;
     let resumed = 0;
     for (const watch of this.#waiting) {
-      // If the stream is full, onDrain() calls this method again.
+      // Stop if the stream's send buffer is full. onDrain() calls this method again when there is room.
       if (this.#isClosed || this.stream.isFull) return;
       if (resumed === RESUMED_MAX) {
         this.#resuming = setImmediate(() => this.#resumeSome());

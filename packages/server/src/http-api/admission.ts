@@ -9,8 +9,8 @@ import type { HttpRequest, HttpResponse } from '../listen/types.js';
 export const JOIN_TOKEN_HEADER = 'quorate-join-token';
 
 /**
- * Derives a token that is valid only for `GET /cluster/status`. Sending the join token itself would be unsafe, because a status request
- * can reach a stranger who now has a member's old address.
+ * Derives a token that is valid only for `GET /cluster/status`. Status requests must not carry the join token itself: a member's old
+ * address may now belong to an untrusted machine, which would learn the token.
  */
 export function statusTokenOf(joinToken: string): string {
   return createHmac('sha256', joinToken).update('GET /cluster/status').digest('base64url');
@@ -18,14 +18,14 @@ export function statusTokenOf(joinToken: string): string {
 
 export interface AdmissionOptions {
   readonly token?: string | undefined;
-  /** Whether the peer port requires certificates. If so, a joining member must present its certificate or the token. */
+  /** Whether the peer port requires certificates. If so, a joining member must present its certificate or the join token. */
   readonly haveCertificates?: boolean;
 }
 
 export class Admission {
   /**
-   * A hook that makes joining require credentials, even if no join token or certificates are configured. It returns true while user
-   * authentication is enabled.
+   * Returns true while user authentication is enabled. Joining then requires credentials, even if no join token or certificates are
+   * configured.
    */
   demands: () => boolean = () => false;
   readonly #token: Buffer | undefined;
@@ -38,7 +38,10 @@ export class Admission {
     this.#haveCertificates = haveCertificates;
   }
 
-  /** Whether the request shows a member's certificate, the join token or, for a status request, the status token. */
+  /**
+   * Whether the request carries a member's certificate or the join token. A status request may instead carry the token from
+   * statusTokenOf().
+   */
   isProven(request: HttpRequest): boolean {
     const { peer, headers } = request;
     if (peer?.isMember === true) return true;

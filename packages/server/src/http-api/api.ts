@@ -53,14 +53,14 @@ function pathOf(target: string): string {
   return mark === -1 ? target : target.slice(0, mark);
 }
 
-/** State of the server before it has opened its member. The state is 'no-cluster' if the data folder does not belong to a cluster yet. */
+/** The server's state until its member is open. 'no-cluster' means that the data folder does not belong to a cluster yet. */
 export type Phase = 'starting' | 'no-cluster';
 
 /** The identity that a member reports to others before it belongs to a cluster. */
 export interface Newcomer {
   readonly name: string;
   readonly peerAddress: string;
-  /** Random id stored in the data folder. Lets a member detect that a join address is its own. */
+  /** Random id stored in the data folder. A joining member that gets its own id back knows that it has contacted itself. */
   readonly instance?: string;
 }
 
@@ -92,10 +92,10 @@ export class HttpApi implements RequestHandler {
   }
 
   /**
-   * Connects the API to a member that has been opened. From now on, that member handles key and cluster requests.
+   * Connects the API to an open member. From now on, that member handles key and cluster requests.
    *
-   * `founders` lists the members that created the cluster. `GET /cluster/status` includes this list while there is no leader. If one of
-   * those members was interrupted while creating the cluster, it fetches the list to finish.
+   * `founders` lists the members that created the cluster. `GET /cluster/status` includes this list while there is no leader. A founder
+   * that was interrupted while creating the cluster needs the list to complete its startup.
    */
   attach(member: Member, founders?: readonly unknown[]): void {
     this.#member = member;
@@ -109,7 +109,7 @@ export class HttpApi implements RequestHandler {
     this.#cluster = new ClusterCalls(member, this.#onFault, founders);
   }
 
-  /** Starts reporting to other members that this server does not belong to a cluster yet. */
+  /** From now on, the API tells other members that this server does not belong to a cluster yet. */
   enterNoCluster(newcomer?: Newcomer): void {
     this.#phase = 'no-cluster';
     this.#newcomer = newcomer;
@@ -120,7 +120,7 @@ export class HttpApi implements RequestHandler {
     this.#stopping = true;
   }
 
-  /** Whether the answer depends on the body. Other requests are answered before their body arrives. */
+  /** Whether the API needs the request's body in order to respond. If not, the server responds without waiting for the body. */
   readsBody(method: string, target: string): boolean {
     const path = pathOf(target);
     if (method === 'POST') return POSTS_WITH_BODY.has(path);

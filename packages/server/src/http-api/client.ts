@@ -7,12 +7,12 @@ import { formatAddress, parseAddress } from '../config/address.js';
 import type { CallSecurity } from '../tls/call-security.js';
 
 export interface ClientRequest {
-  /** host:port. */
+  /** The address to send the request to, as host:port. */
   readonly address: string;
   readonly method: string;
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Sent as JSON. */
+  /** The request body, which is sent as JSON. */
   readonly body?: unknown;
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
@@ -42,10 +42,10 @@ export class RequestFailure extends Error {
   }
 }
 
-/** Maximum response size. No Quorate member sends more. */
+/** Maximum size of a response, in bytes. No Quorate member sends a larger one. */
 const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 
-/** Rejects with a RequestFailure. */
+/** Sends an HTTP request. If no response arrives, the promise rejects with a RequestFailure. */
 export async function send(request: ClientRequest): Promise<ClientResponse> {
   try {
     return await sendOnce(request);

@@ -1,8 +1,8 @@
 /**
  * Handlers for cluster management. Routes under `/cluster` return JSON, with errors as `{"error": code, "message": text}`.
  *
- * `POST /register-follower` is an exception: like the key API, it responds in plain text. It uses status 400 for a body that it cannot
- * decode, and 500 for other rejections. It switches to JSON if the request has `Accept: application/json`, which Quorate members send.
+ * `POST /register-follower` responds in plain text instead, like the key API. Its status is 400 for a body that cannot be decoded, and 500
+ * for other rejections. If the request has `Accept: application/json`, this route also returns JSON. Quorate members send that header.
  */
 import { isNestedTooDeep } from '@quorate/proto';
 import type { Cluster, JoinRequest, Kv, Member, MemberInfo } from '@quorate/replica';
@@ -22,7 +22,7 @@ export class ClusterCalls {
   readonly #onFault: (error: unknown) => void;
   readonly #founders: readonly unknown[] | undefined;
 
-  /** While there is no leader, the status response includes the list of founding members given in `founders`. */
+  /** `founders` lists the members that created the cluster. Status responses include this list while the cluster has no leader. */
   constructor(
     { cluster, kv }: Pick<Member, 'cluster' | 'kv'>,
     onFault: (error: unknown) => void,

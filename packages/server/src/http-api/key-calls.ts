@@ -38,7 +38,7 @@ export class KeyCalls {
   /** Called with unexpected errors (bugs). */
   readonly #onFault: (error: unknown) => void;
 
-  /** Takes two interfaces to the member: the high-level Kv and the low-level door. They must act on behalf of the same caller. */
+  /** Takes the member's high-level interface (`kv`) and its low-level interface (`door`). Both must act on behalf of the same caller. */
   constructor(kv: Kv, door: ServedDoor, limits: Limits, onFault: (error: unknown) => void) {
     this.#kv = kv;
     this.#door = door;

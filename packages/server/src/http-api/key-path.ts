@@ -14,7 +14,7 @@ export function decodeKeySegment(segment: string): string | Buffer | undefined {
   }
 }
 
-/** Whether the path segment is pure ASCII. Any other character stands for one raw byte, because node:http decodes the URL as latin1. */
+/** Whether the path segment is pure ASCII. node:http decodes URLs as latin1, so a non-ASCII character here represents one raw byte. */
 function isAscii(segment: string): boolean {
   for (let index = 0; index < segment.length; index += 1) if (segment.charCodeAt(index) > 0x7f) return false;
   return true;

@@ -13,7 +13,7 @@ export interface OtherStatus extends MemberStatus {
 
 /** Credentials for calling other members over HTTP. */
 export interface MemberAccess extends Pick<ClientRequest, 'security'> {
-  /** The join token. Status requests send a token derived from it instead of user credentials. */
+  /** The join token. To authenticate a status request, the sender uses a token derived from this one, not a user's credentials. */
   readonly token?: string | undefined;
 }
 

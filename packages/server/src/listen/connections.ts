@@ -41,8 +41,8 @@ export class Connections {
       headersTimeout: HEADERS_TIMEOUT_MS,
       // Disable node:http's timeout: gateway streams must stay open, and exchange.ts enforces a deadline on all other requests.
       requestTimeout: 0,
-      // This timeout includes KEEP_ALIVE_MARGIN_MS. The margin is less than a second, so it does not show in the Keep-Alive header, which
-      // node:http rounds down to whole seconds.
+      // `idleMs` includes KEEP_ALIVE_MARGIN_MS, a margin of less than a second. Clients do not see the margin, because node:http rounds the
+      // Keep-Alive header down to whole seconds.
       keepAliveTimeout: owner.idleMs,
       noDelay: true,
     });
@@ -56,8 +56,8 @@ export class Connections {
   }
 
   /**
-   * Serves a new connection. If `isOrdinary` is true, the connection uses neither the fast parser nor HTTP/2. TLS connections go to the
-   * given TLS acceptor.
+   * Serves a new connection. Set `isOrdinary` to serve it with node:http only, without the fast parser or HTTP/2. If the client starts a
+   * TLS handshake, the socket is passed to `tls`.
    */
   serve(socket: Socket, isOrdinary: boolean, tls?: TlsAcceptor): void {
     this.count += 1;
@@ -69,7 +69,7 @@ export class Connections {
     this.#read(socket, isOrdinary, tls);
   }
 
-  /** Serves a TLS socket. serve() has already counted the underlying TCP connection. */
+  /** Serves a TLS socket. Does not increase the connection count, because serve() has already counted the underlying TCP connection. */
   serveSecure(socket: Socket, isOrdinary: boolean): void {
     this.#fresh.add(socket);
     socket.once('close', () => this.#fresh.delete(socket));

@@ -1,11 +1,12 @@
 /**
- * Responses sent before routing: rejections of cross-origin requests, replies to OPTIONS, and redirects to a normalized path, as in Go's
- * HTTP servers.
+ * Responses that the server sends before routing a request. It rejects cross-origin requests, replies to OPTIONS, and redirects to a
+ * normalized path as Go's HTTP servers do.
  *
  * A web page can send requests to any server that the browser can reach, and some of these requests need no CORS preflight. The page's
- * owner can also point its host name at this server (DNS rebinding). So a request with an `Origin` header is served only if that origin is
- * on the allow list or is this server itself. In the second case, the origin must match the `Host` header and name one of the server's
- * own hosts.
+ * owner can also point the page's host name at this server (DNS rebinding). To block both attacks, the server accepts only two kinds of
+ * `Origin` header:
+ * - an origin on the allow list;
+ * - the server's own origin, which must match the `Host` header and be one of the server's own host names.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { hostOf, isBrowser, type OwnHosts } from './own-hosts.js';
@@ -30,7 +31,10 @@ export class EarlyAnswers {
     this.#onForeign = onForeign;
   }
 
-  /** Returns an early response, or undefined to pass the request to the API. Sets the CORS headers for an allowed origin. */
+  /**
+   * Answers a request that must not reach the API, such as a forbidden cross-origin request. Returns undefined for any other request. Also
+   * sets the CORS headers if the origin is allowed.
+   */
   find(incoming: IncomingMessage, outgoing: ServerResponse): HttpResponse | undefined {
     const { method, url = '/', headers, socket } = incoming;
     const { origin, host = '' } = headers;

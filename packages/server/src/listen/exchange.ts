@@ -6,7 +6,10 @@ import { Peer } from './peer.js';
 import * as answers from './responses.js';
 import type { HttpRequest, HttpResponse } from './types.js';
 
-/** Limits for discarding the body of a rejected request. Closing the socket with unread data would reset it and lose the response. */
+/**
+ * Time and size limits for draining the body of a rejected request. Without draining, closing the socket would reset the connection, and
+ * the client would lose the response.
+ */
 const LINGER_MS = 1000;
 const LINGER_BYTES_MAX = 4 * 1024 * 1024;
 
@@ -15,11 +18,11 @@ export interface ExchangeOwner {
   /** Request timeout in milliseconds. Also bounds how long the body may keep arriving after the response. */
   readonly requestTimeoutMs: number;
   readonly closing: boolean;
-  /** Whether the answer to a request depends on its body. */
+  /** Whether the API needs a request's body in order to respond. */
   readsBody(method: string, path: string): boolean;
   handle(request: HttpRequest): Promise<HttpResponse> | HttpResponse;
   onFault(error: unknown): void;
-  /** Called once per exchange. The status is 0 if the client disconnected before the response. */
+  /** Called once per HTTP request, when the request is over. The status is 0 if the client disconnected before the response. */
   onEnd(exchange: Exchange, status: number): void;
 }
 
@@ -30,11 +33,11 @@ export interface Exchange extends Deadline {
   readonly isWrite: boolean;
   readonly startedAtMs: number;
   start(): void;
-  /** Answers without calling the API. */
+  /** Rejects the request with the given response, without calling the API. */
   refuse(response: HttpResponse): void;
 }
 
-/** An exchange for a request parsed by node:http. */
+/** Handles one request that node:http has parsed, and sends its response. */
 export class NodeExchange implements Exchange {
   expiresAtMs = 0;
   previous: Deadline | undefined = undefined;
@@ -74,7 +77,7 @@ export class NodeExchange implements Exchange {
   }
 
   expire(): void {
-    // A write that has reached the member may still be applied, so report its outcome as unknown.
+    // A write that was already passed to the member may still be applied after this timeout, so report its outcome as unknown.
     const unknown = this.#handedOver && this.isWrite;
     this.#send(unknown ? answers.OUTCOME_UNKNOWN : answers.TIMED_OUT, !this.#incoming.complete);
   }
@@ -118,14 +121,14 @@ export class NodeExchange implements Exchange {
     );
   }
 
-  /** Set `isCutOff` if the rest of the request will not be read. The connection then closes after the response. */
+  /** Sends the response. Pass `isCutOff` as true if the rest of the request will not be read; the connection then closes afterwards. */
   #send(response: HttpResponse, isCutOff: boolean): void {
     if (this.#answered) return;
     this.#answered = true;
     this.#body = undefined;
     const outgoing = this.#outgoing;
-    // Also close the connection if the client still waits for `100 Continue`. The client may or may not send the body now, so the server
-    // could not tell whether the next bytes are that body or a new request.
+    // Also close the connection if the client is still waiting for `100 Continue`. Such a client may or may not go on to send the body. On
+    // an open connection, the server could not tell that body from a new request.
     const cutOff = isCutOff || this.#awaitsContinue;
     const headers: Record<string, string | number> = {
       'content-type': response.contentType,

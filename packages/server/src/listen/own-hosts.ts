@@ -1,8 +1,8 @@
 /**
- * The host names of this server.
+ * Checks whether a host name belongs to this server, as a defence against DNS rebinding.
  *
- * The owner of a web page can point the page's host name at any server that the visitor's machine reaches (DNS rebinding). The browser then
- * treats the server as same-origin, and only the header `Host` shows the difference. TLS connections need no check, because the certificate
+ * In that attack, the owner of a web page points the page's host name at a server that the visitor's machine can reach. The browser then
+ * treats the server as same-origin, and only the `Host` header reveals the attack. TLS connections need no check, because the certificate
  * would not match the page's host name.
  */
 import type { IncomingHttpHeaders } from 'node:http';
@@ -19,13 +19,19 @@ export class OwnHosts {
     this.#advertised = advertised;
   }
 
-  /** Whether a plaintext request may use this `Host`. If no hosts are configured, only requests from browsers are checked. */
+  /**
+   * Whether the server accepts a plaintext request with this `Host` header. If no host names are configured, every request that does not
+   * come from a browser is accepted.
+   */
   isServed(host: string, isFromBrowser: () => boolean): boolean {
     if (this.has(hostOf(host.toLowerCase()))) return true;
     return this.#listed === undefined && !isFromBrowser();
   }
 
-  /** Whether the host is safe from DNS rebinding: an IP address, a dotless or .localhost name, or a configured or advertised name. */
+  /**
+   * Whether the host name is safe from DNS rebinding. IP addresses, names without a dot and .localhost names are safe. So are names that
+   * the operator has configured or a member advertises.
+   */
   has(host: string): boolean {
     if (isIP(host) !== 0 || !host.includes('.') || host.endsWith('.localhost')) return true;
     if (this.#listed?.has('*') === true || this.#listed?.has(host) === true) return true;
@@ -40,12 +46,12 @@ export function hostOf(authority: string): string {
 }
 
 /**
- * Whether the request comes from a browser. The test uses headers that a web page cannot remove, including the fixed `Accept-Encoding` of
- * browsers. Node.js's fetch() sends similar headers, but is told apart because it sends `Sec-Fetch-Mode` without `Sec-Fetch-Site`.
+ * Whether the request comes from a browser. The test relies on headers that a web page cannot remove, such as `Accept-Encoding`. Node.js's
+ * fetch() sends similar headers. Unlike a browser, it sends `Sec-Fetch-Mode` without `Sec-Fetch-Site`.
  */
 export function isBrowser(headers: IncomingHttpHeaders): boolean {
   if (headers['sec-fetch-site'] !== undefined) return true;
-  // Match `identity` too: browsers send that encoding when a page sets the `Range` header.
+  // Also accept `Accept-Encoding: identity`, which browsers send when a page sets the `Range` header.
   const hasEncoding = /^(?:gzip, deflate|identity)/.test(headers['accept-encoding'] ?? '');
   return hasEncoding && headers['accept-language'] !== undefined && headers['sec-fetch-mode'] === undefined;
 }

@@ -22,7 +22,7 @@ export class Peer {
     this.isMember = isMember;
   }
 
-  /** Address and port. */
+  /** The remote IP address and port, as address:port. */
   get address(): string {
     return `${this.#socket.remoteAddress ?? ''}:${this.#socket.remotePort ?? 0}`;
   }

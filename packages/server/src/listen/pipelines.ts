@@ -27,7 +27,7 @@ export class Pipelines {
     if (!pipeline.isBusy) this.#run(socket, pipeline, { outgoing, begin });
     else if (pipeline.waiting.length < PIPELINED_MAX) pipeline.waiting.push({ outgoing, begin });
     else if (pipeline.waiting.length === PIPELINED_MAX) pipeline.waiting.push({ outgoing, begin: refuse });
-    // Drop any further requests, because the connection closes after the rejection.
+    // The queue is full and already ends with a rejection. Drop this request, because the connection closes after that rejection is sent.
   }
 
   #of(socket: Socket): Pipeline {
