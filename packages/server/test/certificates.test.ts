@@ -107,7 +107,7 @@ test('a second run renews certificates, keeps the CAs, and lets nobody else read
   for (const name of second.keys()) {
     if (name.endsWith('.key')) assert.equal(statSync(path.join(dir, name)).mode & 0o777, 0o600, name);
   }
-  // A member's machine does not have the private keys of the CAs.
+  // The command must refuse to run if a CA file is missing. This happens on a member's machine, which lacks the CAs' private keys.
   for (const missing of ['ca.key', 'members-ca.key', 'ca.crt']) {
     const kept = contents();
     rmSync(path.join(dir, missing));
@@ -142,7 +142,7 @@ test('a new client changes no other certificate, and a renewal keeps names, host
   await quorate(['certificates', 'kv1', '--dir', dir, '--host', 'kv.example.org,10.0.0.7,fd00::7', '--days', '30']);
   const first = terms();
   assert.deepEqual(await written(dir, '--client', 'alice'), [0, 'alice.crt']);
-  // Another CA comes first in the file, as happens during CA rotation.
+  // Put another CA's certificate first in ca.crt, as happens during CA rotation.
   const both = ['members-ca.crt', 'ca.crt'].map((name) => readFileSync(path.join(dir, name), 'utf8'));
   writeFileSync(path.join(dir, 'ca.crt'), both.join(''));
   assert.deepEqual(await written(dir), [0, 'alice.crt', 'client.crt', 'kv1.crt', 'kv1.member.crt']);

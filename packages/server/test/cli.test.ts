@@ -213,7 +213,7 @@ test('simulate runs clusters from their seeds, and its exit code says whether al
 });
 
 const BIN = fileURLToPath(new URL('../src/bin.js', import.meta.url));
-/** Makes the simulator impossible to load. */
+/** A module resolution hook that throws if the program tries to import the simulator. */
 const HOOKS = `export const resolve = (name, context, next) => {
   if (name.startsWith('@quorate/simulator')) throw new Error('the simulator is loaded');
   return next(name, context);

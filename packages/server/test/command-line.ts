@@ -34,7 +34,7 @@ export async function runHangingUp(t: TestContext): Promise<string> {
   return `localhost:${(server.address() as AddressInfo).port}`;
 }
 
-/** An address where nobody listens. */
+/** Returns an address on which nothing is listening. */
 export async function nobodyAt(): Promise<string> {
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, 'localhost', resolve));

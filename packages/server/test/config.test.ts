@@ -356,7 +356,9 @@ test('the nearest name is suggested only if it is near', () => {
   assert.equal(nearest('QUORATE_A', ['SERVICE_RAFT_JOIN_ADDR']), undefined);
 });
 
-/** Quotes and whitespace that `docker run --env-file` leaves in a value, although a shell would strip them. */
+/**
+ * Functions that each add text which `docker run --env-file` leaves in a value but a shell would strip: quotes, whitespace or a comment.
+ */
 const KEPT: readonly ((value: string) => string)[] = [
   (value) => `"${value}"`,
   (value) => `'${value}'`,

@@ -10,7 +10,7 @@ const OPTIONS = {
   callsMax: Number.POSITIVE_INFINITY,
   secondsMax: IS_LONG ? 60 : 5,
   callsAtATime: 800,
-  // Skip source maps and V8's optimizing compiler, which would dominate the run time of such short-lived members.
+  // In a short run, start the members without source maps and without V8's optimizing compiler. Both would dominate the run time.
   ...(!IS_LONG && { nodeFlags: ['--no-opt'] }),
 };
 const SEED = Number(process.env['QUORATE_CALLS_SEED'] ?? Date.now() % 1_000_000_000);

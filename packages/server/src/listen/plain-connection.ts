@@ -65,7 +65,8 @@ export class PlainConnection {
 
   readonly #onData = (bytes: Buffer): void => {
     if (this.#underWay !== undefined) {
-      // Pause the socket until the current response is sent. A paused socket reports nothing, not even that the client has closed it.
+      // Pause the socket until the current response is sent. While paused, the socket emits no events, even if the client closes the
+      // connection.
       this.#isPipelined = true;
       this.#putBack(bytes);
       return;
@@ -195,7 +196,7 @@ function encodeAnswer(response: HttpResponse, isLast: boolean, keepAliveMs: numb
 let dateSecond = 0;
 let dateText = '';
 
-/** The header `Date`, which changes once a second. */
+/** Returns the value of the `Date` header. The text is cached, because it changes only once a second. */
 function httpDate(): string {
   const second = Math.floor(Date.now() / 1000);
   if (second !== dateSecond) {

@@ -76,7 +76,7 @@ function parseFields(text: string): PlainFields | undefined {
       contentLength = Number(value);
     } else if (connection !== undefined && value.toLowerCase() !== 'keep-alive') return undefined;
   }
-  // HTTP/1.1 requires exactly one host (RFC 9112 3.2).
+  // HTTP/1.1 requires exactly one `Host` header (RFC 9112 3.2).
   return hosts === 1 ? { text, host: name, contentLength: Math.max(0, contentLength) } : undefined;
 }
 

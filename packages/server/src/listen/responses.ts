@@ -38,7 +38,7 @@ export const REGISTERED: HttpResponse = text(200, 'registered');
 export const KEY_EXISTS: HttpResponse = textError(409, 'key already exists');
 export const KEY_EMPTY: HttpResponse = textError(400, 'key is empty');
 export const BAD_BODY: HttpResponse = textError(400, 'Unable to decode body');
-/** Unlike BAD_BODY, this message starts with a lower-case letter. Keep it that way, because clients match the exact text. */
+/** This message starts with a lower-case letter, unlike BAD_BODY. Do not change that, because clients match the exact text. */
 export const BAD_REGISTRATION_BODY: HttpResponse = textError(400, 'unable to decode body');
 export const REGISTRATION_FAILED: HttpResponse = textError(500, 'Registration of Follower failed');
 export const KEY_NOT_FOUND: HttpResponse = textError(404, 'key not found');
@@ -143,7 +143,7 @@ const STATUS_BY_CODE = {
   'no-space': 507,
   corrupt: 500,
   'configuration-refused': 409,
-  // Unreachable over HTTP: this error requires an AbortSignal, and HTTP calls pass none.
+  // This error never occurs over HTTP. Only a call with an AbortSignal can be cancelled, and HTTP handlers pass no signal.
   cancelled: 503,
   'not-leader': 503,
   'data-folder': 500,

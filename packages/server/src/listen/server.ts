@@ -26,7 +26,7 @@ export interface HttpTlsOptions {
 
 /** The paths and protocols served on a listen address. Default: all paths, in plaintext. */
 export interface Interface {
-  /** Returns whether a path is served. Default: all are. */
+  /** Returns whether a path is served. By default, all paths are served. */
   readonly serves?: ((path: string) => boolean) | undefined;
   /** Whether connections with TLS are served. Needs HttpServerOptions.tls. */
   readonly tls?: boolean;
@@ -56,7 +56,7 @@ export interface HttpServerOptions {
   readonly observe?: (method: string, path: string, status: number, seconds: number) => void;
   readonly onForeign?: ForeignListener | undefined;
   readonly onFault?: (error: unknown) => void;
-  /** If unset, TLS connections are rejected. */
+  /** The TLS configuration. If it is unset, TLS connections are rejected. */
   readonly tls?: HttpTlsOptions | undefined;
   /** Extra names allowed in the `Host` header, or `*` for any. If unset, the header is checked only for browser requests. */
   readonly hosts?: readonly string[] | undefined;
@@ -66,21 +66,22 @@ export interface HttpServerOptions {
 
 const KEEP_ALIVE_MS = 75_000;
 /**
- * An idle connection stays open this much longer than the advertised timeout, so that a last-moment request is still served. The margin
- * must be under one second, because the Keep-Alive header shows whole seconds and must not include it.
+ * An idle connection stays open this much longer than the advertised timeout, so that a last-moment request is still served. Keep the
+ * margin under one second. The Keep-Alive header is rounded down to whole seconds, so a larger margin would raise the advertised timeout
+ * too.
  */
 const KEEP_ALIVE_MARGIN_MS = 900;
 /** Idle time before TCP keepalive probes start. */
 const TCP_KEEP_ALIVE_MS = 30_000;
-/** The health and metrics listeners may exceed the connection limit by this many connections. */
+/** Connections to the health and metrics listeners are still accepted when the server is at its connection limit, up to this many more. */
 const OPERATORS_CONNECTIONS_MAX = 100;
 /** TLS handshake timeout, as in etcd. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 
-/** The rules for a connection, derived from its listener's Interface. */
+/** The paths and protocols that a connection may use. They come from the options of the listener that accepted it (see Interface). */
 interface Entrance {
   readonly serves: ((path: string) => boolean) | undefined;
-  /** The response for paths that `serves` rejects. */
+  /** The response to send for a path that `serves` rejects. */
   readonly refusal: HttpResponse;
   readonly tls: TlsAcceptor | undefined;
   readonly isForOperators: boolean;
@@ -100,11 +101,11 @@ export class HttpServer implements ConnectionsOwner {
   readonly #reads: Deadlines;
   readonly #writes: Deadlines;
   #requestsUnderWay = 0;
-  /** Additional listening sockets. The first listening socket belongs to the node:http server. */
+  /** Listening sockets other than the first one, which the node:http server owns. */
   readonly #furtherListeners: NetServer[] = [];
   /** Access rules for each connection that is restricted to certain paths. */
   readonly #entrances: WeakMap<Socket, Entrance> = new WeakMap();
-  /** Connection rules for the first listener. That listener belongs to node:http. */
+  /** Connection rules for the first listening socket, which the node:http server owns. */
   #firstEntrance: Entrance | undefined;
   readonly #acceptors: TlsAcceptor[] = [];
 
@@ -250,7 +251,7 @@ export class HttpServer implements ConnectionsOwner {
 
   exchange(exchange: Exchange): void {
     this.#requestsUnderWay += 1;
-    // Probes and metrics are exempt from the limit, because they matter most under overload.
+    // Apply the limit only to key requests. Health probes and metrics matter most under overload, so they must still be answered.
     if (this.#requestsUnderWay > this.#options.requestsMax && exchange.path.startsWith('/key')) {
       exchange.refuse(answers.busy(this.#options.requestsMax));
       return;

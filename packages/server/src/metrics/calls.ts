@@ -200,8 +200,8 @@ function callLabels(count: CallCount): CallLabels {
 }
 
 /**
- * Returns the call count for each gRPC code. Like etcd, includes zero counts, because an alert could otherwise miss the first occurrence
- * of a code.
+ * Returns the call count for each gRPC code, including counts of zero, as etcd does. Without an earlier sample of zero, an alert could miss
+ * the first occurrence of a code.
  */
 function handled(count: CallCount): readonly Sample[] {
   const { byCode } = callLabels(count);

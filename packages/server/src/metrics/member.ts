@@ -11,7 +11,7 @@ export interface MemberReading {
   readonly status: MemberStatus;
 }
 
-/** Metric types match etcd's, even where etcd declares a counter as a gauge. */
+/** The table of member metrics. Each metric has the same type as in etcd, even where etcd declares a counter as a gauge. */
 export const MEMBER_ROWS: readonly MetricRow<MemberReading>[] = [
   ['etcd_server_has_leader', 'gauge', 'Whether a leader is known.', ({ status: s }) => Number(s.leaderId !== 0)],
   ['etcd_server_is_leader', 'gauge', 'Whether this member leads.', ({ status: s }) => Number(s.role === 'leader')],

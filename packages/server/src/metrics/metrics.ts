@@ -69,11 +69,11 @@ export interface UserSources {
 export class Metrics {
   readonly requests: RequestMetrics = new RequestMetrics();
   readonly contentType: string;
-  /** prom-client's own metrics of the process. */
+  /** Registry for the process metrics that prom-client collects itself. */
   readonly #registry: Registry = new Registry();
   readonly #metrics: Metric[] = [];
   readonly #member: () => Member | undefined;
-  /** Read once per scrape; undefined while the server starts. */
+  /** The member's metrics and status, read once per scrape. Undefined while the server is starting. */
   #reading: MemberReading | undefined;
   readonly #scrapes: Scrapes = { underWay: 0, successes: 0, failures: 0 };
 

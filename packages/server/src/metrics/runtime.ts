@@ -198,7 +198,7 @@ function threads(): number {
   return folderSize('/proc/self/task');
 }
 
-/** Returns the address space limit in bytes, or 2^64 if it is unlimited, like etcd's metrics library. */
+/** Returns the address space limit in bytes. Like etcd's metrics library, returns 2^64 if there is no limit. */
 function virtualMemoryMax(): number {
   const limit = /^Max address space +(\d+)/m.exec(contentOf('/proc/self/limits'))?.[1];
   return limit === undefined ? 2 ** 64 : Number(limit);

@@ -26,7 +26,7 @@ export type MetricRow<Source> = readonly [
 /** A metric in Prometheus' text format. */
 export type Metric = () => string;
 
-/** Creates a metric for each row. The metrics have no samples while `source` returns undefined. */
+/** Creates one metric for each row of a metric table. The metrics have no samples while `source` returns undefined. */
 export function metricsOf<Source>(
   rows: readonly MetricRow<Source>[],
   source: () => Source | undefined,

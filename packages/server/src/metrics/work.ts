@@ -1,6 +1,6 @@
 /**
- * Counts and durations of a member's internal work, under etcd's metric names. Quorate has no backend database, so the "commit" metrics
- * describe the entries applied in one turn of the member's loop.
+ * Counts and durations of a member's internal work, under etcd's metric names. etcd's "commit" metrics describe its backend database, which
+ * Quorate does not have. Here, a commit is the batch of entries applied in one iteration of the member's main loop.
  */
 import type { HistogramSnapshot, PeerMetrics, WorkMetrics } from '@quorate/replica';
 import { hexId, type MemberReading } from './member.js';

@@ -8,7 +8,10 @@
 import type { Operation } from '@quorate/client';
 import type { Target } from './target.js';
 
-/** Maximum number of operations in a batch. etcd allows 128 by default, and the progress marker (target.ts) takes one of them. */
+/**
+ * Maximum number of operations in a batch. This stays below etcd's default limit of 128 per transaction, because each transaction also
+ * writes the migration's progress marker (target.ts).
+ */
 const OPERATIONS_MAX = 120;
 /** Maximum size of a batch, below etcd's default limit of 1.5 MiB. A change that exceeds this size gets its own transaction. */
 const BYTES_MAX = 1024 * 1024;
@@ -20,9 +23,12 @@ export interface Change {
   readonly key: Buffer;
   readonly operation: Operation;
   readonly bytes: number;
-  /** Revision in the source. */
+  /** The revision of this change in the source cluster. */
   readonly revision: number;
-  /** Whether this change must keep its revision order. Two such changes share a batch only if they have the same source revision. */
+  /**
+   * Whether this change must keep its position in the revision order, as changes to leased keys must. Two ordered changes share a batch
+   * only if they have the same source revision.
+   */
   readonly isOrdered: boolean;
 }
 

@@ -25,13 +25,13 @@ export class Difference {
   readonly #leased: SourceKey[] = [];
   readonly #others: SourceKey[] = [];
 
-  /** The map holds the target's keys, indexed by name. The source's changes up to `copiedRevision` have already been copied. */
+  /** `target` holds the target cluster's keys by name. An earlier run has already copied the source's changes up to `copiedRevision`. */
   constructor(target: Map<string, TargetKey>, copiedRevision: number) {
     this.#target = target;
     this.#copiedRevision = copiedRevision;
   }
 
-  /** Adds a key of the source. */
+  /** Adds one of the source cluster's keys to the comparison. */
   add(key: SourceKey): void {
     if (key.lease !== 0n) {
       this.#leased.push(key);
@@ -54,7 +54,8 @@ export class Difference {
       const found = this.#target.get(key.name);
       isInOrder &&= found !== undefined && follows(key, found, last);
       if (!isInOrder || found === undefined) {
-        // Leave any existing copy in #target, so that the caller deletes the key and then recreates it in the right order.
+        // Do not remove this key from the #target map. Keys left in the map get deleted from the target cluster, which lets the caller
+        // recreate this key in the right order.
         leased.push(key);
         continue;
       }
@@ -72,7 +73,8 @@ export class Difference {
 }
 
 /**
- * Whether the target created this key after the previous key. A tie in creation revisions is accepted only if the source has the same tie.
+ * Whether the target created `key` after the preceding leased key, whose creation revisions are in `last`. Equal creation revisions in the
+ * target are accepted only if they are also equal in the source.
  */
 function follows(
   key: SourceKey,

@@ -1,9 +1,9 @@
 /**
  * Mirrors the source's leases to the target, preserving their ids.
  *
- * A mirrored lease starts with a full TTL and is renewed as needed, so it never expires before the original. It may expire later. If the
- * original is renewed after the copy, the delay can be one polling interval, plus up to a second because the source rounds TTLs.
- * Otherwise the delay is the part of its TTL that the original had used up when it was copied.
+ * A mirrored lease starts with a full TTL and is renewed as needed, so it never expires before the original. It may expire later:
+ * - If the original is renewed after the copy, the mirror can outlive it by one polling interval. TTL rounding adds up to a second.
+ * - If the original is never renewed again, the mirror outlives it by the time that the original had already used up when it was copied.
  *
  * When a lease expires in the source, the migration replays the deletion of its keys. The target's lease is left to expire.
  */
@@ -108,7 +108,7 @@ export class LeaseMirror {
     } catch (error) {
       if (!(error instanceof ClientError) || error.etcdName !== 'LeaseExists') throw error;
     }
-    // The lease exists from an earlier run, or from an attempt whose answer was lost.
+    // The lease already exists in the target. An earlier migration run created it, or an earlier attempt did but its response was lost.
     const ttlSeconds = await persistently(() => this.#target.leases.keepAliveOnce(id));
     return ttlSeconds > 0 ? { ttlSeconds, renewedMs } : this.#grant(id, ttl);
   }

@@ -38,8 +38,8 @@ export interface MigrationOptions {
   readonly source: Client;
   readonly target: Client;
   /**
-   * Allows migrating into a non-empty target. The target loses the keys that the source lacks. A number limits how many keys it may lose.
-   * With `true`, the limit is the number of keys in the source. An empty source is always rejected.
+   * Allows migrating into a non-empty target. The migration then deletes the target's keys that do not exist in the source. A number sets
+   * the maximum number of keys to delete; `true` sets that maximum to the source's key count. An empty source is always rejected.
    */
   readonly replaceTarget: boolean | number;
   /** Called before any key of the target is deleted. */
@@ -54,8 +54,8 @@ export interface MigrationOptions {
   readonly keysPerSecond: number;
   readonly onProgress: (progress: Progress) => void;
   /**
-   * Raises the target's revision above the argument, and marks the history before the new revision as compacted. A client that resumes a
-   * watch on the target then gets a compaction error instead of silently missing changes.
+   * Raises the target's revision to more than `above`, and marks all earlier history as compacted. A client that resumes a watch from the
+   * source on the target then gets a compaction error, instead of silently missing changes.
    */
   readonly raiseRevision?: (above: number) => Promise<void>;
 }
@@ -71,11 +71,14 @@ export interface MigrationResult extends Contents {
 const VALUES_AT_ONCE = 100;
 const LOOK_MS = 500;
 /**
- * Safety margin by which the target's revision must exceed the source's last known revision. Clients may have seen slightly newer
- * revisions of the source.
+ * The target's revision must exceed the source's last known revision by this margin. The margin is needed because clients may have seen
+ * slightly newer revisions of the source than the migration has.
  */
 const REVISION_MARGIN = 1_000;
-/** Give up after this many consecutive restarts that make no progress. A compaction or a lost lease causes a restart. */
+/**
+ * The migration gives up after this many consecutive restarts without progress. It restarts when the source compacts unread revisions or
+ * the target loses a lease.
+ */
 const RESTARTS_MAX = 20;
 
 export class Migration {
@@ -154,7 +157,8 @@ export class Migration {
     }
     for (const part of parts(others)) {
       await this.#copyPart(batch, part, revision);
-      // Keys from one revision can span two parts, so the last revision in this part may still be incomplete.
+      // Keys are copied in groups (`part`), and the keys of one revision can span two groups. So do not mark this group's last revision as
+      // complete yet.
       batch.complete((part.at(-1)?.modRevision ?? 1) - 1);
       await batch.flush();
       await this.#paced(pace, part.length);
@@ -238,7 +242,7 @@ export class Migration {
     const batches = watch.batches();
     const batch = new Batch(this.#target);
     let next = batches.next();
-    // Avoid an unhandled rejection: after an early return, this read stays pending until the watch is aborted.
+    // Avoid an unhandled rejection. If this method returns early, the pending read rejects later, when the watch is aborted.
     next.catch(() => undefined);
     try {
       for (;;) {
@@ -261,7 +265,7 @@ export class Migration {
     }
   }
 
-  /** Applies the changes up to the source's last revision. */
+  /** Applies the source's changes until the target has everything up to revision `end`. */
   async #catchUp(
     batches: AsyncGenerator<WatchBatch, void, undefined>,
     pending: Promise<IteratorResult<WatchBatch, void>>,

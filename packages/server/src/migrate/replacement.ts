@@ -10,8 +10,8 @@ export interface Replacement {
 }
 
 /**
- * Rejects with a MigrationFailure if the source is empty, or if too many keys would be deleted. The limit is `deletedMax`, or by
- * default the number of keys in the source.
+ * Rejects with a MigrationFailure if the source is empty, or if the migration would delete more than `deletedMax` keys from the target.
+ * `deletedMax` defaults to the number of keys in the source.
  */
 export async function checkReplacement(
   source: Client,
@@ -33,7 +33,7 @@ export async function checkReplacement(
   return replacement;
 }
 
-/** Counts the keys that only the target has, by merging two sorted scans. */
+/** Counts the keys that exist only in the target. Scans both clusters in key order and walks the two lists side by side. */
 async function compare(source: Client, target: Client): Promise<Replacement> {
   const there = source.kv.scan({ keysOnly: true });
   let [sourceKeys, targetKeys, deleted] = [0, 0, 0];

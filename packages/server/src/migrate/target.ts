@@ -15,7 +15,7 @@ export const MARK_KEY = 'quorate/migration-in-progress';
 const ATTEMPTS_MAX = 60;
 const ATTEMPT_PAUSE_MS = 500;
 
-/** The target has all changes of the source up to `revision`. */
+/** The progress marker's contents. It records that the target has all of the source's changes up to `revision`. */
 export interface Mark {
   readonly sourceClusterId: string;
   readonly revision: number;
@@ -24,7 +24,10 @@ export interface Mark {
 export class Target {
   readonly client: Client;
   readonly sourceClusterId: string;
-  /** Whether the target already had keys, either its own or from an earlier run. If so, they must be compared with the source. */
+  /**
+   * Whether the target already had keys when this run started: its own data, or keys that an earlier run copied. Those keys must be
+   * compared with the source.
+   */
   readonly isFilled: boolean;
   #revision: number;
   #markRevision: number;
@@ -72,7 +75,10 @@ export class Target {
     return this.#revision;
   }
 
-  /** Applies up to 120 operations on distinct keys in one transaction, and advances the progress marker to the source's `revision`. */
+  /**
+   * Applies up to 120 operations on distinct keys in one transaction. The same transaction updates the progress marker, to record that the
+   * source has been copied up to `revision`.
+   */
   async apply(operations: readonly Operation[], revision: number): Promise<void> {
     // Make the marker unique, so that a retry can distinguish its own earlier attempt from another writer.
     this.#step += 1;
@@ -100,8 +106,8 @@ export class Target {
 
   /**
    * Writes a value that is too large to share a transaction with the progress marker. The marker is written before and after the value, to
-   * detect a concurrent migration. The write itself is unconditional, so a delayed attempt could overwrite newer data. The final
-   * verification would detect that.
+   * detect a concurrent migration. The value's own write is unguarded, so a delayed attempt could overwrite newer data. The final
+   * comparison of source and target would detect that.
    */
   async applyAlone(put: MessageInit<PutRequest>): Promise<void> {
     await this.apply([], this.#revision);

@@ -19,15 +19,18 @@ export interface CopiedUsers {
   readonly isEnabled: boolean;
 }
 
-/** Copies the users and roles. The `keep` callback gets each new password before its user is added, so a failure cannot lose one. */
+/**
+ * Copies the users and roles. Each new password is passed to `keep` before the user is added, so the password is known even if the copy
+ * then fails.
+ */
 export async function copyUsers(
   source: Client,
   target: Client,
   keep: (user: string, password: string) => void,
 ): Promise<CopiedUsers> {
   const isEnabled = await asksForUsers(source);
-  // A trial login shows whether an etcd user has a password. Skip the trials on Quorate, where they reveal nothing and trigger
-  // throttling.
+  // On etcd, a trial login shows whether a user has a password. If the source is Quorate, skip these logins: they would reveal nothing and
+  // would trigger login throttling.
   const mayProbe = isEnabled && !(await isQuorate(source));
   const roles = await source.auth.roles();
   for (const role of roles) {
@@ -73,7 +76,10 @@ async function isQuorate(source: Client): Promise<boolean> {
   }
 }
 
-/** Tries an empty password and returns the error message, or '' on success. This is the only way to detect a passwordless etcd user. */
+/**
+ * Tries to log in with an empty password. Returns the error message, or '' on success. etcd offers no other way to detect that a user has
+ * no password.
+ */
 async function loginRefusal(source: Client, name: string): Promise<string> {
   try {
     await source.call(SERVICES['etcdserverpb.Auth'].Authenticate, { name });

@@ -11,7 +11,7 @@ export interface EtcdOptions {
   /** Peer listen addresses (host:port) in addition to SERVICE_RAFT_ADDR. */
   readonly peerAddresses: readonly string[];
   readonly settings: Omit<EtcdSettings, 'electionMs'>;
-  /** Overrides the TLS settings in Config. */
+  /** TLS settings to use instead of those in Config. */
   readonly tls?: TlsPlan | undefined;
   /** Options passed to the member unchanged. */
   readonly member: Partial<OpenOptions>;

@@ -1,19 +1,21 @@
 /**
- * Bootstraps a cluster without a designated founder. With `QUORATE_EXPECT=3`, three identically configured members discover each other
- * and create the cluster together.
+ * Bootstraps a cluster in which no member is configured as the first one. With `QUORATE_EXPECT=3`, three identically configured members
+ * discover each other and create the cluster together.
  *
  * The members that create the cluster are called founders. They are the members at the first QUORATE_EXPECT addresses of
- * SERVICE_RAFT_JOIN_ADDR. If that list has fewer addresses, this member is a founder even if it is not listed. All other members join
- * the cluster afterwards. The founders must all write the same first log entries, so each one collects the names and peer addresses of
- * the others (docs/decisions/0010).
+ * SERVICE_RAFT_JOIN_ADDR. If that list has fewer addresses, this member is a founder even if it is not listed. All other members join the
+ * cluster afterwards. The founders must all write the same first log entries, so each one collects the names and peer addresses of the
+ * others (docs/decisions/0010).
  *
  *     node1 asks node2 and node3:   node2 is empty, node3 does not answer     wait: node3 may belong to a cluster
  *                                   node2 and node3 are empty                 create a cluster of all three
  *                                   node3 belongs to a cluster                join it
  *
- * The cluster id is derived from random instance ids in the founders' data folders. So every bootstrap creates a distinct cluster, and a
- * member that lost its folder no longer counts as a founder. If a founder is interrupted during the bootstrap, it later fetches the
- * founder list from a founder that completed it. Once the cluster exists, only a majority of its members needs to be up.
+ * Each data folder holds a random instance id, and the cluster id is derived from the founders' instance ids. So every bootstrap creates a
+ * distinct cluster. A member that loses its folder gets a new instance id, and no longer counts as a founder.
+ *
+ * If a founder is interrupted during the bootstrap, it later fetches the founder list from a founder that finished. Once the cluster
+ * exists, only a majority of its members needs to be up.
  */
 import type { StaticCluster } from '@quorate/replica';
 import type { Answer } from './founding-quorum.js';
@@ -29,9 +31,9 @@ export interface Founder {
 /** The result of contacting one join address. */
 export interface FounderAnswer {
   readonly kind: Answer;
-  /** The member at the address, if `kind` is `empty`. */
+  /** Identity of the member at this address. Set only if `kind` is `empty`, that is, if the member has no cluster yet. */
   readonly founder?: Founder | undefined;
-  /** The founders of the responding member's cluster. Reported only while that cluster has no leader. */
+  /** The members that created the responding member's cluster. The responding member reports them only while it has no leader. */
   readonly founders?: readonly Founder[] | undefined;
   /** True if the responding member belongs to a cluster that currently has no leader. */
   readonly isMember?: boolean;
@@ -41,8 +43,8 @@ export class ExpectedMembers {
   readonly #expected: number;
   readonly #self: Founder;
   /**
-   * The founder that last answered at each join address, keyed by the address's index. An entry is kept if the address stops answering,
-   * because that founder may be busy starting.
+   * The founder that last responded at each join address, keyed by the address's position in the list. An entry is kept if its address
+   * stops responding, because that founder may just be busy starting up.
    */
   readonly #known = new Map<number, Founder>();
 
@@ -55,8 +57,8 @@ export class ExpectedMembers {
   learn(answers: readonly FounderAnswer[]): readonly Founder[] | undefined {
     const { instance } = this.#self;
     const written = answers.find(({ founders }) => founders?.some((founder) => founder.instance === instance));
-    // If a peer reports a founder list that includes this member, use that list. The list has this member's current instance id, which
-    // proves that the data folder was not lost. So this member has never voted, and can safely start with an empty log.
+    // If a peer reports a founder list that includes this member, use that list. The matching instance id proves that this member still has
+    // the same data folder. That folder holds no log, so the member has never voted and can safely start with an empty log.
     if (written !== undefined) return written.founders;
     for (const [position, { kind, founder }] of answers.entries()) {
       if (kind === 'self') this.#known.set(position, this.#self);
@@ -66,8 +68,8 @@ export class ExpectedMembers {
     const others = answers.length - (isListed ? 1 : 0);
     const isWholeList = others < this.#expected;
     const positions = answers.map((_, position) => position).slice(0, isWholeList ? undefined : this.#expected);
-    // Do not create a cluster if a member other than the founders already belongs to one. That cluster is only waiting for its founders to
-    // return, and a new one would split the members.
+    // Do not create a cluster if a member at one of the later join addresses (not a founder) already belongs to a cluster. That cluster is
+    // only waiting for its founders to return. Creating another would split the members between two clusters.
     if (answers.slice(positions.length).some(({ isMember }) => isMember === true)) return undefined;
     const listed = positions.map((position) => this.#known.get(position));
     const founders = isWholeList && !isListed ? [this.#self, ...listed] : listed;

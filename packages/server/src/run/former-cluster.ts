@@ -1,11 +1,12 @@
 /**
  * Detects split brain: this member runs as a single-member cluster while it is still a member of an older cluster.
  *
- * This can happen if a member loses its data folder, cannot reach its peers, and creates a new cluster. When the peers return, both
- * clusters would serve clients. The check looks for a peer that has a different cluster id but lists this member's name or address.
+ * This can happen if a member loses its data folder, cannot reach its peers, and creates a new cluster. When the peers return, the old and
+ * the new cluster would both serve clients. The check looks for a peer that has a different cluster id but lists this member's name or
+ * address.
  *
- * A member that detects this conflict reports that it is not ready. Only single-member clusters run the check, so that an outsider cannot use a
- * false report to take a larger, working cluster out of service.
+ * A member that detects this conflict reports that it is not ready. Only single-member clusters run the check. Otherwise an outsider could
+ * take a larger, working cluster out of service with a false report.
  */
 import type { Member, MemberStatus } from '@quorate/replica';
 import { type MemberAccess, statusAt } from '../http-api/member-status.js';
@@ -17,7 +18,7 @@ export interface FormerClusterOptions {
   readonly addresses: readonly string[];
   readonly access: MemberAccess;
   readonly log: Log;
-  /** Called with the reason why this member is not ready, or with undefined if there is no conflict. */
+  /** Reports the result of the check. `reason` describes the conflict with an older cluster, and is undefined if there is no conflict. */
   readonly claimed: (reason: string | undefined) => void;
 }
 

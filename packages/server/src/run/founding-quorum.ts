@@ -2,8 +2,8 @@
  * Decides whether this member may create a cluster, based on one round of responses from the join addresses.
  *
  * A member with an empty data folder cannot tell whether it is new or has lost its data, and unreachable peers may belong to an existing
- * cluster. Such a cluster would have stored its acknowledged writes on a majority of the members. So creating a cluster is safe if more
- * than half of the members have empty folders.
+ * cluster. An existing cluster would have stored its acknowledged writes on a majority of the members. If more than half of the members
+ * have empty folders, no majority holds any writes, so creating a cluster is safe.
  *
  *     3 members, this one and node2 are empty, node3 is down     create the cluster
  *     3 members, this one is empty, node2 and node3 are down     unknown: node2 and node3 may belong to a cluster
@@ -13,18 +13,18 @@
 export type Answer =
   /** The address is this member's own. */
   | 'self'
-  /** A member without a cluster. */
+  /** The member at this address does not belong to a cluster yet. */
   | 'empty'
-  /** Connection refused. */
+  /** The address refused the connection. */
   | 'absent'
   /** The member may belong to a cluster: it is unreachable, has timed out, or is still loading its data. */
   | 'unclear';
 
 /**
  * The decision whether to create a cluster.
- * - `found`: create the cluster.
- * - `unknown`: too few members responded.
- * - `wait`: the state of some member is still unclear.
+ * - `found`: create (found) the cluster, because more than half of the members have no cluster.
+ * - `unknown`: too few members responded to decide.
+ * - `wait`: ask again, because some member may already belong to a cluster.
  */
 export type FounderVerdict = 'found' | 'unknown' | 'wait';
 

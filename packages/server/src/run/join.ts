@@ -48,7 +48,10 @@ const BACK_OFF_FACTOR = 1.5;
 const JITTER = 0.5;
 /** Timeout for one request, so that an unresponsive address does not use up the time needed to try the other addresses. */
 const ATTEMPT_TIMEOUT_MS = 5000;
-/** Minimum request timeout, even past the deadline. Otherwise the last attempt would time out and hide the real error. */
+/**
+ * Minimum timeout for one request, even if the overall deadline is closer. With a shorter timeout, the last attempt would fail with a
+ * timeout error that hides the real error.
+ */
 const ATTEMPT_TIMEOUT_MIN_MS = 500;
 
 /** How long to wait for other members to start before creating a cluster. Those members may hold the data of an existing cluster. */
@@ -106,10 +109,13 @@ export async function joinCluster(request: JoinRequest, options: JoinOptions): P
   }
 }
 
-/** The cluster to create, or the reason to keep waiting. `isDoubtful` is set if unreachable members might already form a cluster. */
+/**
+ * Either the cluster to create, or a string that says why this member must keep waiting. `isDoubtful` is set if unreachable members might
+ * already form a cluster.
+ */
 type Verdict = (NewCluster & { readonly isDoubtful?: boolean }) | string;
 
-/** The number of founders to wait for, or undefined if only this member is expected. */
+/** Returns the number of members that create the cluster together, or undefined if `expect` is unset or 1. */
 function expectedOf({ expect = 1 }: JoinOptions): number | undefined {
   return expect > 1 ? expect : undefined;
 }
@@ -164,8 +170,8 @@ async function ask(address: string, request: JoinRequest, options: JoinOptions, 
 }
 
 /**
- * Errors that are not worth retrying. `member-exists` is not listed, because it can be temporary. A member that has lost its folder gets
- * this error until its old instance has been silent for an election timeout.
+ * Error codes after which the join is not retried. `member-exists` is not listed, because it can be temporary. A member that has lost its
+ * data folder gets that error until the cluster has not heard from its previous process for an election timeout.
  */
 const FINAL_CODES: ReadonlySet<string> = new Set(['invalid-argument', 'join-refused']);
 

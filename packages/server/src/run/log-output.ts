@@ -36,7 +36,9 @@ export class LineOutput {
   #linesLost = 0;
   #linesReported = 0;
 
-  /** When writing works again, `onLost` is called with the number of lines lost since its last call. */
+  /**
+   * `onLost` is called when writing succeeds again after lines were dropped. It receives the number of lines dropped since its last call.
+   */
   constructor(target: LineTarget, onLost: (lines: number) => void) {
     this.#target = target;
     this.#onLost = onLost;
@@ -140,7 +142,7 @@ export class LineOutput {
     return true;
   }
 
-  /** Reports lost lines if the buffer is empty. Until it is empty, more lines may be lost. */
+  /** Reports the number of lost lines, but only once the buffer is empty. Before that, the number could still grow. */
   #reportLost(): void {
     const lines = this.#linesLost - this.#linesReported;
     if (lines === 0 || this.#waiting.length > 0) return;

@@ -10,7 +10,7 @@ export type Log = Logger;
 export interface LogOptions {
   readonly level: LogLevel;
   readonly format: LogFormat;
-  /** Fields of every line, such as the member's name. */
+  /** Fields to add to every log line, such as the member's name. */
   readonly bindings?: Readonly<Record<string, unknown>>;
   /** Destination for complete log lines. Default: standard error. */
   readonly write?: (line: string) => void;

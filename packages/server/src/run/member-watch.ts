@@ -22,7 +22,10 @@ const COPY =
 const COPIED = `nothing to do if it has moved. ${COPY}`;
 const MORE_MEMORY = 'raise QUORATE_QUOTA_BYTES (--quota-backend-bytes of quorate-etcd)';
 const MORE_HEAP = 'give keys and leases more room in the JavaScript heap (NODE_OPTIONS=--max-old-space-size=MEGABYTES)';
-/** If the no-space alarm fires while the store uses less than this fraction of its quota, the cause is a full JavaScript heap. */
+/**
+ * Fraction of the quota that tells two causes of the no-space alarm apart. If the store uses less than this when the alarm fires, the cause
+ * is a full JavaScript heap and not the quota.
+ */
 const HEAP_SIGN = 0.8;
 const LOST_MAJORITY =
   'start the others again; if they are lost for good, save a snapshot from a remaining member and restore it, or let that member continue alone (docs/lost-majority.md)';
@@ -37,7 +40,7 @@ export interface WatchOptions {
   readonly ask?: (address: string) => Promise<MemberStatus | undefined>;
 }
 
-/** The counter values that were sampled during one check. */
+/** A sample of the member's counters, taken during one periodic check. */
 interface Sight {
   readonly atMs: number;
   readonly received: Readonly<Record<number, number>>;
@@ -94,8 +97,8 @@ export class MemberWatch {
     const sizes = { storeBytes, quotaBytes };
     if (!isFull) this.#log.info(sizes, 'the store has room again');
     else {
-      // If the store reports that it is full while it is well below its quota, then the JavaScript heap is full. The heap holds the keys
-      // and leases, and has a separate limit.
+      // A store that is full while well below its quota has run out of JavaScript heap. Keys and leases live on that heap, which has its
+      // own limit.
       const more = storeBytes < HEAP_SIGN * quotaBytes ? MORE_HEAP : MORE_MEMORY;
       const advice = `delete keys or compact, or ${more}`;
       this.#log.warn({ ...sizes, advice }, 'the store has reached its quota: writes that need more memory are refused');
@@ -145,7 +148,8 @@ export class MemberWatch {
       this.#logLeftOut(status, led);
       return;
     }
-    // Every reachable member sends messages during an election, so a member is unreachable if no bytes arrived since the last check.
+    // During an election, every reachable member sends messages. So count a member as reachable only if bytes have arrived from it since
+    // the last check.
     const answering = status.members.filter(({ id }) => sight.received[id] !== previous?.[id]).map(named);
     const syncMs = meanMs(since.syncs, sight.syncs);
     const { electionMs } = this.#options;
@@ -160,7 +164,7 @@ export class MemberWatch {
     this.#log.warn({ ...seen, advice }, 'no leader: nothing can be written');
   }
 
-  /** Logs why this member has no leader even though its peers report a leader. */
+  /** The other members report a leader, but this member has none. Logs the likely reason. */
   #logLeftOut({ id: own }: MemberStatus, { members, leaderId }: MemberStatus): void {
     const { peerAddress } = this.#options;
     const leader = memberIdText(leaderId);

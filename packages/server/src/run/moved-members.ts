@@ -1,6 +1,6 @@
 /**
- * Queries the join addresses to find peers that moved while this member was down. The query is triggered by peer-finder.ts in
- * @quorate/replica.
+ * Finds peers whose addresses changed while this member was down, by asking the members at the join addresses. peer-finder.ts in
+ * @quorate/replica decides when to ask.
  */
 import type { MemberPlace } from '@quorate/replica';
 import type { MemberAccess } from '../http-api/member-status.js';

@@ -12,7 +12,7 @@ export function isForOperators(path: string): boolean {
   return /^\/(?:metrics|health|livez|readyz)(?:[/?]|$)/.test(path);
 }
 
-/** The part of ServerTls that a server uses. */
+/** The subset of ServerTls that the running server needs. */
 export type PortSecurity = Pick<
   ServerTls,
   'clients' | 'members' | 'isRequired' | 'http' | 'offerAt' | 'calls' | 'close'

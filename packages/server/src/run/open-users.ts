@@ -11,11 +11,11 @@ import type { Log } from './log.js';
 export interface ServerUsers {
   readonly callers: Callers;
   readonly audit: AuditLog | undefined;
-  /** Undefined if there are no rate limits. */
+  /** The rate limits, or undefined if there are none. */
   readonly requestLimits: RequestLimits | undefined;
 }
 
-/** `member` returns undefined until the member is open. */
+/** The `member` callback returns the server's member, or undefined while the member is not open yet. */
 export async function openUsers(config: AuthConfig, log: Log, member: () => Member | undefined): Promise<ServerUsers> {
   const callers = new Callers(() => member()?.door.rights() ?? NO_RIGHTS, await callerOptions(config));
   const { auditLog, userRequestsPerSecond: perUser, addressRequestsPerSecond: perAddress } = config;

@@ -7,7 +7,7 @@
 import { renameSync, rmSync } from 'node:fs';
 import type { Log } from './log.js';
 
-/** How one run of a member ended. */
+/** The outcome of running a member once, from its start to its stop. */
 export interface Ending {
   /** The error that stopped the member, or undefined after a requested shutdown. */
   readonly error: Error | undefined;

@@ -46,16 +46,13 @@ export interface OpenMemberOptions
   extends Omit<OpenOptions, 'join' | GivenOption>,
     Required<Pick<OpenOptions, GivenOption>> {
   readonly peer: PeerOptions & { readonly advertise: string };
-  /**
-   * Whether a member with an empty data folder may create a cluster. Ignored if there is a join() callback, which then makes that
-   * decision.
-   */
+  /** Whether a member with an empty data folder may create a cluster. If `join` is set, that callback decides instead. */
   readonly found: boolean;
   /** Called to join a cluster if the data folder is empty. Undefined if no join addresses are configured. */
   readonly join: ((request: JoinRequest) => Promise<JoinResult | NewCluster>) | undefined;
   readonly log: Log;
   /**
-   * @deprecated A duplicate of the quota and of the options from etcd's flags. It exists only for callers that merge this object into
+   * @deprecated Repeats the quota and the options that come from etcd's flags. This field exists only for callers that still merge it into
    * their own options.
    */
   readonly place?: Partial<OpenOptions>;
@@ -83,7 +80,7 @@ export interface RunningServer {
    * Resolves once the server has stopped, and never rejects. The value is the error that stopped the member, or undefined after close().
    */
   readonly stopped: Promise<Error | undefined>;
-  /** Can be called more than once. */
+  /** Stops the server. It is safe to call this more than once. */
   close(): Promise<void>;
 }
 
@@ -232,7 +229,8 @@ async function openMember(
     join: addresses.length > 0 ? join : undefined,
     locate: (clusterId) => locateMembers(addresses, clusterId, { security, token }),
     ...(tls.members && { tls: tls.members.options }),
-    // Advertise https only if TLS is mandatory. Otherwise some clients may lack TLS, and could not use the URLs in the member list.
+    // Advertise https URLs only if TLS is mandatory. Where TLS is optional, some clients may not support it, and https URLs in the member
+    // list would be useless to them.
     ...(tls.isRequired && { clientUrls: etcdOptions?.member.clientUrls ?? [`https://${clientAddress}`] }),
     log,
     onFault,

@@ -1,16 +1,16 @@
 /**
  * Makes V8 optimize the server's code earlier, and with less work.
  *
- * V8's defaults suit programs with a few hot loops. A server instead has hundreds of functions that each run once per event loop turn.
- * With a single client, it takes a long time until they have run often enough for V8 to optimize them. During that warm-up, the compiler
- * competes with requests for CPU. See docs/decisions/0011-garbage-collector.md.
+ * V8's defaults suit programs with a few hot loops. A server instead has hundreds of functions that each run once per event loop turn. With
+ * a single client, these functions take a long time to run often enough for V8 to optimize them. During that warm-up, the compiler competes
+ * with requests for CPU. See docs/decisions/0011-garbage-collector.md.
  *
- * Tried on 2 cores, and dropped:
- * - Optimizing after 2 KiB of bytecode instead of 8: puts gain, but reads lose a tenth, because V8 also compiles per-connection code.
- * - Still less inlining, or none: less compiling, but up to a third more CPU time afterwards.
- * - No optimizing compiler: the first thousand puts are a quarter faster, but later ones take twice the CPU time.
+ * These alternatives were measured on 2 cores and rejected:
+ * - Optimizing after 2 KiB of bytecode instead of 8: faster puts, but 10% slower reads, because V8 also compiles per-connection code.
+ * - Even less inlining, or none: less compiling, but up to a third more CPU time afterwards.
+ * - No optimizing compiler: the first thousand puts are 25% faster, but later ones take twice the CPU time.
  * - Optimizing large functions first, --always-sparkplug, --no-lazy-feedback-allocation: no gain.
- * - Other settings for inlining and code flushing in the simulator: no gain.
+ * - Other settings for inlining and code flushing, tried in the simulator: no gain.
  */
 import { setFlagsFromString } from 'node:v8';
 import { isFlagGiven } from './v8-flags.js';
@@ -21,7 +21,7 @@ const BY_BYTES: readonly string[] = [
   '--interrupt-budget=8192',
   // Loop peeling copies the body of each loop, which costs compile time and gains little here.
   '--no-turbo-loop-peeling',
-  // Bytes of bytecode inlined into one function. V8's default of 920 takes a quarter more compile time.
+  // Maximum bytes of bytecode to inline into one function. V8's default is 920, which takes 25% more compile time.
   '--max-inlined-bytecode-size-cumulative=500',
 ];
 /** In Node.js 22 and later, sets how often a function must be called before TurboFan compiles it. V8's default is 3,000 calls. */

@@ -5,8 +5,8 @@ import { readFileSync } from 'node:fs';
 const KEPT_HANDLES = 256;
 
 /**
- * Lowers the wanted connection limit if necessary, so that KEPT_HANDLES file descriptors stay free. However, it reserves at most half of
- * all descriptors.
+ * Returns the connection limit to use: `wanted`, lowered if necessary to leave KEPT_HANDLES file descriptors free. The reserve never takes
+ * more than half of `handlesMax`.
  */
 export function connectionsWithin(wanted: number, handlesMax: number): number {
   return Math.min(wanted, Math.max(Math.floor(handlesMax / 2), handlesMax - KEPT_HANDLES));
@@ -15,7 +15,7 @@ export function connectionsWithin(wanted: number, handlesMax: number): number {
 /** Returns this process's limit on open files, or Infinity if there is no limit. */
 export function handleLimit(): number {
   try {
-    // Reading this file takes a fraction of the time of process.report.
+    // Try /proc first, because reading this file is much faster than calling process.report.
     return Number(/^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1] ?? Infinity);
   } catch {
     return reportedLimit();

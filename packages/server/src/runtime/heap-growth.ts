@@ -2,17 +2,17 @@
  * Lets a small heap grow further before V8 collects its old generation.
  *
  * V8 sets the next collection threshold in proportion to the live heap. With few keys the live heap is tiny, because values, versions and
- * the log are stored off-heap. A few megabytes of writes then trigger a useless full collection, several times a second, which delays
- * requests. So this module lets a small heap grow by GROWTH_BYTES between collections. Large heaps keep V8's default. See
+ * the log are stored off-heap. A few megabytes of writes then trigger a useless full collection. This happens several times a second and
+ * delays requests. So this module lets a small heap grow by GROWTH_BYTES between collections. Large heaps keep V8's default. See
  * docs/decisions/0011-garbage-collector.md.
  *
- * Tried on 2 cores, and dropped:
- * - A young generation of 4 MiB, or of 16 MiB from the start, and collections in one thread: no gain for puts or for the start.
- * - Other sizes of the young generation in the simulator: no gain.
- * - --v8-pool-size=1 (one helper thread instead of four): better latency for a minute, but pauses of up to 295 ms over ten minutes.
- * - Switching parallel or concurrent marking off at run time: crashes, or p99.9 twice as high.
+ * These alternatives were measured on 2 cores and rejected:
+ * - A young generation of 4 MiB, an initial one of 16 MiB, or single-threaded collection: no gain for puts or startup time.
+ * - Other sizes of the young generation, tried in the simulator: no gain.
+ * - --v8-pool-size=1 (one helper thread instead of four): better latency for a minute, but pauses of up to 295 ms in a ten-minute run.
+ * - Switching parallel or concurrent marking off at run time: crashes, or twice the p99.9 latency.
  * - A lower priority for the collector's threads: pauses of 50 to 80 ms.
- * - SharedArrayBuffer for values: V8 does not count these buffers, so dead ones fill the memory.
+ * - SharedArrayBuffer for values: V8 does not count these buffers, so unreachable ones fill the memory before they are collected.
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { memoryThere } from '@quorate/replica/internal';
@@ -39,7 +39,7 @@ export class HeapGrowth {
   readonly #growthBytes: number;
   #percent = AS_V8_THINKS_FIT;
 
-  /** `memoryBytes`: memory of the machine or container. */
+  /** `memoryBytes` is the total memory of the machine or container. */
   constructor(engine: Engine, memoryBytes: number) {
     this.#engine = engine;
     this.#growthBytes = Math.min(GROWTH_BYTES, GROWTH_SHARE * memoryBytes);

@@ -1,10 +1,13 @@
-/** Certificates that a server makes for itself: connections are encrypted, but nobody can check who is at the other end. */
+/** Creates self-signed certificates for a server. They encrypt connections, but clients cannot use them to verify the server's identity. */
 import { X509Certificate } from 'node:crypto';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { makeCertificate, type TlsOptions } from '@quorate/replica/tls';
 
-/** Reuses the certificate in `folder`, or creates one if it is missing or expired. The file locations match etcd's. */
+/**
+ * Reuses the self-signed certificate in `folder`, or creates one if it is missing or expired. The files are stored where etcd would store
+ * them.
+ */
 export async function selfSigned(
   folder: string,
   hosts: readonly string[],

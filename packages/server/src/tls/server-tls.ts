@@ -20,14 +20,14 @@ export interface ServerTlsOptions {
   /** Host names and addresses to put in self-signed certificates. */
   readonly hosts: readonly string[];
   readonly isProbe: (path: string) => boolean;
-  /** Notified when the client port reloads its certificates. For the peer port, the member does the reporting. */
+  /** Notified when the client port reloads its certificates. The member reports reloads on the peer port itself. */
   readonly listener: TlsListener;
   /** Called when a certificate of the client port is about to expire. */
   readonly onExpiry: (expiry: Expiry) => void;
   readonly onRefused: TlsAcceptorOptions['onRefused'];
 }
 
-/** Maximum number of concurrent client handshakes. This many handshakes together occupy the main thread for about 60 ms. */
+/** Maximum number of concurrent TLS handshakes with clients. Together, this many handshakes occupy the main thread for about 60 ms. */
 const HANDSHAKES_MAX = 32;
 
 export class ServerTls {
@@ -72,7 +72,7 @@ export class ServerTls {
     return this.#port !== undefined && this.#port.plain !== 'allowed';
   }
 
-  /** Undefined if the client port does not use TLS. */
+  /** The TLS options, or undefined if the client port does not use TLS. */
   get http(): HttpTlsOptions | undefined {
     const [port, credentials, members] = [this.#port, this.clients, this.members];
     if (port === undefined || credentials === undefined) return undefined;
@@ -115,7 +115,7 @@ function optionsOf({ namesUsers: _namesUsers, plain: _plain, ...options }: Clien
   return options;
 }
 
-/** Returns the TLS options of both ports. A port gets a self-signed certificate if the plan asks for one on that port. */
+/** Returns the TLS options of the client port and the peer port. Adds a self-signed certificate for each port named in `selfSigned`. */
 async function withOwn(
   { clients, members, selfSigned: own }: TlsPlan,
   { dir, hosts }: ServerTlsOptions,

@@ -54,7 +54,8 @@ describe('the pods', { skip: process.platform !== 'linux' && 'each needs a loopb
       await pods.settle();
       for (const name of pods.names) pods.kill(name, { losesVolume: name === 'quorate-1' });
       await pods.settle();
-      // Kill the pod before scaling down. Otherwise its preStop hook would remove the member from the cluster.
+      // Kill the pod before scaling down, so that it stays a cluster member. In a normal shutdown, its preStop hook would remove the
+      // member.
       pods.kill('quorate-3', { losesVolume: false });
       await pods.scale(3);
       await pods.settle();

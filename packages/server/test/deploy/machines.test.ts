@@ -13,7 +13,7 @@ import { DEPLOY, toolFor } from './tools.js';
 const COMPOSE_FILE = path.join(DEPLOY, 'compose', 'compose.yaml');
 const options = { skip: process.platform !== 'linux' && 'each member needs a loopback address of its own' };
 
-/** `environments` maps host names to their variables. `mount` is the path of the volume. */
+/** `environments` maps each host name to that host's environment variables. `mount` is the path at which the data volume is mounted. */
 async function livesOn(environments: ReadonlyMap<string, Env>, mount: string): Promise<void> {
   const cluster = await ProcessCluster.create({ size: 0, command: shortLivedCommand });
   try {

@@ -14,7 +14,7 @@ import { shortLivedCommand } from '../processes/support.js';
 
 export type Env = Readonly<Record<string, string>>;
 
-/** A random loopback range, so that clashes with other listeners on this machine are unlikely. */
+/** A random range of loopback addresses, chosen to make clashes with other listeners on this machine unlikely. */
 const NETWORK = `127.${randomInt(64, 250)}.${randomInt(1, 250)}`;
 let placesSoFar = 0;
 
@@ -72,7 +72,10 @@ export class Place {
     return Object.fromEntries(Object.entries(env).map(([name, text]) => [name, this.value(text, hostOf)]));
   }
 
-  /** Creates a `quorate serve` process from an already rewritten environment. Its data folder is the whole volume. */
+  /**
+   * Creates a `quorate serve` process. `env` must already use local addresses and paths (see env()). The whole data volume counts as the
+   * process's data folder.
+   */
   member(env: Env): ProcessMember {
     const [data = '/'] = this.#mounts;
     return new ProcessMember({

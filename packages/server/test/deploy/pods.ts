@@ -116,7 +116,7 @@ export class Pods {
     }
   }
 
-  /** Rewrites a container's arguments to use local addresses and paths. The container shares the named pod's mounts. */
+  /** Rewrites a container's arguments to use local addresses and paths. Paths are resolved against the mounts of the pod `name`. */
   argumentsIn(name: string, container: { readonly args: readonly string[] }): readonly string[] {
     return container.args.map((word) => this.#placeOf(name).value(word, (host) => this.#hostOf(host)));
   }
@@ -182,7 +182,7 @@ export class Pods {
     return this.#placeOf(name).address;
   }
 
-  /** A pod's address and folder outlive the pod, so a restarted pod finds its volume. */
+  /** Returns the pod's address and folder. Both outlive the pod, so that a restarted pod finds its volume again. */
   #placeOf(name: string): Place {
     const [container] = this.#set.spec.template.spec.containers;
     const mounts = [...container.volumeMounts.map(({ mountPath }) => mountPath), ACCOUNT];

@@ -2,7 +2,7 @@
  * Applies random events to the pods while clients write. An event kills pods (sometimes with volume loss), scales the cluster or does a
  * rolling restart. Sometimes the next event follows immediately, and sometimes the cluster gets time to recover first.
  *
- * A majority of the members always keeps its volumes, because no cluster can preserve acknowledged writes otherwise.
+ * The events always leave the volumes of a majority of the members intact. Without that, no cluster could preserve acknowledged writes.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { underLoad } from '../processes/support.js';

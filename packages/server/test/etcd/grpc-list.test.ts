@@ -1,4 +1,4 @@
-/** Tests that range responses stay apart, although they are encoded in one shared buffer. */
+/** Tests that range responses do not overwrite each other, although they are all encoded in one shared buffer. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { UnaryCall } from '@quorate/grpc';

@@ -40,7 +40,7 @@ test('as JSON, an answer may be longer than all that may wait', async (t) => {
     assert.equal(status, 200);
     assert.ok(Buffer.from(valueOf(body), 'base64').equals(value), path);
   }
-  // Use many small values, so that the buffered response is mostly JSON text.
+  // Use many small values, so that the buffered response is mostly JSON text. Large values would only be referenced, not buffered.
   for (let count = 0; count < 3000; count += 1) await server.member.kv.put(`many/${count}`, 'v'.repeat(100));
   const { body } = await postJson(server, '/v3/kv/range', { key: base64('many/'), range_end: base64('many0') });
   assert.equal(body.kvs.length, 3000);
@@ -52,7 +52,7 @@ test('as JSON, an answer may be longer than all that may wait', async (t) => {
   watch.request.destroy();
 });
 
-/** Sends a request whose answer does not fit into the buffers of the connection, and reads nothing of the answer. */
+/** Sends a request and never reads the response. Use it for responses that are too large for the connection's buffers. */
 async function askWithoutReading({ address }: RunningEtcd, path: string, body: string): Promise<Socket> {
   const socket = connect(Number(address.split(':').at(-1)), 'localhost');
   socket.on('error', () => {});
@@ -69,7 +69,7 @@ test('as JSON, clients that do not read delay nobody, and lose their answers in 
   const all = JSON.stringify({ key: base64('all/'), range_end: base64('all0') });
   const unread = [];
   for (let count = 0; count < 3; count += 1) unread.push(await askWithoutReading(server, '/v3/kv/range', all));
-  // The server does not close this watch, because a watch needs little memory.
+  // Also leave a watch unread. The server must not close this stream, because an unread watch needs little memory.
   const watch = await askWithoutReading(
     server,
     '/v3/watch',
@@ -103,8 +103,8 @@ test('as JSON, where too much text waits, others wait until the client has lost 
   const value = Buffer.alloc(2000);
   for (let count = 0; count < 8000; count += 1) await server.member.kv.put(`all/${count}`, value);
   const range = { key: base64('all/'), range_end: base64('all0') };
-  // Add a put, because a write transaction builds its whole response up front, and that response then stays buffered. A plain range
-  // response would be generated only as the client reads it.
+  // Include a put, so that the server has to buffer the whole response. A transaction that writes builds its response up front, whereas a
+  // plain range response is generated only as the client reads.
   const writing = { success: [{ request_range: range }, { request_put: { key: FOO } }] };
   const first = await askWithoutReading(server, '/v3/kv/txn', JSON.stringify(writing));
   await until(() => first.bytesRead > 0);
@@ -127,7 +127,7 @@ const atOnce = (door: MemberDoor): MemberDoor => finding(door, { ...FOUND, versi
 const FOUND = { key: 'foo', createRevision: 1, modRevision: 1, version: 1, lease: 0n };
 
 test('over gRPC, an answer larger than any client takes is refused', async (t) => {
-  // A fake value is enough, because the encoder refuses the answer after reading only the value's length.
+  // The value needs only a `length`, because the encoder rejects the response as too large before it reads any bytes.
   const value = { length: 2 ** 31 };
   const server = await runEtcd(t, { door: (door) => finding(door, { ...FOUND, value }) });
   const error = (await call(server, KV.Range, { key: bytes('foo') }).catch(

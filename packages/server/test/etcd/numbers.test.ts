@@ -11,7 +11,7 @@ const Lease = SERVICES['etcdserverpb.Lease'];
 const { Proclaim, Resign } = SERVICES['v3electionpb.Election'];
 
 const A = bytes('a');
-/** Values from just above the safe integer range up to the int64 limit. */
+/** Numbers from just above Number.MAX_SAFE_INTEGER up to the int64 limit. */
 const LARGE = [2 ** 53, 2 ** 60, 2 ** 63];
 const HUGE = [...LARGE, ...LARGE.map((number) => -number)];
 
@@ -41,7 +41,7 @@ test('ranges: a limit or bound beyond every revision, alone and in a transaction
   for (const revision of HUGE) {
     const range = { key: A, revision };
     const both = { success: [{ requestPut: { key: bytes('b') } }, { requestRange: range }] };
-    // As in etcd, a negative revision reads the latest data, except inside a transaction.
+    // As in etcd, a range with a negative revision reads the latest data. Inside a transaction, the same range fails as compacted.
     if (revision < 0) assert.equal((await call(server, KV.Range, range)).kvs.length, 1);
     else await refuses(call(server, KV.Range, range), 'FutureRevision');
     await refuses(call(server, KV.Txn, both), revision < 0 ? 'Compacted' : 'FutureRevision');

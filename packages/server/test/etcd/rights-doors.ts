@@ -27,7 +27,7 @@ export class Doors {
     const { address, tls } = login;
     this.#login = login;
     const secure = tls && credentials.createSsl(Buffer.from(tls.ca), Buffer.from(tls.key), Buffer.from(tls.cert));
-    // TLS does not allow an IP address as the server name.
+    // Override the server name with `localhost`, because TLS does not allow an IP address there.
     const options = tls && { 'grpc.ssl_target_name_override': 'localhost' };
     this.#client = new Client(address, secure ?? credentials.createInsecure(), options);
     t.after(() => this.#client.close());
@@ -35,7 +35,7 @@ export class Doors {
 
   grpc({ method, request }: Row): Promise<string> {
     const { token } = this.#login;
-    // On the wire, every kind of call is a stream in both directions.
+    // Use a bidirectional stream for every kind of call. In gRPC's wire format, unary and streaming calls look the same.
     const stream = this.#client.makeBidiStreamRequest(
       method.path,
       (message: object) => Buffer.from(method.request.encode(message)),

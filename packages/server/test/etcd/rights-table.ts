@@ -33,7 +33,7 @@ export interface Row {
 }
 
 const ROOT: readonly CallerName[] = ['root', 'JWT of root'];
-/** Callers that may make admin calls. As in etcd, these calls check the caller's role but accept an outdated JWT. */
+/** Callers that may make admin calls. As in etcd, an admin call requires the root role but accepts an outdated JWT. */
 const ADMIN: readonly CallerName[] = [...ROOT, 'old JWT of root'];
 const READER: readonly CallerName[] = ['reader', 'certificate of reader', ...ROOT];
 const WRITER: readonly CallerName[] = ['writer', 'certificate of writer', ...ROOT];
@@ -73,7 +73,7 @@ const putOther = { requestPut: { key: OTHER, value: bytes('1') } };
 
 /** The requests to test. No request changes state that later requests depend on. */
 export const ROWS: readonly Row[] = [
-  // The lease requests come first, because later requests detach the key from its lease.
+  // The lease requests must come first, because later requests detach the key `mine` from its lease.
   row(KV.Put, { key: MINE, value: bytes('1'), lease: LEASE }, WRITER, { name: 'Put, with a lease' }),
   row(LEASES.LeaseGrant, { TTL: 100 }, USERS),
   row(LEASES.LeaseTimeToLive, { ID: LEASE }, USERS),
@@ -172,7 +172,7 @@ export const ROWS: readonly Row[] = [
   row(AUTH.RoleDelete, { role: 'missing' }, ADMIN),
   row(AUTH.RoleGrantPermission, { name: 'missing', perm: { key: MINE } }, ADMIN),
   row(AUTH.RoleRevokePermission, { role: 'missing', key: MINE }, ADMIN),
-  // This request disables authentication, so it must come last, and root must be the last caller to send it.
+  // This request must come last, because it disables authentication. For the same reason, root must be the last caller to send it.
   row(AUTH.AuthDisable, {}, ADMIN),
 ];
 

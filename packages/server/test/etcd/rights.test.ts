@@ -18,7 +18,7 @@ test('GHSA-q8m4-xhhv-38mg: every method has a row in the table of rights, and no
   assert.throws(() => rightOf('/etcdserverpb.KV/Steal'), /no row in the table of rights/u);
   const tested = new Set(ROWS.map(({ method }) => method.path));
   const untested = etcd.services.filter(({ method }) => !tested.has(method.path));
-  // Logging in requires no permission.
+  // Only Authenticate is missing from the table, because logging in requires no permission.
   assert.deepEqual(
     untested.map(({ method }) => method.path.replace(/^.*\//, '')),
     ['Authenticate'],
@@ -34,7 +34,7 @@ const ADMITTED: readonly RegExp[] = [
   /^ok$/u,
   /^(?:NOT_FOUND|FAILED_PRECONDITION|INVALID_ARGUMENT|OUT_OF_RANGE|UNIMPLEMENTED) /u,
   /election: not leader$/u,
-  // A standalone member cannot change its cluster.
+  // The test's member runs without Raft, so it rejects membership changes with this error.
   /unhealthy cluster$/u,
 ];
 
@@ -43,7 +43,7 @@ const verdictOf = (answer: string): string =>
 const httpVerdictOf = (status: number): string | number =>
   [200, 201, 400, 404, 409].includes(status) ? 'may' : status;
 
-/** Lists the answers that differ from the table. */
+/** Sends every request as every caller, and lists the responses that differ from what rights-table.ts expects. */
 async function wrongAnswers(callers: DoorsByCaller): Promise<readonly string[]> {
   const wrong: string[] = [];
   for (const row of ROWS) {
@@ -55,7 +55,7 @@ async function wrongAnswers(callers: DoorsByCaller): Promise<readonly string[]> 
       };
       check('gRPC', verdictOf(await doors.grpc(row)), text);
       if (method.httpPaths.length > 0) check('JSON', verdictOf(await doors.gateway(row)), text);
-      // Unlike etcd's API, the key API refuses an outdated JWT even for admin calls.
+      // The key API refuses an outdated JWT even for admin calls, where etcd's API accepts one.
       const httpStatus = caller === 'old JWT of root' ? 401 : status;
       for (const one of http) check(`${one[0]} ${one[1]}`, httpVerdictOf(await doors.keyApi(one)), httpStatus);
     }

@@ -259,7 +259,7 @@ test('Lease: a stream reads no more renewals than it may have in progress, and a
   assert.equal(underWay.length, 1024);
   while (underWay.length > 0) {
     assert.ok(underWay.length <= 1024);
-    // Complete the newest renewal first, so that its answer must wait for the earlier ones.
+    // Complete the newest renewal first. The server must hold back its response until the earlier renewals are answered.
     underWay.pop()?.();
   }
   assert.deepEqual(

@@ -37,7 +37,9 @@ export interface RunningEtcd {
 }
 
 export interface EtcdOptions extends Partial<EtcdSettings> {
-  /** Wraps the member's low-level interface, to simulate behaviour that a standalone member lacks. */
+  /**
+   * Wraps the member's low-level interface. Tests use this to simulate behaviour that a standalone member (one without Raft) never shows.
+   */
   readonly door?: (door: MemberDoor) => MemberDoor;
   readonly callsMax?: number;
   readonly receiveTimeoutMs?: number;
@@ -109,7 +111,7 @@ export async function runEtcd(t: TestContext, options: EtcdOptions = {}): Promis
   return { member, etcd, address, client, faults, entries };
 }
 
-/** Returns a copy of the member's interface with some functions replaced. */
+/** Returns a copy of the member's low-level interface (`door`), with the functions in `changes` replaced. */
 export function doorWith<Door extends MemberDoor>(door: Door, changes: Partial<MemberDoor>): Door {
   return Object.create(door, Object.getOwnPropertyDescriptors(changes)) as Door;
 }

@@ -1,7 +1,7 @@
 /**
- * Calls public functions, one after the other or several at once, on objects that earlier calls have returned. A function must reject
- * arguments of the wrong type with an error that its package documents. Writes to the cluster's store are made one at a time and recorded
- * in a journal.
+ * The fuzzer that calls public functions, sequentially or concurrently. It also calls the methods of objects that earlier calls have
+ * returned. Each function must reject arguments of the wrong type with an error that its package documents. Writes to the cluster's store
+ * run one at a time and are recorded in a journal.
  */
 import { inspect, types } from 'node:util';
 import * as client from '@quorate/client';
@@ -18,9 +18,9 @@ import { type End, isWrite, remember, type Told, type Write, writeOf } from './w
 interface Live {
   readonly value: object;
   readonly at: number;
-  /** Whether the object belongs to the cluster under test. That cluster's store is compared with the model. */
+  /** Whether the object belongs to the cluster under test, whose contents the test compares with a model of the store. */
   readonly isCluster: boolean;
-  /** The object's owner, which may be the object itself. Closing the owner also closes this object. */
+  /** The top-level object that this object came from, or the object itself. Closing that root object also closes this one. */
   readonly root: object;
 }
 
@@ -48,7 +48,7 @@ export interface CallerOptions {
   readonly random: Stream;
   readonly about: Surroundings;
   readonly journal: Journal;
-  /** Whether this member is one of the test's own processes, which calls must not remove. */
+  /** Whether the member with this id is one of the test's own processes. The fuzzer must not remove such a member from the cluster. */
   readonly mustStay: (id: number) => boolean;
 }
 
@@ -68,7 +68,7 @@ const ANY_PLACE = 1_000_000;
 /** Probability of picking a write function when writes are allowed. */
 const WRITES_CHANCE = 0.5;
 
-/** Functions that are not called, and why. */
+/** Functions that the fuzzer does not call, each with the reason. */
 const LEFT_OUT: Readonly<Record<string, string>> = {
   'replica.directDoor': 'its caller answers for the kinds of all arguments',
   'replica.kvThrough': 'its caller answers for the door',
@@ -83,11 +83,11 @@ const LEFT_OUT: Readonly<Record<string, string>> = {
 };
 /** Matches the exports that the fuzzer skips: error classes, and helpers for display, logging and tests. */
 const FOR_OTHERS = /Error$|^raft\.(?:describe|check|snapshotState)/;
-/** Types to skip: internals that public types happen to expose, and the server's per-request permission checks. */
+/** Types that the fuzzer skips: internal types that the public API happens to expose, and the server's per-request permission checks. */
 const MACHINERY = /^(?:raft\.Core$|client\.ClientStore$|replica\.StoreRights$|recipes\.)/;
 /**
- * Treats a MemberStore as a plain Member, so that only Member's own functions are called. The tests in packages/recipes already cover the
- * generic store interface.
+ * Makes the fuzzer treat a MemberStore as a plain Member, and so call only Member's own functions. The additional functions of MemberStore
+ * are tested in packages/recipes.
  */
 const CALLED_AS: Readonly<Record<string, string>> = { 'replica.MemberStore': 'replica.Member' };
 
@@ -100,7 +100,7 @@ export class Caller {
   readonly #live = new Map<number, Live[]>();
   /** Objects that must stay open. */
   readonly #kept = new Set<object>();
-  /** Cache of the functions that can be called now. Reset to undefined whenever the objects change. */
+  /** Cache of the functions that can be called now. Reset to undefined whenever an object is added to #live or removed from it. */
   #choices: Choices | undefined;
   #writing: Promise<unknown> = Promise.resolve();
 
@@ -190,7 +190,10 @@ export class Caller {
     }
   }
 
-  /** Whether the call would close an object that the test needs, or remove or update one of the test's own members. */
+  /**
+   * Whether the call would break the test itself. A call does so if it closes an object that the test needs, or if it removes or updates
+   * one of the test's member processes.
+   */
   #isHarmful(name: string, owner: Live, [first]: readonly unknown[]): boolean {
     if (this.#kept.has(owner.value)) return name.endsWith('.close');
     const isAboutOne = /^(?:replica|client)\.Cluster\.(?:remove|update)$/.test(name);
@@ -274,7 +277,7 @@ export class Caller {
     this.#adopt(returns, answer, isCluster, one.owner?.root ?? answer);
   }
 
-  /** Forgets an object that was closed, with all objects that came from it. */
+  /** Stops tracking a closed object. If it is a root object, also stops tracking all objects obtained from it. */
   #forget({ value, root }: Live): void {
     this.#choices = undefined;
     for (const [at, known] of this.#live) {
@@ -324,7 +327,7 @@ export class Caller {
       this.#choices = undefined;
       known.push({ value, at: shape.at, isCluster, root });
       this.#live.set(shape.at, known);
-      // Never evict the first object, because it belongs to the cluster under test.
+      // Evict a random object if there are too many of this type. Never evict the first one, which belongs to the cluster under test.
       const surplus = known.length > LIVE_MAX ? known[1 + random.integer(known.length - 2)] : undefined;
       if (surplus !== undefined) {
         this.#forget(surplus);
@@ -390,7 +393,8 @@ function outcomeOf(name: string, error: unknown, fit: Fit): replica.Outcome | un
     error instanceof raft.ConfigChangeDecodeError
   )
     return 'invalid';
-  // A well-typed argument may still be invalid in the Raft core's current state.
+  // Accept an assertion failure unless the arguments had the wrong types. The Raft core may reject a well-typed argument in its current
+  // state.
   const isMisuse = error instanceof Error && error.message.startsWith('assertion failed');
   return isMisuse && fit !== 'no' ? 'invalid' : undefined;
 }

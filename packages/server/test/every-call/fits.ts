@@ -3,8 +3,8 @@ import { types } from 'node:util';
 import type { Shape, Surface } from './public-types.js';
 
 /**
- * Whether a value matches a type. The answer is `perhaps` if even the compiler could not tell, or would need to see the value as a
- * literal.
+ * Whether a value matches a type. `perhaps` means that the compiler could not tell either, or could tell only if the value were written as
+ * a literal.
  */
 export type Fit = 'yes' | 'no' | 'perhaps';
 
@@ -60,7 +60,7 @@ function fitsObject(
   const found = fields.map(({ name, isOptional, shape }): Fit => {
     const { [name]: one } = value as Readonly<Record<string, unknown>>;
     if (one === undefined && isOptional) return 'yes';
-    // The function may treat a missing boolean field as false.
+    // A missing boolean field counts as `perhaps`, because the called function may treat it as false.
     return one === undefined && shape.kind === 'simple' && shape.name === 'boolean' ? 'perhaps' : within(shape, one);
   });
   const names = new Set(fields.map(({ name }) => name));

@@ -23,7 +23,7 @@ export interface Orders {
   readonly endpoints: readonly string[];
 }
 
-/** One batch of calls. */
+/** A request to the member to make one batch of random calls. */
 export interface Task {
   readonly calls: number;
   readonly atOnce: number;
@@ -124,7 +124,8 @@ async function takeOrders(member: Member, { seed, surface, endpoints }: Orders):
   server.listen(socketFile);
 }
 
-// Without `onFault`, a member rethrows errors from user callbacks asynchronously.
+// A member that has no `onFault` option rethrows errors from user callbacks as uncaught exceptions. Ignore the errors that the fuzzer's own
+// test values throw.
 process.on('uncaughtException', (error) => {
   if (isOwnFailure(error)) return;
   process.stderr.write(`uncaught: ${detailsOf(error)}\n`);

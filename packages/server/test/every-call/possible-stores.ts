@@ -9,7 +9,7 @@ import type { End, Told } from './writes.js';
 
 interface Possible {
   readonly model: StoreModel;
-  /** Unanswered writes that this state has not applied yet. */
+  /** Writes that never got a response and have not been applied to this model yet. */
   readonly open: readonly OpenWrite[];
 }
 
@@ -21,12 +21,12 @@ export interface Written {
 
 interface OpenWrite {
   readonly command: Command;
-  /** Number of writes answered since this one was sent. */
+  /** Number of other writes that have received a response since this write was sent. */
   age: number;
 }
 
 const OPERATIONS_MAX = 128;
-/** An unanswered write counts as lost if it is still unapplied after this many later writes. */
+/** A write without a response is assumed to be lost if it is still unapplied after this many later writes. */
 const AGE_MAX = 200;
 const POSSIBLE_MAX = 2_000;
 const PAST_MAX = 60;
@@ -40,7 +40,7 @@ export class PossibleStores {
     return Math.max(...this.#all.map(({ model }) => model.revision));
   }
 
-  /** Applies a write. Throws if no possible state gives this answer. */
+  /** Applies a write to every state that the store could be in. Throws if none of those states explains the write's response. */
   wrote({ name, command }: Written, end: End): void {
     this.#past.push(`${name} ${shown(command.operation)}: ${shown(end)}`);
     if (this.#past.length > PAST_MAX) this.#past.shift();
@@ -80,7 +80,7 @@ export class PossibleStores {
   }
 }
 
-/** Returns this state and every state reachable by applying some of its unanswered writes, in any order. */
+/** Returns the given store state, plus every state that results from applying any of its unanswered writes in any order. */
 function later({ model, open }: Possible): Possible[] {
   const all: Possible[] = [{ model, open }];
   for (const [index, write] of open.entries()) {
@@ -121,10 +121,10 @@ function distinct(all: readonly Possible[]): Possible[] {
   return [...known.values()];
 }
 
-/** Whether the answer agrees with the model's response. */
+/** Whether the cluster's response (`told`) agrees with the model's response. */
 function isTold(response: unknown, told: Told): boolean {
   if ('response' in told) return isDeepStrictEqual(response, told['response']);
-  // The embedded API reports success even if the revision was already compacted.
+  // Accept both results, because the embedded API's compaction reports success even if the revision was already compacted.
   if ('isCompacted' in told) return ['compact', 'compacted'].includes(codeOf(response));
   const { previous, responses } = response as {
     previous?: unknown;

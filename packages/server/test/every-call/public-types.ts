@@ -7,7 +7,7 @@ import { API, type Checker, SignatureKind, SymbolFlags, type Type, TypeFlags } f
 
 const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
 
-/** A type as plain data. */
+/** A description of a TypeScript type, as plain data. */
 export type Shape =
   | { readonly kind: 'any' }
   | { readonly kind: 'simple'; readonly name: SimpleName }
@@ -17,7 +17,7 @@ export type Shape =
   /** A type of the language or of Node.js, such as Uint8Array or Promise. */
   | { readonly kind: 'native'; readonly name: string; readonly of: readonly Shape[] }
   | { readonly kind: 'function'; readonly isClass: boolean; readonly signatures: readonly Signature[] }
-  /** An index into Surface.objects, because types may be recursive. */
+  /** An object type. `at` is its index in Surface.objects; the indirection lets types be recursive. */
   | { readonly kind: 'object'; readonly at: number };
 
 export type SimpleName = 'string' | 'number' | 'bigint' | 'boolean' | 'symbol' | 'undefined' | 'null';
@@ -49,7 +49,7 @@ export interface Surface {
   readonly packages: Readonly<Record<string, readonly Field[]>>;
 }
 
-/** `packages`: folder names below packages/. */
+/** `packages` lists the packages to read, by their folder names under packages/. */
 export function readSurface(packages: readonly string[]): Surface {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-public-types-'));
   const api = new API({ cwd: folder });
@@ -170,7 +170,7 @@ class Reader {
     const at = this.objects.length;
     this.#places.set(type.id, at);
     this.objects.push({ name, fields: [], others: undefined });
-    // A name with two leading underscores is private, or stands for a symbol.
+    // Skip properties whose names start with two underscores. TypeScript uses such names for private fields and symbol keys.
     const properties = checker.getPropertiesOfType(type).filter(({ name: field }) => !field.startsWith('__'));
     const [others] = checker.getIndexInfosOfType(type);
     this.objects[at] = {

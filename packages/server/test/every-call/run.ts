@@ -43,7 +43,7 @@ type Entry = Written | { readonly end: End };
 
 const PACKAGES = ['replica', 'client', 'raft'];
 const MEMBER_PROGRAM = fileURLToPath(new URL('./member.js', import.meta.url));
-/** Name of the members' instruction file in the cluster's folder. */
+/** Name of the file, in the cluster's folder, from which every member reads the fuzzer's settings. */
 const ORDERS_FILE = 'orders.json';
 const CALLS_AT_A_TIME_DEFAULT = 3_000;
 const CALLS_AT_ONCE = 24;
@@ -137,8 +137,8 @@ class Run {
   }
 
   /**
-   * Kills members and restarts them immediately. The restart cannot wait, because the cluster may have no quorum without them: random
-   * calls may have added members, which makes the quorum larger.
+   * Kills members and restarts them immediately, because the cluster may have no quorum without them. The fuzzer's calls may have added
+   * members, which raises the quorum size.
    */
   async #kill(victims: readonly ProcessMember[], afterMs: number, writer: ProcessMember): Promise<void> {
     if (victims.length === 0) return;
@@ -181,7 +181,7 @@ class Run {
       for await (const line of createInterface({ input: socket })) return JSON.parse(line) as Report;
       return undefined;
     } catch (error) {
-      // The connection is reset if the process is killed before it reads its task.
+      // The socket gets a reset if the member's process is killed before it reads the task.
       if (isReset(error)) return undefined;
       throw error;
     } finally {
@@ -189,7 +189,7 @@ class Run {
     }
   }
 
-  /** Replays the writes in the member's journal on the model, in order. */
+  /** Applies the writes from the member's journal to the store model, in order. */
   #followJournal({ name }: ProcessMember): void {
     const lines = readFileSync(path.join(this.#cluster.folder, `${name}.journal`), 'utf8').split('\n');
     const entries = lines.slice(0, -1).map((line) => deserialize(Buffer.from(line, 'base64')) as Entry);
