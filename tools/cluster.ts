@@ -75,7 +75,7 @@ function start(envFile: string, index: number): Running {
   return running;
 }
 
-/** Folder with the output of `quorate certificates`. If it is unset, the members run without TLS. */
+/** The folder with the certificates that `quorate certificates` has created. If no folder is set, the members run without TLS. */
 const tlsDir = process.env['QUORATE_TLS_DIR'];
 
 function statusOf(member: Running): Promise<Status | undefined> {

@@ -35,7 +35,7 @@ const ARCHITECTURES: Readonly<Record<string, string>> = { x64: 'amd64' };
 const PROGRAMS = ['quorate', 'quorate-etcd'] as const;
 /** Libraries that glibc versions before 2.34 load at run time to resolve host names. ldd does not list them. */
 const LOOKUP_LIBRARIES = ['libnss_files.so.2', 'libnss_dns.so.2', 'libresolv.so.2'];
-/** `--fast` makes a larger archive in a third of the time, for tests. */
+/** The flag `--fast` is meant for tests: compression takes a third of the time, but the archive is larger. */
 const COMPRESSION = process.argv.includes('--fast') ? { level: constants.Z_BEST_SPEED } : {};
 
 interface Manifest {
@@ -50,7 +50,7 @@ interface Blob {
   readonly size: number;
 }
 
-/** A folder that becomes a layer. One user owns all its files. */
+/** A folder that becomes a layer of the container image. All files in the layer have the same owner. */
 interface Layer {
   readonly folder: string;
   readonly owner: number;

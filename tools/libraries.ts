@@ -1,4 +1,4 @@
-/** The libraries in the package `quorate`: `quorate` itself and `quorate/client`, `quorate/raft` and so on. */
+/** A library that the npm package `quorate` exports. Examples: `quorate` itself, `quorate/client` and `quorate/raft`. */
 export interface Library {
   /** Name of the entry point. `index` is the package's main entry. */
   readonly name: string;

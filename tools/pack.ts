@@ -6,7 +6,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
-/** Fields that only this repository needs. */
+/** Fields of package.json that are needed only for development in this repository. */
 const OWN_FIELDS: readonly string[] = ['scripts', 'workspaces', 'devDependencies', 'private'];
 
 /** Public address of the repository, from the remote `origin`; undefined if there is none. */

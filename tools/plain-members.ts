@@ -25,7 +25,7 @@ function scopeOf(node: ESTree.Class): ClassScope {
   return { names, suffix: node.superClass === null ? '' : `$${node.id?.name ?? node.start}` };
 }
 
-/** Returns the names of the private fields that every run of the constructor assigns. */
+/** Returns the names of the private fields that the constructor assigns unconditionally. */
 function assignedFields(node: ESTree.Class): ReadonlySet<string> {
   const names = new Set<string>();
   for (const member of node.body.body) {
@@ -41,8 +41,8 @@ function assignedFields(node: ESTree.Class): ReadonlySet<string> {
 }
 
 /**
- * Returns the declarations of private fields that the constructor assigns anyway. Such a declaration first stores `undefined`, so V8 could
- * not treat the field as a constant of a known type.
+ * Returns the private field declarations that can be removed because the constructor always assigns the field. A declaration first stores
+ * `undefined` in the field, which keeps V8 from treating the field as a constant of a known type.
  */
 function redundantFields(node: ESTree.Class): readonly ESTree.PropertyDefinition[] {
   const assigned = assignedFields(node);

@@ -45,7 +45,10 @@ async function scriptOf(folder: string): Promise<string> {
   return `(function (PROGRAM, require, __filename, __dirname) {${output[0].code}\n})`;
 }
 
-/** Compiles all functions eagerly. Restores `--lazy` before creating the code cache, because V8 rejects a cache made under other flags. */
+/**
+ * Compiles all functions eagerly, using V8's `--no-lazy` flag, and returns the code cache. The flag is reset before the cache is created,
+ * because V8 rejects a cache that was made under different flags.
+ */
 function compile(source: string): Buffer {
   setFlagsFromString('--no-lazy');
   const script = new Script(source, { filename: 'programs.js' });

@@ -88,7 +88,10 @@ const PURE: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-/** Folders that may import only types from a package. They store or send Raft's data but need none of its code. */
+/**
+ * Maps a folder to a package from which the folder may import only types. These folders store or send Raft's data, but need none of Raft's
+ * code.
+ */
 const TYPES_ONLY: Readonly<Record<string, string>> = {
   'packages/replica/src/wal': '@quorate/raft',
   'packages/replica/src/wire': '@quorate/raft',
@@ -131,7 +134,7 @@ function* pureProblems(): Generator<string> {
 function* orderProblems(): Generator<string> {
   for (const [name, rooms] of Object.entries(ROOMS)) {
     const folder = `packages/${name}/src`;
-    // An unlisted folder belongs to its nearest listed parent.
+    // A folder that is not listed in ROOMS counts as part of its parent folder, if that parent is listed.
     const roomOf = (file: string): string => {
       const own = path.posix.relative(folder, path.posix.dirname(file)) || '.';
       const around = path.posix.dirname(own);

@@ -23,8 +23,8 @@ const FILES_AT_ONCE = availableParallelism() + 3;
 /** Timeout for one test file, in milliseconds. A file that exceeds it fails without stopping the run. */
 const FILE_TIMEOUT_MS = 600_000;
 /**
- * Path fragments of the long tests, in starting order. Tests that mostly wait start first, alongside some CPU-bound ones; short CPU-bound
- * tests come last to keep all processors busy.
+ * Path fragments that identify the long-running tests, in the order in which those tests start. Tests that mostly wait start first, along
+ * with some CPU-bound tests. Short CPU-bound tests come last, to keep all processors busy.
  */
 const LONG = [
   '/processes/',
@@ -71,9 +71,9 @@ const SHARED: Readonly<Record<string, number>> = {
   'packages/simulator/dist/test': 1,
 };
 
-/** Test files that need their own process, although their folder shares processes. */
+/** Test files that get a process of their own, even though the other files in their folder share processes. */
 const ALONE = [
-  // These files count the sockets, warnings or memory of the whole process.
+  // These tests measure the sockets, warnings or memory of their whole process.
   'packages/client/dist/test/connection',
   'packages/grpc/dist/test/abuse',
   'packages/replica/dist/test/arguments',
@@ -103,7 +103,7 @@ function hasSource(compiled: string): boolean {
   return statSync(source, { throwIfNoEntry: false }) !== undefined;
 }
 
-/** Returns the file's index in LONG. Unlisted files all rank last. */
+/** Returns the test file's position in LONG, the list of long-running tests. All unlisted files share the last position. */
 function rankOf(file: string): number {
   const name = file.replaceAll(path.sep, '/');
   const rank = LONG.findIndex((part) => name.includes(part));
@@ -120,7 +120,7 @@ function processorTimes(): readonly [idleMs: number, allMs: number] {
   return [idleMs, allMs];
 }
 
-/** Splits the files into groups, one per process. The groups are ordered by the position of their first file in `files`. */
+/** Splits the test files into groups, one per process. The groups keep the order in which their first files appear in `files`. */
 function groupsOf(files: readonly string[]): string[][] {
   const groups = new Map<string, string[]>();
   const dealt = new Map<string, number>();
@@ -138,7 +138,10 @@ function groupsOf(files: readonly string[]): string[][] {
   return [...groups.values()];
 }
 
-/** Returns a file that runs all files of the group. Static imports load them all before the first test starts. */
+/**
+ * Returns the path of a module that runs all test files of the group. The module imports the files statically, so all are loaded before the
+ * first test starts.
+ */
 function entryOf(group: readonly string[], scratch: string): string {
   const [first = ''] = group;
   if (group.length === 1) return first;
@@ -160,7 +163,8 @@ const files = [...folders, path.join(ROOT, 'bench')]
 // Turn off inlining in the test processes, which inherit this flag. Inlining takes most of V8's compile time, and these processes exit too
 // soon to benefit from it.
 process.execArgv.push('--no-turbo-inlining');
-// Hide the extra CA certificates, which each test process would spend 50 ms parsing. Only npm needs them: see installerEnvironment().
+// Hide NODE_EXTRA_CA_CERTS from the test processes, each of which would spend 50 ms parsing the certificates. Only npm needs the
+// certificates: see installerEnvironment().
 const { NODE_EXTRA_CA_CERTS: certificates } = process.env;
 if (certificates !== undefined) process.env['INSTALLER_CA_CERTS'] = certificates;
 delete process.env['NODE_EXTRA_CA_CERTS'];

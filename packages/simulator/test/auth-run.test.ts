@@ -22,5 +22,5 @@ test('members carry out exactly what had a right at its place in the log', () =>
   assert.ok(total.permitted > 100 && total.refused > 100, JSON.stringify(total));
 });
 
-// A random scenario may complete very few commands, so this test does not check the counts.
+// This test does not check how many commands were permitted or refused, because a random scenario may complete very few commands.
 test(`fresh seed ${FRESH_SEED} breaks no rule about permissions`, () => void countsOf(FRESH_SEED));

@@ -10,7 +10,7 @@ import { rounds } from '@quorate/replica/testing';
 import { main } from '../src/cli/main.js';
 
 const SECONDS = Number(process.env['QUORATE_FRESH_SECONDS'] ?? rounds(5));
-/** The default first seed depends on the time, and is higher than the fixed seeds in other tests. */
+/** The first seed to try. The default is derived from the current time, and is higher than any fixed seed in other tests. */
 const FIRST_SEED = Number(process.env['QUORATE_FRESH_SEED'] ?? 1_000_000 + (Date.now() % 1_000_000_000));
 
 for (const [what, args] of [

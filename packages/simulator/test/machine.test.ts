@@ -77,7 +77,8 @@ function checkCounter(calls: readonly Call[], { count }: Counter): void {
   const unknown = calls.filter(({ outcome }) => outcome === 'unknown');
   assert.ok(count >= ok.length && count <= ok.length + unknown.length, `${count}: ${ok.length}, ${unknown.length}`);
   for (const call of calls) assert.equal(call.response !== undefined, call.outcome === 'ok');
-  // Each response counts the commands executed so far, so a call that starts after another has ended must get a higher count.
+  // Each response holds the number of commands executed so far. A call that starts after another call has ended must therefore get a higher
+  // number.
   const byEnd = ok.toSorted((a, b) => a.endedMs - b.endedMs);
   for (const [i, call] of byEnd.entries()) {
     const later = byEnd.slice(i).filter(({ invokedMs }) => invokedMs > call.endedMs);

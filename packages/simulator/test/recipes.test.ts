@@ -13,8 +13,8 @@ for (const name of RECIPE_NAMES) {
 }
 
 /**
- * A seed at which the lock without fencing is known to fail. The test also tries later seeds, in case a simulator change makes this seed
- * pass.
+ * A seed that is known to expose the bug in the lock without fencing. The test also tries later seeds, in case a change to the simulator
+ * stops this seed from exposing the bug.
  */
 const FIRST_UNFENCED_SEED = 10;
 

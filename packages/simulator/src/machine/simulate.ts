@@ -63,7 +63,7 @@ function explain(options: SimulateOptions, failed: MachineRun): FailedSimulation
     runMachine({ ...options, seed, linesMax: 0, change: next }),
   );
   const { failure, lines } = runMachine({ ...options, seed, change, linesMax: options.linesMax ?? LINES_DEFAULT });
-  // The failure may not reproduce if the machine or workload has its own source of randomness.
+  // Rerunning the seed may not reproduce the failure, if the user's state machine or workload has its own source of randomness.
   const { rule, message } = failure ?? {
     rule: 'not repeated',
     message: `${failed.failure?.message}; run again, it does not fail: the machine or the workload is not deterministic`,

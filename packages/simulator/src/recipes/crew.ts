@@ -22,12 +22,16 @@ export interface Setting {
   /** Sleeps on the clock of the process that owns `store`. Pausing the process extends the sleep. */
   sleep(store: Store, delayMs: number): Promise<void>;
   /**
-   * Fails the run with this error. Call it instead of throwing, because the queue and schedule recipes swallow exceptions from callbacks.
+   * Fails the run with this error. Programs call this function instead of throwing, because the queue and schedule recipes swallow
+   * exceptions from callbacks.
    */
   readonly fail: (error: unknown) => void;
   /** Whether fault injection has ended and the program should finish. */
   readonly isOver: boolean;
-  /** Whether all clocks run at nearly the same speed. If they do not, only fencing stops a former lock holder from writing. */
+  /**
+   * Whether all clocks run at nearly the same speed. If they do not, a lock holder may not notice in time that its lease has expired. Only
+   * fencing then stops its writes.
+   */
   readonly areClocksRight: boolean;
 }
 
@@ -37,11 +41,14 @@ export type Program = (store: Store, setting: Setting) => Promise<void>;
 export interface Crew {
   readonly processes: number;
   readonly program: Program;
-  /** Checks the result. Throws a Violation. */
+  /** Checks the run's result, given the store's final state. Throws a Violation if the result is wrong. */
   judge?(state: StoreState): void;
 }
 
-/** If clocks drift by at most this fraction, a lock holder notices the loss of its lease before anyone else can get the lock. */
+/**
+ * Maximum clock drift that leases tolerate, as a fraction. Within this limit, a lock holder notices the loss of its lease before anyone
+ * else can get the lock.
+ */
 export const RIGHT_CLOCK = 0.004;
 /** Mean milliseconds between faults injected into client processes. */
 const FAULT_MS = 3_000;
@@ -141,7 +148,8 @@ export class Processes implements Guests {
         await this.#crew.program(store, this.#setting);
         isDone = this.#setting.isOver;
       } catch (error) {
-        // Log operational store errors and retry, as a real program would. Rethrow everything else.
+        // Log store errors and retry, as a real program would. Rethrow errors about invalid requests, and errors that do not come from the
+        // store.
         if (!(error instanceof StoreError) || error.kind === 'invalid') throw error;
         this.#world.log.note('client', store.processName, `${error.code}: ${error.message}`);
         await this.#setting.sleep(store, AGAIN_MS);

@@ -4,7 +4,7 @@ import { require } from '../checks/violation.js';
 import type { Crew, Setting } from './crew.js';
 import { entriesOf } from './judges.js';
 
-/** Checks that acknowledged increments are applied exactly once, and unacknowledged increments at most once. */
+/** Checks that each acknowledged increment is applied exactly once, and that each unacknowledged increment is applied at most once. */
 export function counter(setting: Setting): Crew {
   let [sure, unsure] = [0, 0];
   return {
@@ -25,7 +25,7 @@ export function counter(setting: Setting): Crew {
   };
 }
 
-/** Checks that acknowledged updates are applied exactly once, and unacknowledged updates at most once. */
+/** Checks that each acknowledged update is applied exactly once, and that each unacknowledged update is applied at most once. */
 export function update(setting: Setting): Crew {
   const sure: number[] = [];
   let last = 0;
@@ -60,7 +60,7 @@ async function writeOnce(store: Store, name: string, kind: number): Promise<void
   } else await store.txn().do(op.append(name, 'x')).commit({ once: name });
 }
 
-/** Checks that a write with a `once` id is applied only once, however often it is sent. */
+/** Checks that a write with an idempotency id (the `once` option) is applied only once, however often it is sent. */
 export function once(setting: Setting): Crew {
   let names = 0;
   return {
@@ -102,7 +102,8 @@ export function rateLimit(setting: Setting): Crew {
       if (result.allowed) allowed.push({ beginMs, endMs: setting.nowMs() });
     },
     judge: () => {
-      // Skip the check under clock skew: the limit is measured on the leader's clock, which may run fast.
+      // Skip this check if clocks drift too much. The rate limit is measured on the leader's clock, and a fast clock would allow extra
+      // calls.
       if (!setting.areClocksRight) return;
       const windowMs = perMs * 0.99;
       for (const { beginMs } of allowed) {
@@ -114,7 +115,7 @@ export function rateLimit(setting: Setting): Crew {
   };
 }
 
-/** Checks that once current() returns, the cache contains every write that was acknowledged before current() was called. */
+/** Checks the cache recipe. When its current() method returns, the cache must contain every write that was acknowledged before the call. */
 export function cache(setting: Setting): Crew {
   let runs = 0;
   return {

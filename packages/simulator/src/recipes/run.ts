@@ -1,8 +1,10 @@
 /**
- * Runs recipes on simulated clusters with leader changes. Each run tests one recipe, in a scenario generated from the seed.
+ * Runs client recipes, such as locks and queues, on simulated clusters with leader changes. Each run tests one recipe, in a scenario
+ * generated from the seed.
  *
  * Three to five processes run the same program (crew.ts). After the faults have ended, every program must succeed once more. In a quarter
- * of the runs the clocks differ by more than leases allow, and only the fences are checked.
+ * of the runs, clocks may drift more than leases tolerate. Only fencing then protects against former lock holders, so the checks that rely
+ * on timing are skipped.
  */
 import { slicedWork } from '@quorate/replica/internal';
 import { type RunOptions, type RunResult, runInSteps } from '../swarm/run.js';
@@ -43,12 +45,12 @@ const CREWS: Readonly<Record<RecipeName, (setting: Setting) => Crew>> = {
 export const RECIPE_NAMES = Object.keys(CREWS) as readonly RecipeName[];
 
 /**
- * Minimum election timeout in milliseconds. With a shorter timeout, ticks would be shorter, and a run of many lease TTLs would need too
- * many ticks.
+ * Minimum election timeout in milliseconds. A shorter timeout would mean shorter ticks, and a run lasting many lease TTLs would then have
+ * too many ticks to simulate.
  */
 const ELECTION_MS_MIN = 100;
 const PLAN_CHANCE = 0.5;
-/** Fraction of runs in which clock drift may exceed what leases tolerate. */
+/** Fraction of runs in which clocks may drift more than leases tolerate. */
 const WRONG_CLOCKS_CHANCE = 0.25;
 const SECOND_MS = 1_000;
 
@@ -65,7 +67,7 @@ export function recipeScenarioOf(seed: number): Scenario {
     ...planned,
     stormMs: random.between(15, 45) * SECOND_MS,
     clockSkew: reads === 'lease' ? 0 : isWrong ? clockSkew : random.pick([0, RIGHT_CLOCK]),
-    // Space the faults out: recipes need many consecutive calls to make progress.
+    // Leave enough time between faults. Client recipes, such as locks and queues, need many consecutive calls to make progress.
     faultIntervalMs: Math.max(planned.faultIntervalMs, random.between(1, 10) * electionMs),
     crashPointChance: 1 / random.magnitude(4_096, 5),
     clients: 1,
@@ -74,8 +76,8 @@ export function recipeScenarioOf(seed: number): Scenario {
 }
 
 /**
- * Yields to the event loop until every program is waiting for a simulated event. One yield may not be enough, because a large read is
- * spread over several loop iterations.
+ * Yields to the event loop until every program is waiting for a simulated event. One yield may not be enough, because the store spreads a
+ * large read over several event loop iterations.
  */
 async function rest(): Promise<void> {
   do await new Promise((resolve) => void setImmediate(resolve));

@@ -23,8 +23,8 @@ const TYPES = ['read', 'write', 'readwrite'] as const;
 const ENDS = [undefined, ...AUTH_KEYS.slice(1), '\0'] as const;
 
 /**
- * Probability that a member proposes a request even though its own permission check has failed. The request can still succeed, because the
- * member may not yet have applied an entry that grants the permission.
+ * Probability that a member proposes a request even though its own permission check has failed. The request can still succeed: the log may
+ * already grant the permission in an entry that the member has not applied yet.
  */
 const UNJUDGED_CHANCE = 0.3;
 /** Probability that the root user is the author of an auth change. Otherwise the author is SYSTEM, meaning the member itself. */
@@ -174,7 +174,7 @@ function refuses(store: Store, author: Author, operation: Operation): boolean {
   return store.refusalOf(author, operation) !== undefined;
 }
 
-/** Draws a random non-empty key range. */
+/** Returns a random non-empty key range. */
 function drawRange(random: Stream): { readonly key: string; readonly rangeEnd: string | undefined } {
   const key = random.pick(AUTH_KEYS);
   const rangeEnd = random.pick(ENDS);

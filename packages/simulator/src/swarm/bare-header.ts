@@ -16,7 +16,8 @@ export function* bareHeader(stage: Stage): Plan {
   const [victim, next] = before.others as [Member, Member];
   before.leader.administer({ kind: 'transfer', target: next.memberId }, () => {});
   yield* stage.until(() => stage.isSucceeded(before.term), 2);
-  // Stall the victim's snapshot writes, so that a snapshot is still due after the restart.
+  // Stall the victim's snapshot write, so that the snapshot never completes. The victim then still has to take a snapshot after its
+  // restart.
   let isDue = false;
   stage.watch(victim, (name, data) => {
     if (name !== 'snapshot-begin') return;

@@ -7,8 +7,8 @@ import { linksBetween } from './cuts.js';
 import type { Plan, Stage } from './stage.js';
 
 /**
- * The probability that a random follower is told to campaign, each time the plan checks for a new leader. The follower can win only
- * after the other voters have stopped waiting for the old leader.
+ * Probability that the plan makes a random follower start an election, each time the plan checks for a new leader. Such an election can
+ * succeed only after the other voters have stopped waiting for the old leader.
  */
 const CAMPAIGN_CHANCE = 0.5;
 
@@ -30,7 +30,9 @@ export function* busyLoop(stage: Stage): Plan {
   yield* stage.sleep(stage.random.between(0, stage.electionMs));
 }
 
-/** Blocks the loop for `ticks` at a time, with short breaks, so that every tick is late. */
+/**
+ * Simulates a busy event loop: blocks the leader repeatedly for `ticks` ticks, with short breaks in between. Every tick then fires late.
+ */
 function workInPieces(stage: Stage, leader: Member, ticks: number): void {
   const { schedule, scenario } = stage.world;
   const { life } = leader;

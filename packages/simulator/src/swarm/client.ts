@@ -17,15 +17,17 @@ import { TimeLimit } from './time-limit.js';
 const CALL_MS_MAX = 2;
 const SWITCH_CHANCE = 0.2;
 /**
- * Some puts also read their key at a random revision, chosen from this many revisions. For example, if the client has seen revision 100,
- * it reads at one of the revisions 95 to 103.
+ * Some puts also read their key at a random revision. This is the number of revisions to choose from. Example: a client that has seen
+ * revision 100 chooses from 95 to 103.
  */
 const LOOK_BACK = 9;
 /** Probability that a client picks a member that considers itself the leader, even if it has been deposed. */
 const LEADER_CHANCE = 0.4;
 /**
- * Probability that a client is read-only. The first client is never read-only. Read-only clients can catch an isolated leader that serves
- * stale reads. Other clients would miss this, because their next write to that leader would hang.
+ * Probability that a client only reads. The first client is exempt.
+ *
+ * Read-only clients can catch an isolated leader that serves stale reads. A client that also writes would miss the bug, because its next
+ * write to that leader would hang.
  */
 const READER_CHANCE = 0.4;
 
@@ -44,12 +46,12 @@ export class Client {
   readonly #limit: TimeLimit;
   /** Highest revision seen in a response. */
   #revision = 0;
-  /** The revision at which the current put also reads its key, or 0 for a plain put. */
+  /** If the current put also reads its key, this is the revision at which it reads. 0 for a plain put. */
   #lookBack = 0;
   /** Last known value of each key. Swaps use it as their expected value, so that they often succeed. */
   readonly #known = new Map<string, string | null>();
 
-  /** Ends the current operation. */
+  /** Callback that ends the current operation with the given outcome. */
   #end: (outcome: Operation['outcome']) => void = () => {};
   /** The member process that received the current request, used to detect restarts. */
   #life: Member['life'];
@@ -220,8 +222,8 @@ export class Client {
         `a put that reads ${key} at ${at} was answered by ${response.kind}, ${inner?.kind}`,
       );
     }
-    // Subtract 1: the response has the revision after the transaction's write, but the read was checked against the store before that
-    // write.
+    // The read was validated before the transaction's write, but the response reports the revision after the write. Subtract 1 to get the
+    // revision before the write.
     const store = { revision: response.revision - 1, compactRevision: 0 };
     this.#past.view(`${via}, within a put,`, key, at, store, inner);
     return true;

@@ -33,7 +33,7 @@ export function* figureEight(stage: Stage): Plan {
     );
   };
   yield* stage.until(isHeld, 2);
-  // Wait for the acknowledgements to arrive.
+  // Wait until the acknowledgements from `holder` have reached the leader.
   yield* stage.sleep(2 * stage.world.scenario.latencyMaxMs);
   const entries = lastIndex(leader);
   yield* stage.until(() => rest.some((member) => lead(member, term)), 4);

@@ -5,7 +5,7 @@
 import type { Store } from '@quorate/replica/internal';
 
 export interface Guests {
-  /** Whether an event may have resolved a promise, in which case the simulation must yield. */
+  /** True if a simulated event may have resolved a promise. The simulation must then yield, so that the promise's callbacks can run. */
   readonly isAwake: boolean;
   /** Number of calls by outcome. */
   readonly counts: { readonly ok: number; readonly rejected: number; readonly unknown: number };

@@ -26,7 +26,7 @@ export function* laggard(stage: Stage): Plan {
   yield* ending(stage, scene, victim);
 }
 
-/** The follower crashes soon after installing the snapshot, while some writes may not be durable yet. */
+/** Fault plan: a follower crashes soon after installing a snapshot from the leader, while some writes may not be durable yet. */
 function* crashInstalling(stage: Stage, _scene: Scene, victim: Member): Plan {
   const { world, random } = stage;
   const kind = world.drawCrashKind(random);
@@ -40,7 +40,10 @@ function* crashInstalling(stage: Stage, _scene: Scene, victim: Member): Plan {
   yield* stage.until(() => isDone, 6);
 }
 
-/** The follower's disk hangs during the log reset that follows a snapshot. The leader is cut off, and the follower starts elections. */
+/**
+ * Fault plan: a follower's disk hangs while the follower resets its log after installing a snapshot. The leader is then cut off, and the
+ * follower starts elections.
+ */
 function* campaignInstalling(stage: Stage, { leader, others }: Scene, victim: Member): Plan {
   let isDone = false;
   stage.watch(victim, (name) => {
@@ -57,7 +60,7 @@ function* campaignInstalling(stage: Stage, { leader, others }: Scene, victim: Me
   yield* stage.until(isOver, 3);
 }
 
-/** The follower starts a snapshot of its own, but finishes it only after installing a newer snapshot from the leader. */
+/** Fault plan: a follower starts taking a snapshot of its own, but finishes only after installing a newer snapshot from the leader. */
 function* takeInstalling(stage: Stage, _scene: Scene, victim: Member): Plan {
   let isInstalled = false;
   stage.watch(victim, (name) => {

@@ -16,13 +16,13 @@ const KEPT_SECONDS = 60;
 const NUMBER = 200;
 const TRANSFERS = 3;
 /**
- * Number of election timeouts allowed per leader change. This leaves time to find the new leader, wait out its grace period and finish
- * pending requests.
+ * Time allowed for each leader change, in election timeouts. This covers finding the new leader, finishing pending requests, and the grace
+ * period in which the new leader expires no leases.
  */
 const ELECTIONS_PER_TRANSFER = 4;
 /**
- * Extra milliseconds allowed for a lease to expire. Timestamps may be late, the leader takes a moment to expire the lease, and the expiry
- * must reach all members.
+ * Extra milliseconds allowed for a lease to expire. This covers late timestamps, the leader's delay in expiring the lease, and replication
+ * to all members.
  */
 const SLACK_MS = 600;
 const SECOND_MS = 1_000;
@@ -74,7 +74,7 @@ export class LeaseFinale {
     leader?.administer({ kind: 'transfer', target: 0 }, () => {});
   }
 
-  /** Grants the lease and then renews it, one request at a time. */
+  /** Keeps this check's one long-lived lease alive: grants it first, and then renews it repeatedly, one request at a time. */
   #renew(): void {
     const { schedule, scenario, platform } = this.#world;
     if (this.#stopped) return;
@@ -110,7 +110,8 @@ export class LeaseFinale {
         question.answer = result.value;
         end('ok');
       } else if (result.outcome !== 'unknown') end('rejected');
-      // The outcome is unknown, so send no further requests for this lease (see questions.ts).
+      // The outcome is unknown, so send no further requests for this lease. Otherwise questions.ts could not match the lease's requests to
+      // log entries.
       else question.outcome = 'unknown';
     });
     if (!isThere) end('rejected');

@@ -34,7 +34,10 @@ export class LeaseHolder {
     this.#nextId = client * IDS_EACH + 1;
   }
 
-  /** The leases that the client holds, plus the last two that it released or lost. Abandoned leases are not included. */
+  /**
+   * The leases that the client holds, plus the last two that it released or lost. Leases that it gave up through abandon() are not
+   * included.
+   */
   get known(): readonly LeaseId[] {
     return [...this.#held.map(({ lease }) => lease), ...this.#former.slice(-2)];
   }
@@ -70,7 +73,10 @@ export class LeaseHolder {
     } else if (kind === 'lease-revoke' || code !== undefined) this.#leave(lease);
   }
 
-  /** Stops using a lease and lets it expire. Required after a request with an unknown outcome (see questions.ts). */
+  /**
+   * Stops using a lease and lets it expire. Call this after a request with an unknown outcome, because questions.ts could not match later
+   * requests for that lease to log entries.
+   */
   abandon(lease: LeaseId): void {
     this.#held = this.#held.filter((other) => other.lease !== lease);
     this.#former = this.#former.filter((other) => other !== lease);

@@ -9,7 +9,7 @@ import type { Member } from '../world/member.js';
 import type { Stream } from '../world/random.js';
 import type { World } from '../world/world.js';
 
-/** Maximum delays in ticks: between listings, and between the batches of one listing. */
+/** Maximum delay in ticks between two key listings, and also between two batches of one listing. */
 const PAUSE_TICKS_MAX = 10;
 const STEPS_MAX = 8;
 

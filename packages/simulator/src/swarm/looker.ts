@@ -14,7 +14,7 @@ export class Looker {
   readonly #past: PastReads;
   readonly #random: Stream;
   #member: Member | undefined;
-  /** The member process that was read last, and its revision at that time. */
+  /** The member process that served the last read. #revision holds the revision of its store at that time. */
   #life: Life | undefined;
   #revision = 0;
 
@@ -25,8 +25,8 @@ export class Looker {
   }
 
   /**
-   * Randomly decides whether to read `key` and whether to request a compaction. `revision` is the highest revision that the client has
-   * seen.
+   * Makes two independent random choices: whether to read `key` from the member, and whether to request a compaction. `revision` is the
+   * highest revision that the client has seen.
    */
   act(member: Member, key: string, revision: number): void {
     const { looks, compactions } = this.#world.scenario;

@@ -13,7 +13,7 @@ import type { World } from '../world/world.js';
 export const MEMBERS_MAX = 9;
 /** Minimum number of voters required before a voter may be removed, demoted or wiped. */
 const VOTERS_MIN = 3;
-/** Two voters are demoted at once only in a cluster with at least this many voters. */
+/** Minimum number of voters that a cluster needs before two voters may be demoted at once. */
 const VOTERS_MANY = 5;
 const NO_CONTEXT: Uint8Array = new Uint8Array(0);
 
@@ -49,12 +49,11 @@ export class Membership {
   }
 
   /**
-   * Whether the cluster would survive force() on this member. mayLose() must be true, and every learner must know the latest
-   * configuration.
+   * Whether the cluster would survive a restart of this member with `forceNewCluster`. This requires mayLose() to be true, and every
+   * learner to know the latest configuration.
    *
-   * In an outdated configuration, the forced member may be a majority by itself. That member tells all others that they were removed, and
-   * a learner with such a configuration would believe it and stop. If the learner's promotion is already in the log, the cluster would
-   * then have lost two voters.
+   * The restarted member tells all others that they were removed. A learner believes this and stops if, in its outdated configuration, that
+   * member alone is a majority. The log may already have promoted the learner, in which case the cluster has lost two voters.
    */
   mayForce(member: Member): boolean {
     return this.mayLose(member) && this.#isKnown(this.#world.config?.learners ?? []);
@@ -118,7 +117,7 @@ export class Membership {
     this.#propose(leader, { changes, transition, context: NO_CONTEXT });
   }
 
-  /** Demotes the current leader to a learner. It must keep leading until enough other members have persisted the change. */
+  /** Demotes the current leader to a learner. The demoted member must keep leading until enough other members have persisted the change. */
   retire(leader: Member): void {
     const { config } = this.#world;
     if (config === undefined || !this.mayLose(leader)) return;
@@ -133,8 +132,8 @@ export class Membership {
       this.#leaveJoint(leader, config);
       if (config.learners.length > 0) this.promote(leader);
     }
-    // Retry at random intervals. Right after the leader's quorum check, all members look inactive and cannot be promoted. A fixed interval
-    // could hit that moment every time.
+    // Retry at random intervals. Right after the leader's periodic quorum check, all members look inactive, so none can be promoted. With a
+    // fixed interval, every retry could land on that moment.
     const electionMs = scenario.electionTicks * scenario.tickMs;
     schedule.after(this.#random.between(electionMs / 2, 2 * electionMs), () => this.finishChanges());
   }
@@ -145,7 +144,8 @@ export class Membership {
   }
 
   #propose(leader: Member, change: ConfigChange): void {
-    // Skip a paused leader: it would propose the change later, possibly after another member has lost its disk.
+    // Do not propose through a paused leader. The proposal would be delayed until the leader resumes, and by then another member may have
+    // lost its disk.
     if (leader.isPaused) return;
     const index = leader.reconfigure(change);
     if (index === undefined) return;

@@ -21,7 +21,7 @@ export class Nemesis {
   readonly #cuts: Cuts;
   readonly #director: Director;
   readonly #membership: Membership;
-  /** Functions that end the current faults. */
+  /** One cleanup function per active fault. Calling the function ends the fault. */
   readonly #ends = new Set<() => void>();
   readonly #counts = new Map<FaultName, number>();
 
@@ -86,7 +86,7 @@ export class Nemesis {
     return this.#random.between(0, 2 * this.#world.scenario.faultDurationMs);
   }
 
-  /** Ends the fault when its duration has elapsed or fault injection stops. */
+  /** Schedules the end of a fault. The fault ends after a random duration, or earlier if fault injection stops. */
   #during(end: () => void): void {
     const once = (): void => {
       if (this.#ends.delete(once)) end();
@@ -107,7 +107,7 @@ export class Nemesis {
         this.#crash(running);
         break;
       case 'crash-point':
-        // Nothing to do here: each Member draws its own crash point when it starts.
+        // Nothing to do here. At startup, each member randomly picks the operation at which it will crash.
         break;
       case 'pause':
         victim.pause();

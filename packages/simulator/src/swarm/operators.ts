@@ -4,8 +4,8 @@ import { MEMBERS_MAX } from './membership.js';
 import type { Plan, Stage } from './stage.js';
 
 /**
- * An operator restarts one member with `forceNewCluster`, although its peers are healthy. The peers must ignore that member and keep
- * working.
+ * Fault plan: an operator restarts one member with `forceNewCluster`, although its peers are healthy. The peers must ignore that member and
+ * keep working.
  */
 export function* forcedMember(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
@@ -25,7 +25,10 @@ export function* forcedMember(stage: Stage): Plan {
   yield* stage.sleep(stage.random.between(0, 8 * stage.electionMs));
 }
 
-/** All members go down. One member loses its volume and is the first to restart. It must not bootstrap a new cluster on its own. */
+/**
+ * Fault plan: all members go down. One member loses its disk and is the first to restart. That member must not bootstrap a new cluster on
+ * its own.
+ */
 export function* lostVolume(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -43,7 +46,7 @@ export function* lostVolume(stage: Stage): Plan {
   yield* stage.sleep(stage.random.between(0, 4 * stage.electionMs));
 }
 
-/** Several or all members restart with new addresses, each knowing only its peers' old addresses. */
+/** Fault plan: several or all members restart with new addresses. Each member knows only the old addresses of its peers. */
 export function* movingDay(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -54,7 +57,9 @@ export function* movingDay(stage: Stage): Plan {
   yield* stage.sleep(stage.random.between(4, 16) * stage.electionMs);
 }
 
-/** Two new members join concurrently. Each sends its request to two members (see World.askToJoin), and responses may be lost. */
+/**
+ * Fault plan: two new members join concurrently. Each sends its request to two members (see World.askToJoin), and responses may be lost.
+ */
 export function* twoJoins(stage: Stage): Plan {
   if ((yield* stage.scene(1)) === undefined) return;
   const { world } = stage;

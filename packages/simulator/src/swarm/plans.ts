@@ -52,7 +52,10 @@ function* lateInItsCheck(stage: Stage, { leader }: Scene): Plan {
   yield* stage.until(() => (leader.replica?.raft.core.electionElapsed ?? 0) >= share * electionTicks, 1);
 }
 
-/** Isolates the leader, alone or in a minority of the voters. Ends a random time after another leader takes over. */
+/**
+ * Cuts the leader off from the majority, either alone or with a few other voters. The partition ends a random time after a new leader takes
+ * over.
+ */
 function* lonelyLeader(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -64,7 +67,10 @@ function* lonelyLeader(stage: Stage): Plan {
   yield* stage.sleep(stage.random.between(0, stage.electionMs));
 }
 
-/** An isolated leader's log gets shorter when a new leader overwrites its uncommitted entries. The old leader then crashes. */
+/**
+ * Fault plan: a new leader overwrites the uncommitted entries of an isolated old leader, whose log thereby gets shorter. The old leader
+ * then crashes.
+ */
 function* cutTail(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -89,8 +95,8 @@ function* cutTail(stage: Stage): Plan {
 }
 
 /**
- * A leader starts a read, but the followers' acknowledgements are held back. They arrive only after a new leader has been elected and the
- * old leader has started a second read.
+ * Fault plan: a leader starts a read, but the followers' acknowledgements are held back. The acknowledgements arrive only after a new
+ * leader has been elected and the old leader has started a second read.
  */
 function* lateAnswers(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
@@ -130,9 +136,11 @@ function* frozenLeader(stage: Stage): Plan {
 }
 
 /**
- * Tests lease-based reads. The plan first waits until all logs are equal, so that any candidate can win. It then cuts the leader off from
- * some voters, while the remaining voters keep the lease alive. Just before an election starts, those remaining voters restart and forget
- * the lease.
+ * Fault plan that tests reads served under the leader's lease:
+ *
+ * 1. Wait until all logs are equal, so that any candidate can win an election.
+ * 2. Cut the leader off from some voters. The remaining voters keep the leader's lease alive.
+ * 3. Just before an election starts, restart the remaining voters, so that they forget the lease.
  */
 function* votersRestart(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
@@ -162,7 +170,7 @@ function* votersRestart(stage: Stage): Plan {
   yield* stage.sleep(stage.random.between(0, stage.electionMs));
 }
 
-/** The leader transfers its leadership and is cut off, so that it does not learn the result. */
+/** Fault plan: the leader starts a leadership transfer and is then cut off, so that it does not learn the result. */
 function* transferCut(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -181,7 +189,7 @@ function* transferCut(stage: Stage): Plan {
   yield* stage.sleep(stage.random.between(0, stage.electionMs));
 }
 
-/** A voter with unpersisted entries receives a vote request from a candidate that lacks those entries. */
+/** Fault plan: a voter with unpersisted entries receives a vote request from a candidate that lacks those entries. */
 function* hungVoter(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -199,7 +207,7 @@ function* hungVoter(stage: Stage): Plan {
   yield* stage.until(() => stage.isSucceeded(term), stage.random.between(1, 4));
 }
 
-/** Members campaign after learning that a configuration change is committed, but before applying it. */
+/** Fault plan: members start elections after learning that a configuration change is committed, but before applying the change. */
 function* hastyCampaign(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -272,7 +280,10 @@ function* farewell(stage: Stage): Plan {
   yield* stage.sleep(stage.random.between(0, 4 * stage.electionMs));
 }
 
-/** The leader is demoted to a learner, and a member that acknowledged the demotion loses power. The old leader is then promoted again. */
+/**
+ * Fault plan: the leader is demoted to a learner, and a member that acknowledged the demotion loses power. The old leader is then promoted
+ * again.
+ */
 function* retiringLeader(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -296,8 +307,8 @@ function* retiringLeader(stage: Stage): Plan {
 }
 
 /**
- * A log entry records that a founding member has started. Just after that entry is committed, the member loses its disk, and the other
- * members restart before they have persisted the new commit index. The wiped member must not bootstrap the cluster again.
+ * Fault plan: a founding member loses its disk just after the log entry that marks it as started is committed. The other members then
+ * restart, before they have persisted the new commit index. The wiped member must not bootstrap the cluster again.
  */
 function* forgottenFounder(stage: Stage): Plan {
   stage.quiet();
@@ -316,8 +327,8 @@ function* forgottenFounder(stage: Stage): Plan {
 }
 
 /**
- * The cluster's sole founder loses its disk and bootstraps the cluster again, sometimes running in isolation for a while. It must accept
- * nothing from the original members, and must stop on contact with them.
+ * Fault plan: the member that created the cluster loses its disk and creates the cluster again, sometimes while isolated. This member must
+ * accept nothing from the original cluster's members, and must stop as soon as it has contact with them.
  */
 function* forgetfulFounder(stage: Stage): Plan {
   const { founding, members } = stage.world;

@@ -30,7 +30,7 @@ export class Prober {
     }
   }
 
-  /** Schedules a read from the member. The read is deferred because the step that triggered it is still running. */
+  /** Schedules a read from the member. The read cannot start at once, because the caller runs inside a member's step. */
   #ask(member: Member | undefined): void {
     if (member === undefined || this.#due.has(member)) return;
     this.#due.add(member);

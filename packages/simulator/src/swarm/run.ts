@@ -53,12 +53,12 @@ const SNAPSHOTS_EACH = 4;
 const SERVED_MIN = 4;
 /** Maximum number of events per run, to catch infinite loops. */
 const EVENTS_MAX = 20_000_000;
-/** Time limit for guest programs to finish after faults stop, in virtual milliseconds. */
+/** Time limit for async client programs (guests.ts) to finish after fault injection ends, in virtual milliseconds. */
 const GUESTS_LEAVE_MS = 600_000;
 
 /**
- * References to the most recent runs. They stop V8 from recompiling the same code after every full GC, because V8 discards a function's
- * optimised code when its last closure is collected.
+ * The most recent runs, kept alive for speed. V8 discards a function's optimised code when its last closure is collected. Without these
+ * references, V8 would recompile the same code after every full GC.
  */
 const lastRuns: Run[] = [];
 const LAST_RUNS_MAX = 3;
@@ -72,7 +72,7 @@ export function run(options: RunOptions): RunResult {
 }
 
 /**
- * Like run(), but yields whenever guest programs (guests.ts) have promise callbacks to run. The caller supplies the scenario, and
+ * Like run(), but yields whenever async client programs (guests.ts) have promise callbacks to run. The caller supplies the scenario, and
  * `options.change` overrides parts of it.
  */
 export function runInSteps(
@@ -92,8 +92,8 @@ export function scenarioOf(seed: number): Scenario {
 }
 
 /**
- * Returns the given scenario overrides (`change`), extended to disable the listed faults (`without`). Nothing else in the scenario
- * changes.
+ * Returns scenario overrides that combine `change` with disabling the faults listed in `without`. The rest of the seed's scenario stays the
+ * same.
  */
 export function withoutFaults(seed: number, without: readonly string[], change: Partial<Scenario>): Partial<Scenario> {
   return withoutFaultsOf(scenarioOf(seed), without, change);
@@ -180,7 +180,10 @@ class Run {
     return this.#scenario.electionTicks * this.#scenario.tickMs;
   }
 
-  /** Recovery time limit in milliseconds. Covers elections and a rate-limited snapshot transfer to each member in turn, with retries. */
+  /**
+   * Time limit for the cluster to recover, in milliseconds. The limit allows for elections, and for sending a rate-limited snapshot to one
+   * member after another, with retries.
+   */
   get #recoveryMs(): number {
     const { historyBytesMax, keys, valueBytesMax, snapshotBytesPerSecondMax } = this.#scenario;
     const snapshotMs = (1000 * (historyBytesMax + keys * valueBytesMax)) / snapshotBytesPerSecondMax;
@@ -264,11 +267,11 @@ class Run {
       (member, i) => new Client(world, 100 + i, this.#history, this.#past, { member, timeoutMs }),
     );
     for (const client of clients) client.start();
-    // Ignore removed members. A removal from the fault phase may still take effect during this check.
+    // Ignore removed members. A removal that was requested during fault injection may take effect only now.
     const idle = (): readonly string[] =>
       members.filter((member, i) => !member.removed && (clients[i]?.served ?? 0) < SERVED_MIN).map(({ name }) => name);
     const served = (): boolean => {
-      // Detect restarts, because a graceful stop from the fault phase may still be in progress.
+      // Let the clients notice if their member has restarted. A graceful stop that began during fault injection may still be in progress.
       for (const client of clients) client.look();
       return idle().length === 0;
     };
@@ -297,7 +300,7 @@ class Run {
     yield* this.#awaitQuiet(() => undefined);
   }
 
-  /** Checks that all guest programs finish in time. */
+  /** Checks that all async client programs (guests.ts) finish in time. */
   *#endGuests(): Steps {
     const guests = this.#guests;
     if (guests === undefined) return;

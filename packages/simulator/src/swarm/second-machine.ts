@@ -28,7 +28,8 @@ export function* secondMachine(stage: Stage): Plan {
     member.resume();
     yield* stage.until(() => hasFolder !== undefined, 8);
   }
-  // In half of the cases, resume the old process immediately. The new one has not caught up yet, so their states differ the most.
+  // Half of the time, resume the old process immediately. The new process has not caught up yet, so this is when the two processes' states
+  // differ most.
   yield* stage.sleep(stage.random.chance(0.5) ? 0 : stage.random.between(0, 4 * stage.electionMs));
   member.resumeFormer();
   yield* stage.sleep(stage.random.between(0, 2 * stage.electionMs));

@@ -22,8 +22,8 @@ export interface Shrunk<R extends Shrinkable = RunResult> {
 }
 
 /**
- * Shrinks a failing run. The `given` argument holds the run's scenario overrides. The `again` callback reruns the same seed with other
- * overrides.
+ * Searches for a simpler scenario in which a failed run still fails. `given` holds the failed run's scenario overrides. The callback
+ * `again` reruns the same seed with other overrides.
  */
 export function shrinkBy<R extends Shrinkable>(
   failed: R,
@@ -54,7 +54,7 @@ export function* simplerRuns<R extends Shrinkable>(
   return { ...best, tries };
 }
 
-/** Shrinks a run of a whole cluster. */
+/** Searches for a simpler scenario in which a failed cluster simulation still fails. */
 export function shrink(failed: RunResult, given: Partial<Scenario> = {}): Shrunk {
   return shrinkBy(failed, given, (change) => run({ seed: failed.seed, change }));
 }

@@ -6,12 +6,12 @@ import type { World } from '../world/world.js';
 import { type Cuts, type Link, linksBetween } from './cuts.js';
 import type { Membership } from './membership.js';
 
-/** A scripted fault sequence. After each yield, the generator is resumed half a tick later on average. */
+/** A scripted sequence of faults, written as a generator. Each `yield` waits for half a tick on average. */
 export type Plan = Generator<void, void>;
 /** A part of a fault plan that waits for a condition. Returns whether the condition became true. */
 export type Wait = Generator<void, boolean>;
 
-/** A leader and the other voters that are up. */
+/** A leader, together with the running voters that follow it. */
 export interface Scene {
   readonly leader: Member;
   readonly others: readonly Member[];
@@ -62,7 +62,10 @@ export class Stage {
     return true;
   }
 
-  /** Waits until a leader has committed an entry in its term and has enough followers: at least `othersMin` voters. */
+  /**
+   * Waits until a leader has committed an entry in its own term, and at least `othersMin` running voters follow it. Returns undefined on a
+   * timeout.
+   */
   *scene(othersMin: number): Generator<void, Scene | undefined> {
     let scene: Scene | undefined;
     const look = (): boolean => {

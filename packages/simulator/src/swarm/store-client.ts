@@ -34,7 +34,7 @@ export class StoreClient {
   /** Highest revision seen in a response. */
   #revision = 1;
   isIdle = true;
-  /** Counts the read requests for each outcome. The oracle records all other requests. */
+  /** Number of read requests by outcome. All other requests are recorded by the reference model (checks/oracle.ts). */
   readonly reads = { ok: 0, rejected: 0, unknown: 0 };
 
   constructor(world: World, oracle: Oracle, number: number) {
@@ -140,7 +140,7 @@ export class StoreClient {
     schedule.after(this.#random.between(0, CALL_MS_MAX), () => {
       this.#noteArrival(question, member);
       const isThere = member.execute(data, (result) => {
-        // Copies the answer, because its values are views into memory that may change.
+        // Copy the answer, because its values are views into memory that may change.
         if (result.ok && question.outcome === 'pending') question.answer = comparable(result.value);
         this.#answerLater(end, outcomeOf(result));
       });

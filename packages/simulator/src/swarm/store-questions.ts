@@ -16,7 +16,7 @@ import type { Stream } from '../world/random.js';
 /** Key prefix reserved for StoreClients. */
 const KEYS = 'e';
 const KEYS_END = 'f';
-/** A read uses a revision close to the last known revision. These constants limit the distance in each direction. */
+/** A read uses a revision close to the last known revision: at most REVISIONS_BACK before it, or REVISIONS_AHEAD after it. */
 const REVISIONS_BACK = 12;
 const REVISIONS_AHEAD = 2;
 const OPERATIONS_MAX = 3;
@@ -24,7 +24,10 @@ const NESTING_MAX = 2;
 
 /** Longest time to live of a key, in milliseconds. */
 const TTL_MS_MAX = 3_000;
-/** A put with a TTL gets its own lease, whose id is drawn from this range. The drawn id may already be in use. */
+/**
+ * Start of the range of lease ids for puts with a TTL. Each such put picks a random id from the range for its own lease. If that lease
+ * already exists, the key is attached to it.
+ */
 const FIRST_OWN_LEASE = 1_000_000_000_000n;
 const OWN_LEASES = 1_000;
 
@@ -51,7 +54,10 @@ export class QuestionDrawer {
     this.#known = known;
   }
 
-  /** Draws a single key, a bounded range, the whole prefix or, only if `maySeeAll` is set, an open-ended range. */
+  /**
+   * Returns a random key selection: a single key, a bounded range or the whole prefix. If `maySeeAll` is set, an open-ended range is
+   * possible too.
+   */
   range(maySeeAll: boolean): KeyRange {
     const random = this.#random;
     const key = this.#key();

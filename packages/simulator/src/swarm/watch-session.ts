@@ -13,7 +13,7 @@ import { QuestionDrawer } from './store-questions.js';
 
 /** Maximum distance between a watch's start revision and the current revision. */
 const REVISIONS_AWAY = 20;
-/** Probability, at each periodic check, of replacing the watch with a new random watch. */
+/** Probability that a watcher replaces its watch with a new random one. The choice is made periodically. */
 const ANEW_CHANCE = 0.02;
 /** One of the keys written by the single-key clients (client.ts). */
 const REGISTER_KEY = 'k0';
@@ -53,7 +53,10 @@ export class WatchSession {
     });
   }
 
-  /** Describes how the watcher lags, or returns undefined if it has caught up. Call it after faults stop. */
+  /**
+   * Returns a message that says how far the watcher is behind, or undefined if it has caught up. Call this only after fault injection has
+   * ended.
+   */
   complaint(): string | undefined {
     const { model } = this.#oracle;
     const open = this.#open;

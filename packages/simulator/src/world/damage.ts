@@ -12,7 +12,7 @@ import type { Stream } from './random.js';
 export type DamageKind = 'lost-log' | 'lost-segment' | 'bit-rot';
 
 export interface Damage {
-  /** Description for the log. */
+  /** Description of the damage, for the event log. */
   readonly what: string;
   readonly mustBeRefused: boolean;
 }
@@ -21,8 +21,8 @@ const IDENTITY_FILE = 'identity.json';
 /** Probability that bit rot zeroes a whole sector instead of flipping a bit. */
 const SECTOR_CHANCE = 0.3;
 /**
- * Probability of damaging the last END_BYTES of the log. Damage there is the hardest to tell from an unfinished write, because no later
- * frame proves that the write was completed.
+ * Probability that the damage hits the last END_BYTES bytes of the log. Damage there is the hardest to distinguish from an unfinished
+ * write, because no later frame proves that the write was completed.
  */
 const END_CHANCE = 0.4;
 const END_BYTES = 64;

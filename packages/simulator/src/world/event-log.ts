@@ -27,12 +27,15 @@ export class EventLog {
     return this.#total;
   }
 
-  /** Hash in 16 hexadecimal digits. */
+  /** The hash of all events so far, as 16 hexadecimal digits. */
   get hash(): string {
     return [this.#hashHigh, this.#hash].map((half) => (half >>> 0).toString(16).padStart(8, '0')).join('');
   }
 
-  /** Records an event and adds it to the hash. `tell` formats the log line, which is not hashed. It runs only if lines are kept. */
+  /**
+   * Records an event and adds it to the run's hash. The callback `tell` formats the log line, and is called only if log lines are kept. The
+   * line is not hashed.
+   */
   record(kind: EventKind, where: string, what: number, tell: () => string): void {
     const nowMs = this.#options.nowMs();
     this.#total += 1;
@@ -45,7 +48,7 @@ export class EventLog {
     if (this.#lines.length > 2 * this.#options.linesMax) this.#lines = this.#lines.slice(-this.#options.linesMax);
   }
 
-  /** Records an event with a text that is part of the hash. */
+  /** Records an event with a text. Unlike record(), this method includes the text in the run's hash. */
   note(kind: EventKind, where: string, text: string): void {
     this.#mixText(text);
     this.record(kind, where, text.length, () => text);

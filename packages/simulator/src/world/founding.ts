@@ -27,7 +27,10 @@ export interface FoundingWorld {
   readonly leader: Resident | undefined;
 }
 
-/** Bootstrap strategy in which the first member creates the cluster, unless one already exists, and the others join. */
+/**
+ * Bootstrap strategy in which the first member creates the cluster and the others join it. If a cluster already exists, the first member
+ * joins too.
+ */
 export class LoneFounding implements Founding {
   readonly #world: FoundingWorld;
 
@@ -60,9 +63,10 @@ const ANSWER_LOST_CHANCE = 0.1;
 /** Timeout of a status query, in milliseconds. */
 const ASK_TIMEOUT_MS = 50;
 /**
- * Milliseconds after which an operator adds a stuck founder to the cluster as a new member. A founder can get stuck during bootstrap if
- * too many other founders have left. The operator acts only if the cluster has a leader, because a leaderless cluster may need the stuck
- * founder for a quorum.
+ * Milliseconds after which a simulated operator rescues a founding member that is stuck in bootstrap, by adding it as a new member. A
+ * founder can get stuck if too many other founders have left.
+ *
+ * The operator acts only if the cluster has a leader. A cluster without a leader may need the stuck founder for a quorum.
  */
 const OPERATOR_MS = 2_000;
 /** Bootstrap delays, shorter than in production because simulated runs are short. */
@@ -74,7 +78,10 @@ export class CommonFounding implements Founding {
   protected readonly list: FoundingList;
   readonly #random: Stream;
   readonly #listed = new Map<Resident, FoundingMember>();
-  /** The members that are querying their peers during startup, each with its own status and start time. */
+  /**
+   * The member processes that are querying their peers during startup. Each maps to the status that it reports to others and the time at
+   * which it began.
+   */
   readonly #asking = new Map<Life, { readonly own: PeerView; readonly begunMs: number }>();
 
   constructor(world: FoundingWorld, members: readonly Resident[]) {
@@ -151,9 +158,10 @@ export class CommonFounding implements Founding {
 }
 
 /**
- * Bootstrap strategy in which the first member creates the cluster alone. The ids are derived from its initial member list. So if that
- * member restarted with an empty folder, it would create a second cluster with the same ids [M6]. A careful operator adds the member to
- * the existing cluster instead.
+ * Bootstrap strategy in which the first member creates the cluster alone, deriving the ids from its initial member list.
+ *
+ * If that member restarted with an empty data folder, it would create a second cluster with the same ids [M6]. To avoid this, a careful
+ * operator makes the member join the existing cluster.
  */
 export class ListedFounding extends CommonFounding {
   readonly founder: Resident;
@@ -164,7 +172,10 @@ export class ListedFounding extends CommonFounding {
     this.founder = founder;
   }
 
-  /** Makes a founder that has lost its disk bootstrap the cluster again. Returns false if the founder's member id has changed. */
+  /**
+   * Makes the founding member bootstrap the cluster again after losing its disk. Returns false if that member no longer has its original
+   * id.
+   */
   forget(): boolean {
     this.#isForgotten = this.founder.memberId === this.list.members[0]?.id;
     return this.#isForgotten;

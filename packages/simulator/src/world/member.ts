@@ -46,7 +46,7 @@ import { findMoved } from './whereabouts.js';
 
 /** Simulated process startup time in milliseconds. */
 const START_MS = 5;
-/** Probability of a crash at each trace event. These events are rare and mark error-prone transitions. */
+/** Probability of injecting a crash when the member emits a trace event. Trace events are rare and mark error-prone state transitions. */
 const TRACE_CRASH_CHANCE = 0.03;
 /** Ticks that a graceful stop may take before the member is killed. */
 const STOP_TICKS = 100;
@@ -70,7 +70,7 @@ export class Member implements Resident {
   #wipes = 0;
   #moves = 0;
   readonly #folder: SharedFolder | undefined;
-  /** Earlier processes of this member whose data folder was taken over by another process. */
+  /** This member's earlier processes that lost the data folder to a newer process. */
   readonly #formerLives: Life[] = [];
   readonly stall: Stall;
   /** Called with each trace event. */
@@ -81,13 +81,19 @@ export class Member implements Resident {
   holdsAppends = false;
   /** Called after each step. */
   onStep: (() => void) | undefined;
-  /** The member knows that it was removed from the cluster. */
+  /** True if the member knows that it was removed from the cluster. */
   removed = false;
   /** The damage that the simulator has done to the disk, if any. A member with a damaged disk may refuse to start. */
   #damage: Damage | undefined;
-  /** True if the member rejected its data folder, or stopped in a separate cluster (#isStray). An operator then replaces the folder. */
+  /**
+   * True if the member has rejected its data folder, or has stopped after forming a separate cluster. In both cases a simulated operator
+   * then replaces the folder.
+   */
   refused = false;
-  /** True if the member formed a separate cluster, by bootstrapping again [M6] or through `forceNewCluster`. Checks skip such a member. */
+  /**
+   * True if the member has formed a separate cluster, either by bootstrapping again [M6] or through `forceNewCluster`. The cluster-wide
+   * checks skip such a member.
+   */
   #isStray = false;
   /** Whether the member starts with `forceNewCluster`, as a single-member cluster. */
   #isForced = false;
@@ -187,7 +193,10 @@ export class Member implements Resident {
     this.#isDown = isDown;
   }
 
-  /** Forces the member into a separate single-member cluster, until its disk is replaced. */
+  /**
+   * Restarts the member with `forceNewCluster`, so that it forms a separate single-member cluster. The member stays separate until its disk
+   * is replaced.
+   */
   force(): void {
     this.crash('kill', 'is made a cluster of its own');
     this.#isStray = true;
@@ -391,7 +400,7 @@ export class Member implements Resident {
     return true;
   }
 
-  /** Wraps `done` so that it is not called after the process has ended. */
+  /** Wraps the callback `done`, so that it is not called once the member's process has ended. */
   #answer<T>(life: Life, done: (result: T) => void): (result: T) => void {
     return (result) => {
       if (!life.over) done(result);
@@ -412,8 +421,8 @@ export class Member implements Resident {
       isForced: this.#isForced,
       halted: (error) => this.#halted(life, error),
       refuse: (error) => this.#refuse(error),
-      // A joining member enters the existing cluster, so clear #isStray. The flag may be left over from an earlier process that crashed
-      // just before it could form a separate cluster.
+      // This member is joining the existing cluster, so clear the flag that marks it as part of a separate cluster. An earlier process of
+      // the member may have set the flag and then crashed before forming that cluster.
       joining: () => {
         this.#isStray = false;
       },
@@ -558,8 +567,8 @@ export class Member implements Resident {
   }
 
   /**
-   * Call this before an operation. Crashes the member if its planned crash is due. Returns true if the process has ended; the caller must
-   * then skip the operation. The other arguments describe the operation for the crash message.
+   * Call this before each disk or network operation. Crashes the member if its planned crash is due. Returns true if the process has ended,
+   * in which case the caller must skip the operation. `what`, `path` and `suffix` describe the operation in the crash message.
    */
   #isCrashPoint(life: Life, what: string, path?: string, suffix: string = ''): boolean {
     if (life.over) return true;

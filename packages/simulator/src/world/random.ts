@@ -25,7 +25,7 @@ export class Stream implements RandomStream {
     this.#d = next();
   }
 
-  /** 32 random bits. */
+  /** Returns 32 random bits. */
   #word(): number {
     const scaled = Math.imul(this.#b, 5);
     const result = Math.imul((scaled << 7) | (scaled >>> 25), 9) >>> 0;
@@ -39,14 +39,14 @@ export class Stream implements RandomStream {
     return result;
   }
 
-  /** Draws an integer from [0, bound). */
+  /** Returns a random integer in [0, bound). */
   integer(bound: number): number {
     if (!(Number.isSafeInteger(bound) && bound > 0)) throw new RangeError(`a bound of ${bound}`);
     if (bound <= WORD) return Math.floor((this.#word() / WORD) * bound);
     return ((this.#word() % HIGH_BOUND) * WORD + this.#word()) % bound;
   }
 
-  /** Draws a number from [0, 1). */
+  /** Returns a random number in [0, 1). */
   fraction(): number {
     return this.#word() / WORD;
   }
@@ -55,12 +55,15 @@ export class Stream implements RandomStream {
     return probability > 0 && this.fraction() < probability;
   }
 
-  /** Draws a number evenly from [low, high). */
+  /** Returns a uniformly distributed random number in [low, high). */
   between(low: number, high: number): number {
     return low + (high - low) * this.fraction();
   }
 
-  /** Draws a roughly log-uniform number from [low, low * 2^doublings). Avoids logarithms, so results are the same on every machine. */
+  /**
+   * Returns a random number in [low, low * 2^doublings), distributed roughly log-uniformly. Avoids logarithms, so that results are the same
+   * on every machine.
+   */
   magnitude(low: number, doublings: number): number {
     let value = low;
     for (let i = this.integer(doublings); i > 0; i -= 1) value *= 2;

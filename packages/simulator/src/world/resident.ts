@@ -21,7 +21,7 @@ import type { FaultName, Scenario } from './scenario.js';
 import type { Schedule } from './schedule.js';
 import type { Tamper } from './tamper.js';
 
-/** `torn` is a power loss in which only a prefix of the unsynced writes reaches the disk. */
+/** How a member crashes. `torn` is a special power loss in which only a prefix of the unsynced writes reaches the disk. */
 export type CrashKind = 'power' | 'kill' | 'torn';
 
 /** The parts of a member that the simulation uses. */
@@ -45,15 +45,15 @@ export interface Founding {
   /** Whether this member's id and address come from the initial member list. */
   lists(member: Resident): boolean;
   /**
-   * Decides how a member with an empty data folder starts. The result has `isAgain` set if the member will create the cluster a second
-   * time.
+   * Decides how a member with an empty data folder starts. `isAgain` in the result is true if the member has created the cluster before and
+   * is about to do so again.
    */
   begin(member: Resident): { readonly beginning: Beginning; readonly isAgain?: boolean };
   /** Whether this member may create the cluster instead of joining. Always false if a cluster already exists. */
   mayFound(member: Resident): boolean;
   /**
-   * Asks the other members for their status. The result is 'give up' if this member has waited so long that an operator adds it to the
-   * running cluster.
+   * Asks the other members for their status during bootstrap. If this member has waited too long, the result is 'give up', meaning that an
+   * operator adds the member to the running cluster.
    */
   consult(member: Resident, life: Life, step: Consultation, done: (answer: BootAnswer | 'give up') => void): void;
   /** Stops the given process from answering the status queries that members send each other while they bootstrap the cluster. */
@@ -72,7 +72,7 @@ export interface Surroundings {
   readonly platform: Platform;
   readonly founding: Founding;
   readonly releases: Releases;
-  /** True during the storm, the phase of a run in which faults are injected. */
+  /** True while faults are being injected. This phase of a run is called the storm. */
   readonly isStorm: boolean;
   isOn(fault: FaultName): boolean;
   drawCrashKind(random: Stream): CrashKind;
@@ -80,8 +80,8 @@ export interface Surroundings {
   belongs(member: Resident, clusterId: number): void;
   ended(member: Resident): void;
   /**
-   * Asks each peer in the `reached` list which peer addresses it knows. Also asks the first other member that is running, as if an
-   * operator had supplied that member's address.
+   * Collects the peer addresses known to each peer in `reached`. Also queries one more running member (the first one found), as if an
+   * operator had supplied its address.
    */
   addressesFor(asking: Resident, reached: readonly PeerAddress[]): readonly PeerAddress[];
   /** Sends a join request to one member, or to two at once. `done` gets undefined on a timeout or refusal. */

@@ -155,7 +155,7 @@ export interface Scenario {
    */
   readonly founding: 'alone' | 'listed' | 'together' | 'restored';
   readonly stormMs: number;
-  /** The scripted fault sequence to repeat, in addition to random faults. */
+  /** The scripted sequence of faults that the run repeats, in addition to injecting random faults. */
   readonly plan: PlanName | 'none';
   /** Relative weights of the random faults. */
   readonly faults: Readonly<Partial<Record<FaultName, number>>>;
@@ -200,7 +200,9 @@ export interface Scenario {
   readonly puts: number;
   readonly deletes: number;
   readonly swaps: number;
-  /** Probability that, before an operation, a client reads a member's present and past state. */
+  /**
+   * Probability that a client, before its next operation, reads a member's local state at the current revision and at a random recent one.
+   */
   readonly looks: number;
   /** Probability that a client requests a compaction before an operation. The client compacts at the last revision that it has seen. */
   readonly compactions: number;
@@ -218,7 +220,7 @@ export interface Scenario {
   readonly watchers: number;
   /** Probability that a watcher applies backpressure for a while after a batch of events. */
   readonly slowWatching: number;
-  /** Probability that a watcher switches to another member at each periodic check. */
+  /** Probability that a watcher switches to another member. The choice is made periodically. */
   readonly watchMoves: number;
 }
 
@@ -227,18 +229,33 @@ export type StoreAsk = (typeof STORE_ASKS)[number];
 
 /** Share of runs in which all members bootstrap the cluster together. */
 const TOGETHER_CHANCE = 0.25;
-/** Probability of the plan `forgotten-founder` in a run where all members bootstrap the cluster together. */
+/**
+ * Probability of the fault plan `forgotten-founder`, in which one of the founding members loses its disk. Applies only to runs in which all
+ * members create the cluster together.
+ */
 const FORGOTTEN_CHANCE = 0.15;
-/** Probability of the plan `forgetful-founder` in a run where one member creates the cluster. */
+/**
+ * Probability of the fault plan `forgetful-founder`, in which the cluster's creator loses its disk. Applies only to runs in which one
+ * member creates the cluster.
+ */
 const FORGETFUL_CHANCE = 0.04;
 
 /** Share of runs that simulate operator actions, such as a rolling upgrade. */
 const OPERATORS_CHANCE = 0.1;
-/** Probability that a run without operator actions follows the plan `torn-write`. Such runs are slow, as they need multi-frame writes. */
+/**
+ * Probability that a run uses the fault plan `torn-write`, which cuts the power during a long log write. Runs that simulate operator
+ * actions never use this plan. The plan is slow, because its write must span several log frames.
+ */
 const TORN_CHANCE = 0.05;
-/** Probability that machines share data folders, in a run without operator actions or the plan `torn-write`. */
+/**
+ * Probability that a run simulates data folders shared between machines. Applies only to runs that have neither operator actions nor the
+ * fault plan `torn-write`.
+ */
 const SHARED_CHANCE = 0.04;
-/** Probability that the cluster of an otherwise ordinary run is restored from a backup. */
+/**
+ * Probability that a run starts from a cluster restored from a backup. Applies only to runs without operator actions, shared data folders
+ * or the fault plan `torn-write`.
+ */
 const RESTORED_CHANCE = 0.04;
 
 const KiB = 1024;
@@ -247,8 +264,8 @@ const SECOND_MS = 1_000;
 /** Share of runs that exercise the full store API. */
 const STORE_CHANCE = 0.35;
 /**
- * Minimum election timeout for runs with leases. A run usually lasts a few dozen election timeouts, and leases last whole seconds. With a
- * shorter timeout, a run of the usual length would end before any lease expires.
+ * Minimum election timeout for runs with leases. A run usually lasts a few dozen election timeouts, while a lease lasts at least a second.
+ * With a shorter timeout, the run would end before any lease expires.
  */
 const LEASE_ELECTION_MS_MIN = 100;
 const NO_STORE_WORK = {
@@ -341,7 +358,7 @@ function withLossOfFounder(random: Stream, scenario: Scenario, founding: 'listed
   };
 }
 
-/** Draws a scenario without a plan. */
+/** Generates a random scenario that has only random faults and no scripted fault plan. */
 export function drawChanceScenario(random: Stream): Scenario {
   const tickMs = random.pick([5, 10, 20, 20]);
   const heartbeatTicks = random.pick([1, 3, 5]);
@@ -373,7 +390,8 @@ export function drawChanceScenario(random: Stream): Scenario {
 /** Adds clients that exercise the full store API. Only some runs have them, as they are slow and can mask single-key failures. */
 function withStoreWork(random: Stream, scenario: Scenario): Scenario {
   const electionMs = scenario.electionTicks * scenario.tickMs;
-  // Use leases only with long election timeouts. With short ones, a run of the usual length ends before any lease expires.
+  // Use leases only if the election timeout is long. A run's length is measured in election timeouts, so with short ones the run ends
+  // before any lease expires.
   const hasLeases = electionMs >= LEASE_ELECTION_MS_MIN && random.chance(0.6);
   return {
     ...scenario,
@@ -417,12 +435,14 @@ export function withPlan(random: Stream, scenario: Scenario, plan: PlanName = ra
     reads: lease ? 'lease' : scenario.reads,
     clockSkew: lease ? 0 : scenario.clockSkew,
     clients: Math.max(scenario.clients, 3),
-    // Use several keys: plans leave many writes unanswered, and on a single key there would be too many orderings to check.
+    // Use several keys. Fault plans leave many writes unanswered, and on a single key the linearizability check would have too many orders
+    // to try.
     keys: Math.max(scenario.keys, 4),
     ...(needsTrimming ? { thinkMs: electionMs / 64, puts: 4, valueBytesMax: 64 } : {}),
     limits: needsTrimming ? { ...scenario.limits, logMemoryStepBytes: 16 } : scenario.limits,
     snapshotLogBytesMin: needsTrimming ? 1024 : scenario.snapshotLogBytesMin,
-    // The plan `bare-header` needs writes that extend past a segment's header sector. It also needs a snapshot to become due soon.
+    // The fault plan `bare-header` needs log writes that reach beyond a segment's header sector, and needs the member to start a snapshot
+    // early.
     ...(plan === 'bare-header' ? { segmentBytes: 4 * KiB, valueBytesMax: KiB, historyBytesMax: KiB } : {}),
   };
 }
@@ -484,7 +504,7 @@ function drawDisk(
   };
 }
 
-/** Draws random window and batch limits, often small enough to be reached during a run. */
+/** Picks random limits for windows and batches. The limits are often small enough to be reached during a run. */
 function drawLimits(random: Stream): Partial<ReplicaLimits> {
   return {
     appendBytesMax: random.pick([1, 1024, 64 * KiB, 1024 * KiB]),

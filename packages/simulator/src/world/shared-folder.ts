@@ -14,7 +14,10 @@ import {
 import type { Scenario } from './scenario.js';
 import type { Schedule } from './schedule.js';
 
-/** Another process may take over the folder if the owner has not renewed its lock for this many election timeouts. */
+/**
+ * Number of election timeouts after which a data folder's lock expires unless its owner renews it. Another process may then take over the
+ * folder.
+ */
 const STILL_ELECTIONS = 3;
 /** Number of times that a waiting process checks the owner's lock during the takeover timeout (STILL_ELECTIONS). */
 const LOOKS = 40;

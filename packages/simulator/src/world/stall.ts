@@ -1,4 +1,4 @@
-/** Simulates a disk that hangs for selected files, by delaying the completion of their operations. */
+/** Simulates a disk that hangs only for selected files. Operations on those files complete late. */
 import type { Schedule } from './schedule.js';
 
 export class Stall {
@@ -10,7 +10,7 @@ export class Stall {
     this.#schedule = schedule;
   }
 
-  /** Delays completions for files whose path contains `part`, and for no others. */
+  /** Starts stalling disk operations on files whose path contains `part`. Any earlier stall ends. */
   begin(part: string): void {
     this.end();
     this.#part = part;
@@ -18,11 +18,11 @@ export class Stall {
 
   end(): void {
     this.#part = undefined;
-    // Defer the completions, because a call into the member may be in progress.
+    // Schedule the waiting callbacks instead of running them here, because the member's code may be executing right now.
     for (const run of this.#waiting.splice(0)) this.#schedule.after(0, run);
   }
 
-  /** Runs the completion of an operation on `path`: now, or when the stall ends. */
+  /** Runs the completion callback of a disk operation on `path`. If that path is stalled, the callback waits until the stall ends. */
   complete(path: string, completion: () => void): void {
     if (this.#part !== undefined && path.includes(this.#part)) this.#waiting.push(completion);
     else completion();

@@ -102,7 +102,7 @@ export class Start {
       schedule.after(JOIN_RETRY_TICKS * scenario.tickMs, () => member.enter(life, () => this.#join(joining, done)));
     const request = {
       ...joining,
-      // Without automatic promotion, the member stays a learner until Nemesis promotes it.
+      // If this is false, the member stays a learner until the fault injector (Nemesis) promotes it.
       promoteWhenCaughtUp: !this.#world.isOn('promote') || random.stream('join').chance(0.5),
     };
     this.#world.askToJoin(member, request, (answer) => {

@@ -56,7 +56,7 @@ export class World implements Surroundings {
   readonly #arena: Arena = new Arena();
   readonly #latency: Stream;
   readonly #choices: Stream;
-  /** True during the storm, the phase of a run in which faults are injected. */
+  /** True while faults are being injected. This phase of a run is called the storm. */
   isStorm = true;
   /** While true, clients send only reads. */
   isQuiet = false;
@@ -86,8 +86,9 @@ export class World implements Surroundings {
   #makeFounding(): Founding {
     const { founding, members } = this.scenario;
     if (founding === 'listed') return new ListedFounding(this, this.members[0] as Member);
-    // A one-member cluster always uses LoneFounding. CommonFounding needs peers: after a member loses its disk, only its peers know that
-    // the cluster already exists (docs/decisions/0010). The `forgetful-founder` plan tests a sole founder that loses its disk.
+    // A one-member cluster always uses LoneFounding, because CommonFounding relies on peers. After a member loses its disk, only its peers
+    // know that the cluster already exists (docs/decisions/0010). The fault plan `forgetful-founder` covers a sole founder that loses its
+    // disk.
     return founding === 'alone' || founding === 'restored' || members === 1
       ? new LoneFounding(this)
       : new CommonFounding(this, this.members);
