@@ -34,12 +34,11 @@ export const EMPTY_CONFIG: ConfigState = Object.freeze({
 });
 
 /**
- * Applies one change. A change either takes a simple step, enters a joint configuration or leaves one. Every member computes the same
- * result.
+ * Applies one configuration change: a simple change, the start of a joint configuration, or its end. Every member computes the same result.
  *
- * A change with the `auto` transition enters a joint configuration only if more than one voter changes. Added and removed voters count
- * together, and learners do not count. So removing a voter and adding a learner is a simple change. This differs from etcd-io/raft, which
- * enters a joint configuration whenever the change has several steps.
+ * A change with the `auto` transition enters a joint configuration only if it adds or removes more than one voter in total. Learners do not
+ * count: removing a voter and adding a learner, for example, is a simple change. This differs from etcd-io/raft, which enters a joint
+ * configuration whenever the change has several steps.
  * @throws ConfigChangeError if the change does not fit `config`.
  */
 export function applyConfigChange(config: ConfigState, change: ConfigChange): ConfigState {
@@ -67,7 +66,8 @@ export function leavesJoint(change: ConfigChange): boolean {
 }
 
 /**
- * Enters a joint configuration (C_old to C_old,new). The current voters become the outgoing half; `changes` apply to the incoming half.
+ * Enters a joint configuration (C_old to C_old,new). The current voters become the old set of voters, and `changes` are applied to the new
+ * set.
  */
 export function enterJoint(config: ConfigState, autoLeave: boolean, changes: readonly SingleChange[]): ConfigState {
   checkInvariants(config);
@@ -78,7 +78,7 @@ export function enterJoint(config: ConfigState, autoLeave: boolean, changes: rea
   return finished(draft, autoLeave);
 }
 
-/** Leaves a joint configuration (C_old,new to C_new). Drops the outgoing voters and turns the members of `learnersNext` into learners. */
+/** Leaves a joint configuration (C_old,new to C_new). Drops the old set of voters and turns the members of `learnersNext` into learners. */
 export function leaveJoint(config: ConfigState): ConfigState {
   checkInvariants(config);
   if (!isJoint(config)) throw new ConfigChangeError("can't leave a non-joint config");
@@ -104,12 +104,12 @@ export function simple(config: ConfigState, changes: readonly SingleChange[]): C
 /** All members of the configuration, in ascending order. */
 export function configMembers(config: ConfigState): MemberId[] {
   const { voters, votersOutgoing, learners, learnersNext } = config;
-  // The usual case needs no merging.
+  // Fast path: with only voters, there are no lists to merge.
   if (votersOutgoing.length === 0 && learners.length === 0 && learnersNext.length === 0) return [...voters];
   return sorted(new Set([...voters, ...votersOutgoing, ...learners, ...learnersNext]));
 }
 
-/** True if the member votes in either half of the configuration. */
+/** True if the member is a voter. In a joint configuration, both the old and the new voters count. */
 export function isVoter(config: ConfigState, member: MemberId): boolean {
   return config.voters.includes(member) || config.votersOutgoing.includes(member);
 }
@@ -123,7 +123,7 @@ export function isJoint(config: ConfigState): boolean {
   return config.votersOutgoing.length > 0;
 }
 
-/** etcd-io/raft's notation: "voters=(1 2 3)&&(1) learners=(4) learners_next=(5) autoleave". */
+/** Formats a configuration as etcd-io/raft does. Example: "voters=(1 2 3)&&(1) learners=(4) learners_next=(5) autoleave". */
 export function describeConfig(config: ConfigState): string {
   const parts = [`voters=${describeList(config.voters)}`];
   if (isJoint(config)) parts[0] += `&&${describeList(config.votersOutgoing)}`;
@@ -144,7 +144,8 @@ export function checkInvariants(config: ConfigState): void {
   checkList(learners);
   checkList(learnersNext);
   for (const member of learnersNext) {
-    // `learnersNext` may contain only outgoing voters. Any other member becomes a learner immediately.
+    // `learnersNext` lists voters of the old configuration that become learners when the joint configuration ends. No other member belongs
+    // there, because any other member becomes a learner immediately.
     refuseIf(!votersOutgoing.includes(member), () => `${member} is in LearnersNext, but not Voters[1]`);
     refuseIf(voters.includes(member), () => `${member} is in LearnersNext and Voters[0]`);
     refuseIf(learners.includes(member), () => `${member} is in LearnersNext, but is already marked as learner`);
@@ -217,7 +218,10 @@ function applyChanges(draft: Draft, changes: readonly SingleChange[]): void {
   refuseIf(draft.voters.size === 0, () => 'removed all voters');
 }
 
-/** Removes the member from the draft, except from the outgoing voters of a joint configuration, which never change. */
+/**
+ * Removes the member from a configuration that is being built. In a joint configuration the member stays among the old voters, because that
+ * set never changes.
+ */
 function removeMember(draft: Draft, member: MemberId): void {
   draft.voters.delete(member);
   draft.learners.delete(member);

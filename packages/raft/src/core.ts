@@ -36,14 +36,14 @@ export class Core {
   /** Configuration as of the last applied entry. This differs from Raft thesis 4.1, where a change takes effect when it is appended. */
   config: ConfigState;
   /**
-   * Upper bound on the index of the last configuration change in the log. No new change may be proposed until this index is applied, so at
-   * most one change is pending.
+   * Upper bound on the index of the last configuration change in the log. The leader proposes no new change until this index is applied, so
+   * at most one change is pending.
    */
   pendingConfigIndex = 0;
   /** Index of the last committed configuration entry. */
   configCommit = 0;
 
-  /** Ticks since the start. */
+  /** Ticks since this member started. */
   ticks = 0;
   /**
    * Ticks since the election timer was reset. The timer is reset when this member hears from the leader, grants a vote, starts a campaign
@@ -51,7 +51,10 @@ export class Core {
    */
   electionElapsed = 0;
   heartbeatElapsed = 0;
-  /** Election timeout in ticks, redrawn from [electionTicks, 2 x electionTicks) on every role change and campaign (Raft paper 5.2). */
+  /**
+   * Election timeout in ticks. Every role change and campaign picks a new random value in [electionTicks, 2 x electionTicks) (Raft paper
+   * 5.2).
+   */
   electionTimeout = 0;
   /** With lease reads, this member refuses to vote until now() reaches this time. Leadership transfers are exempt. */
   promisedUntil: number = Number.NEGATIVE_INFINITY;
@@ -62,29 +65,38 @@ export class Core {
 
   /** Replication progress of each member, including the leader itself unless it was removed. Empty unless this member leads. */
   readonly progress: Map<MemberId, Progress> = new Map();
-  /** Leader only: the ids in `progress` except the leader's own, sorted so that messages are always sent in the same order. */
+  /**
+   * Leader only: the ids of the members that this leader replicates to. The list is sorted, so that messages are always sent in the same
+   * order.
+   */
   peers: MemberId[] = [];
-  /** Leader only: members that need an append message even if it has no entries, for example as a probe after a heartbeat response. */
+  /**
+   * Leader only: followers that must be sent an append even if there are no new entries. For example, an empty append probes a follower's
+   * log after a heartbeat response.
+   */
   readonly appendOwed: Set<MemberId> = new Set();
-  /** Leader: true if there may be new appends to send. The next Ready batches them per member. */
+  /**
+   * Leader only: true if there may be new entries or a new commit index to send to followers. The append messages are built in the next
+   * ready() call.
+   */
   appendsDue = false;
-  /** Leader only: true if an unapplied entry removes this member as a voter. No further entries may be appended (transfer.ts). */
+  /**
+   * Leader only: true if the log has an unapplied entry that removes this leader from the voters. The leader then appends no more entries
+   * (transfer.ts).
+   */
   removalInLog = false;
-  /** Leader: bytes of data in uncommitted entries. */
+  /** Leader only: bytes of data in uncommitted entries. */
   uncommittedBytes = 0;
   readonly reads: ReadQueue = new ReadQueue();
 
   transferee: MemberId = NO_MEMBER;
   transferElapsed = 0;
   /**
-   * True if this leader has told a member to campaign (TimeoutNow) in this term. The leader's lease is then void, because that member may
-   * be elected at any time.
+   * True if this leader has sent TimeoutNow in this term, telling another member to campaign. That member may be elected at any time, so
+   * the leader must no longer use its lease.
    */
   leaseBroken = false;
-  /**
-   * A removed leader uses heartbeats to announce that its removal is committed. Maps each member to the first heartbeat round that carried
-   * this news to it.
-   */
+  /** Maps each member to the first heartbeat round that told it that this leader's removal is committed. Used only by a removed leader. */
   readonly farewellRounds: Map<MemberId, number> = new Map();
   /** Members that know that this leader's removal is committed, and have saved that fact to disk. */
   readonly farewellKnown: Set<MemberId> = new Set();
@@ -94,14 +106,14 @@ export class Core {
   /** Messages that may be sent only after the state that they acknowledge is durable. */
   messagesAfterPersist: Message[] = [];
   readStates: ReadState[] = [];
-  /** A snapshot that has replaced the log. It is kept here until the next Ready reports it. */
+  /** A snapshot that has replaced the log, kept here until the next ready() call passes it to the application. */
   unreportedSnapshot: SnapshotMetadata | undefined;
 
   lastReadyId = 0;
   lastPersistedId = 0;
   hardStateReported: HardState;
   softStateReported: SoftState;
-  /** The hard state that is durable. */
+  /** The term, vote and commit index that are durable on disk. */
   hardStatePersisted: HardState;
 
   /** Callbacks for committedIndex() and voteResult(), allocated once instead of on every acknowledgement. */
@@ -127,8 +139,8 @@ export class Core {
     this.configCommit = this.log.configEntryBetween(this.log.applied, this.log.commit);
     // This member may have granted a lease to a leader just before the restart. Refuse votes until any such lease has expired.
     if (options.reads === 'lease' && hardState.term > 0) this.promise();
-    // The log's commit index may be higher than the stored one. Treat only the lower index as reported, so that the next Ready reports the
-    // higher index.
+    // At startup, the log may have raised the commit index above the one stored on disk. Record the lower of the two as already reported,
+    // so that the next ready() call reports the increase.
     this.hardStateReported = { term: this.term, vote: this.vote, commit: Math.min(hardState.commit, this.log.commit) };
     this.hardStatePersisted = this.hardStateReported;
     this.softStateReported = { role: this.role, leader: this.leader };
@@ -139,7 +151,7 @@ export class Core {
     return this.options.now?.() ?? this.ticks;
   }
 
-  /** Records a promise to the leader: this member will not vote for any other member during the next electionTicks ticks. */
+  /** Records a promise to the leader: for one election timeout, this member will not vote for any other member. */
   promise(): void {
     this.promisedUntil = this.now() + this.options.electionTicks;
   }
@@ -148,14 +160,15 @@ export class Core {
     this.messages.push(message);
   }
 
-  /** Queues a message that grants a vote or acknowledges entries. It is sent once its Ready is durable. */
+  /** Queues a message that grants a vote or acknowledges entries. The message is sent only after the pending disk writes are durable. */
   sendAfterPersist(message: Message): void {
     this.messagesAfterPersist.push(message);
   }
 
   /**
-   * True if this member is a voter and may therefore lead. A non-voter still answers vote requests, because the candidate may have a newer
-   * configuration in which this member votes.
+   * True if this member is a voter and may therefore lead.
+   *
+   * Answering vote requests does not depend on this value: the candidate may have a newer configuration in which this member is a voter.
    */
   get isVoter(): boolean {
     return isVoter(this.config, this.id);
@@ -179,8 +192,8 @@ export class Core {
   }
 
   /**
-   * True if the oldest disk write has been in flight for longer than electionTicks. This member must not lead then, because its
-   * heartbeats would keep the others from electing a leader that can write.
+   * True if the oldest disk write has been in flight for longer than an election timeout. This member must not lead then: its heartbeats
+   * would keep the others from electing a leader with a working disk.
    */
   get diskHangs(): boolean {
     const oldest = this.log.writes.oldest;

@@ -34,8 +34,8 @@ export function handleAppend(core: Core, message: AppendMessage): void {
     () => `append after ${previousIndex} does not hold the entries up to ${lastNewIndex}`,
   );
   refuseOtherHistory(core, message);
-  // If the append starts below the commit index, just acknowledge the commit index. Committed entries may have been compacted here.
-  // That is safe, because they match the current leader's log [B20].
+  // If the append starts below the commit index, skip the log comparison, because this member may have compacted those entries. Acknowledge
+  // the commit index instead: committed entries always match the current leader's log [B20].
   if (previousIndex < log.commit) {
     accept(core, from, log.commit);
     return;
@@ -46,8 +46,8 @@ export function handleAppend(core: Core, message: AppendMessage): void {
     accept(core, from, lastNewIndex);
     return;
   }
-  // Reject the append, and tell the leader where the logs may match. The hint skips local entries whose term is above `previousTerm`.
-  // They cannot match, because the leader's earlier entries never have a higher term.
+  // Reject the append, with a hint that tells the leader where the logs may match. The leader's entries up to `previousIndex` all have a
+  // term of at most `previousTerm`. The hint therefore skips local entries with a higher term, which cannot match.
   const hint = log.lastPositionAtOrBelowTerm(Math.min(previousIndex, log.lastIndex), previousTerm);
   core.sendAfterPersist({
     type: 'append-response',
@@ -62,10 +62,10 @@ export function handleAppend(core: Core, message: AppendMessage): void {
 }
 
 /**
- * Throws a LostEntriesError if the leader's log contradicts a committed entry of this member. Such a leader can be elected only with
- * the vote of a member whose disk lost acknowledged entries.
+ * Throws a LostEntriesError if the leader's log contradicts an entry that this member has committed. That can happen only if a member lost
+ * acknowledged entries from its disk and then voted for this leader.
  *
- * Only the last committed entry in the message's range is compared. The log matching property covers the earlier entries.
+ * Only the last committed entry in the message's range is compared. Raft's log matching property covers the earlier entries.
  */
 function refuseOtherHistory({ log }: Core, { previousIndex, previousTerm, entries }: AppendMessage): void {
   const index = Math.min(previousIndex + entries.length, log.commit);
@@ -85,17 +85,20 @@ export function handleHeartbeat(core: Core, message: HeartbeatMessage): void {
     readContext: message.readContext,
   } as const;
   const { hardStatePersisted, options } = core;
-  // If a configuration change was just committed, persist the commit index before responding. This matters if the change removes the
-  // leader. The leader takes the response as proof that this follower will remember the removal after a crash (transfer.ts).
+  // If a configuration change was just committed, persist the commit index before responding. The change may have removed the leader. A
+  // removed leader takes the response as proof that this follower will remember the removal after a crash (transfer.ts).
   const confirmsConfig = core.configCommit > hardStatePersisted.commit;
-  // If no term is stored yet, persist the term before responding. The response renews the leader's lease, and a restarted member
-  // honours that lease only if it finds a term on disk (see inLease).
+  // If no term is on disk yet, persist the term before responding. The response renews the leader's lease, so this member must refuse votes
+  // for a while, even after a restart. A restarted member refuses votes only if it finds a term on disk (see inLease).
   const isForgetful = options.reads === 'lease' && hardStatePersisted.term === 0;
   if (confirmsConfig || isForgetful) core.sendAfterPersist(response);
   else core.send(response);
 }
 
-/** Handles a snapshot whose data is already durable. The snapshot replaces the log unless the log already covers it. */
+/**
+ * Handles a snapshot from the leader; the snapshot's data is already on disk. The snapshot replaces the log, unless the log already has the
+ * entries that the snapshot covers.
+ */
 export function handleInstallSnapshot(core: Core, message: InstallSnapshotMessage): void {
   if (restore(core, message.snapshot)) accept(core, message.from, core.log.lastIndex);
   else accept(core, message.from, core.log.commit);
@@ -104,8 +107,8 @@ export function handleInstallSnapshot(core: Core, message: InstallSnapshotMessag
 /** Returns true if the log and the configuration were replaced. */
 function restore(core: Core, snapshot: SnapshotMetadata): boolean {
   const { log } = core;
-  // Ignore a snapshot at or below the commit index. Do so even if its term conflicts with the committed entry, because such a snapshot
-  // must come from another cluster [B23].
+  // Ignore a snapshot at or below the commit index, even if the snapshot's term differs from that of the committed entry. A snapshot with a
+  // different term can only come from another cluster [B23].
   if (snapshot.index <= log.commit) return false;
   if (log.matches(snapshot.index, snapshot.term)) {
     // The log already contains the snapshot's last entry, so keep the log and just commit up to that entry [B5] [B64].
@@ -115,10 +118,11 @@ function restore(core: Core, snapshot: SnapshotMetadata): boolean {
   // Ignore a snapshot taken before this member joined: installing it would drop this member from the configuration.
   if (!configMembers(snapshot.config).includes(core.id)) return false;
   log.reset(snapshot);
-  // Configuration entries were discarded with the log, so adopt the snapshot's configuration [B24].
+  // The log's configuration entries were just discarded, so adopt the snapshot's configuration [B24].
   core.config = snapshot.config;
   core.pendingConfigIndex = 0;
-  // Treat the snapshot's configuration as committed at the snapshot's index. This fact becomes durable together with the snapshot.
+  // Record the snapshot's index as that of the last committed configuration. This needs no separate write, because the snapshot itself
+  // makes the configuration durable.
   core.configCommit = snapshot.index;
   core.unreportedSnapshot = snapshot;
   return true;
@@ -137,8 +141,8 @@ export function handleResignation(core: Core): void {
 }
 
 /**
- * Starts a campaign that the leader requested earlier. The campaign was deferred until all committed configuration entries were
- * applied.
+ * Starts a deferred campaign. The leader requested this campaign earlier, but this member first had to apply its committed configuration
+ * entries.
  */
 export function resumeOrderedCampaign(core: Core): void {
   if (!core.campaignOrdered || core.role !== 'follower' || core.hasUnappliedConfig) return;
@@ -146,7 +150,10 @@ export function resumeOrderedCampaign(core: Core): void {
   campaign(core, 'transfer');
 }
 
-/** Acknowledges all entries up to `index` once they are durable. Consecutive acknowledgements in one turn are merged into one message. */
+/**
+ * Acknowledges all entries up to `index` once they are durable. Consecutive acknowledgements in the same output batch (Ready) are merged
+ * into one message.
+ */
 function accept(core: Core, to: MemberId, index: number): void {
   const response: AppendResponseMessage = {
     type: 'append-response',

@@ -1,6 +1,6 @@
 /**
- * Internal entry point for this workspace, with no stability guarantee. It skips argument validation: inputs are validated when decoded,
- * and checking again would slow down every message, entry and request.
+ * Entry point for Quorate's own packages, with no stability guarantee. These exports skip argument validation, because their inputs were
+ * validated when decoded. Checking again would slow down every message, entry and request.
  */
 export { openRaft } from './checked-raft.js';
 export { checkInvariants, configMembers, isVoter } from './config-change.js';

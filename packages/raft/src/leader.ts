@@ -24,8 +24,8 @@ function heardFrom(core: Core, progress: Progress): void {
 }
 
 function rejected(core: Core, progress: Progress, message: AppendResponseMessage): void {
-  // Up to `hintIndex`, the follower has no entry with a term above `hintTerm`. So skip local entries with a higher term: they cannot
-  // match. The follower skips entries in the same way, so each round trip goes back by a whole term [B59].
+  // The hint says that the follower's entries up to `hintIndex` all have a term of at most `hintTerm`. Skip this leader's entries with a
+  // higher term, because they cannot match. The follower skips entries in the same way, so each round trip goes back by a whole term [B59].
   const { hintIndex, hintTerm } = message;
   const hint = hintTerm > 0 ? core.log.lastPositionAtOrBelowTerm(hintIndex, hintTerm).index : hintIndex;
   // Ignore a stale rejection [B22].
@@ -37,8 +37,8 @@ function rejected(core: Core, progress: Progress, message: AppendResponseMessage
 
 function accepted(core: Core, progress: Progress, message: AppendResponseMessage): void {
   const { from, index } = message;
-  // Ignore an acknowledgement past the end of the log [B21]. Such a follower has committed entries that this leader lacks, so some disk
-  // must have lost data. The follower detects the loss and stops (follower.ts).
+  // Ignore an acknowledgement past the end of this leader's log [B21]. Its sender has committed entries that this leader lacks, which is
+  // possible only if a member's disk lost data. The sender detects the loss and stops (follower.ts).
   if (index > core.log.lastIndex) return;
   const news = progress.maybeUpdate(index);
   if (!news && !(progress.match === index && progress.state === 'probe')) return;
@@ -47,7 +47,7 @@ function accepted(core: Core, progress: Progress, message: AppendResponseMessage
       progress.becomeReplicate();
       break;
     case 'snapshot':
-      // Resume replication once the follower can catch up from the log, even if the pending snapshot has not arrived.
+      // Resume sending entries as soon as the leader's log has all that the follower lacks, even if the snapshot in flight has not arrived.
       if (progress.match + 1 >= core.log.firstIndex || progress.match >= progress.pendingSnapshot) {
         progress.becomeProbe();
         progress.becomeReplicate();
@@ -92,7 +92,7 @@ export function handleSnapshotReport(core: Core, id: MemberId, outcome: 'finishe
   // If the snapshot failed, resume probing from the member's match index instead of the snapshot's index.
   if (outcome === 'failed') progress.pendingSnapshot = 0;
   progress.becomeProbe();
-  // Wait for the member's answer to the snapshot or to a heartbeat.
+  // Send no appends until the member responds to the snapshot or to a heartbeat.
   progress.probeSent = true;
 }
 
@@ -129,8 +129,8 @@ export function tickLeader(core: Core): void {
 }
 
 /**
- * Check-quorum (Raft thesis 6.2): a leader steps down if no quorum has answered it for an election timeout, because it cannot commit. The
- * leader waits one extra heartbeat interval, so that followers can still answer its last heartbeat.
+ * True if a quorum has answered this leader within an election timeout (check-quorum, Raft thesis 6.2). Otherwise the leader cannot commit
+ * and must step down. One extra heartbeat interval is allowed, so that followers can still answer the last heartbeat.
  */
 function quorumIsActive(core: Core): boolean {
   const { electionTicks, heartbeatTicks } = core.options;
@@ -140,8 +140,9 @@ function quorumIsActive(core: Core): boolean {
 }
 
 /**
- * Steps down and asks the voter with the longest log to campaign, so that the followers need not wait for an election timeout. Sends
- * `transfer-leader` rather than TimeoutNow, because TimeoutNow would force even a member with priority 0 to campaign.
+ * Steps down and asks the voter with the longest log to campaign, so that the followers need not wait for an election timeout. The request
+ * is a `transfer-leader` message, which a member with election priority 0 ignores. A TimeoutNow message would force that member to
+ * campaign.
  */
 function resign(core: Core): void {
   const successor = longestVoter(core, () => true);

@@ -30,7 +30,7 @@ const NO_ENTRIES: readonly Entry[] = Object.freeze([]);
 const NO_DATA = new Uint8Array(0);
 /** Placeholder for array slots whose entries have moved to PackedEntries. */
 const DEAD: Entry = Object.freeze({ index: 0, term: 0, type: 'normal', data: NO_DATA });
-/** The array is shrunk only when it has at least this many dead slots. */
+/** Minimum number of unused slots at the front of the entries array before the array is shrunk. */
 const DEAD_SLOTS_MIN = 1_024;
 
 export interface LogPosition {
@@ -69,8 +69,8 @@ export class RaftLog {
     this.#packed = new PackedEntries(compacted.index);
     this.lastIndex = compacted.index + entries.length;
     this.lastTerm = entries.at(-1)?.term ?? compacted.term;
-    // A crash may lose unacknowledged entries, but the log must still reach the applied index. If there is a gap between the state machine
-    // and the log, stop the member [B41] [B65].
+    // A crash may lose unacknowledged entries, but the recovered log must still reach the state machine's applied index. Stop the member if
+    // the applied index lies outside the log [B41] [B65].
     assert(
       compacted.index <= applied && applied <= this.lastIndex,
       () => `applied ${applied} is outside of the log (${compacted.index}, ${this.lastIndex}]`,
@@ -87,8 +87,8 @@ export class RaftLog {
     this.#entries = entries.slice(applied - compacted.index);
     this.applied = applied;
     this.handedToApply = applied;
-    // Correct the stored commit index. It can be too high, because it may reach the disk before the entries do. It can also be too low:
-    // the log itself may prove that more is committed (see #provenCommit).
+    // Correct the commit index that was read from disk. That index can be too high, because it may reach the disk before the entries do. It
+    // can also be too low, because configuration entries in the log can prove a higher commit index (see #provenCommit).
     this.commit = Math.max(applied, Math.min(commit, this.lastIndex));
     this.commit = Math.max(this.commit, this.#provenCommit());
     this.handedToWrite = this.lastIndex;
@@ -112,7 +112,7 @@ export class RaftLog {
     return index <= this.#packed.lastIndex ? this.#packed.dataBytes(index) : this.#unapplied(index).data.length;
   }
 
-  /** The size with which an entry counts towards the limits on batches. */
+  /** The size that batch limits use for an entry: its data size, but at least entryBytesMin. */
   #weight(index: number): number {
     return Math.max(this.#dataBytes(index), this.#entryBytesMin);
   }
@@ -185,8 +185,8 @@ export class RaftLog {
   }
 
   /**
-   * Finds the last position where this log could still match another log (Raft paper 5.3). The arguments describe an entry of the other
-   * log. The result is the last local entry that has neither a higher index nor a higher term.
+   * Finds the last position where this log could still match another member's log (Raft paper 5.3). `index` and `term` describe an entry of
+   * the other log. The result is the last local entry whose index is at most `index` and whose term is at most `term`.
    *
    * Leader and follower both call this method, so a mismatch costs one round trip per term instead of one per entry. If the position lies
    * before compactedIndex, the result has term 0. The logs agree at such a position, because compacted entries are committed.
@@ -205,7 +205,10 @@ export class RaftLog {
     return { index: low, term: this.termAt(low) as number };
   }
 
-  /** Returns consecutive entries starting at `from`, up to a weight of `bytesMax`. The first entry is included even if it is larger. */
+  /**
+   * Returns consecutive entries starting at `from`, up to a total of `bytesMax`. Each entry counts as at least entryBytesMin. The first
+   * entry is included even if it exceeds the limit.
+   */
   slice(from: number, bytesMax: number, to: number = this.lastIndex): readonly Entry[] {
     if (from > to) return NO_ENTRIES;
     let bytes = this.#weight(from);
@@ -224,8 +227,8 @@ export class RaftLog {
   /**
    * Raises the commit index, which never decreases and never exceeds the last index [B43].
    *
-   * Throws a LostEntriesError if the log ends before `index`. A leader only sends a commit index that this member has acknowledged, so a
-   * shorter log means that the disk has lost entries.
+   * Throws a LostEntriesError if the log ends before `index`. A leader never sends a commit index beyond the entries that this member has
+   * acknowledged. A shorter log therefore means that this member's disk has lost entries.
    */
   commitTo(index: number): boolean {
     if (index <= this.commit) return false;
@@ -234,7 +237,7 @@ export class RaftLog {
     return true;
   }
 
-  /** True if there are new committed entries and the previous batch has been applied completely [B58]. */
+  /** True if there are committed entries to apply, and the application has finished applying the previous batch [B58]. */
   get hasEntriesToApply(): boolean {
     return this.handedToApply < this.commit && this.applied === this.handedToApply;
   }
@@ -269,7 +272,7 @@ export class RaftLog {
     return this.handedToWrite < this.lastIndex;
   }
 
-  /** Returns the entries that Raft has not yet asked its caller to write. Call handedOut() afterwards. */
+  /** Returns the entries that have not yet been passed to the application for writing to disk. Call handedOut() afterwards. */
   takeEntriesToWrite(): readonly Entry[] {
     const entries = this.slice(this.handedToWrite + 1, Number.POSITIVE_INFINITY);
     this.handedToWrite = this.lastIndex;
@@ -280,7 +283,7 @@ export class RaftLog {
     this.writes.push({ id, tick, hardState, durableIndex: this.handedToWrite });
   }
 
-  /** Marks every write up to the Ready with this id as durable. Returns the last such write. */
+  /** Marks as durable the disk writes of every output batch (Ready) up to this id. Returns the last of those writes. */
   persisted(id: number): Write | undefined {
     const write = this.writes.complete(id);
     if (write !== undefined) this.persistedIndex = Math.max(this.persistedIndex, write.durableIndex);
@@ -298,8 +301,8 @@ export class RaftLog {
       snapshot.index > this.commit && !this.matches(snapshot.index, snapshot.term),
       () => `reset to ${snapshot.index}@${snapshot.term} would drop a matching log`,
     );
-    // The entries after the commit index are discarded. If a write of those entries finishes later, it must not advance persistedIndex
-    // past the commit index.
+    // The entries after the commit index are discarded, but a disk write of them may still be in flight. That write must not advance
+    // persistedIndex past the commit index.
     this.persistedIndex = Math.min(this.persistedIndex, this.commit);
     this.writes.truncated(this.commit);
     this.#packed = new PackedEntries(snapshot.index);
@@ -329,7 +332,7 @@ export class RaftLog {
     return this.#sumBetween(after, to, 0);
   }
 
-  /** Like bytesBetween(), but each entry counts with its weight. */
+  /** Like bytesBetween(), but each entry counts as at least entryBytesMin bytes. */
   weightBetween(after: number, to: number): number {
     return this.#sumBetween(after, to, this.#entryBytesMin);
   }

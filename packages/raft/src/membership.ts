@@ -64,7 +64,7 @@ export function leaveJointIfDue(core: Core): void {
 export function applyConfigEntry(core: Core, entry: Entry): ConfigState {
   const { log } = core;
   assert(entry.type === 'config', () => `entry ${entry.index} is not a configuration change`);
-  // An installed snapshot already covers this entry and has a newer configuration.
+  // Skip this entry if an installed snapshot already covers it. The snapshot's configuration is at least as new.
   if (entry.index <= log.applied) return core.config;
   const skipped = log.configEntryBetween(log.applied, entry.index - 1);
   assert(skipped === 0, () => `configuration entry ${entry.index} applied before ${skipped}`);
@@ -105,7 +105,8 @@ function reconfigureLeader(core: Core): void {
       known.learner = isLearner(config, id);
       continue;
     }
-    // Probe a new member at the leader's last index first. A rejection tells the leader where the member's log ends.
+    // Start by sending a new member the leader's last entry, as a probe. If the member rejects the probe, the rejection says where the
+    // member's log ends.
     progress.set(
       id,
       new Progress({

@@ -19,11 +19,11 @@ import type { Entry, EntryType } from './types.js';
 const CHUNK_ENTRIES = 256;
 const SLAB_BYTES: number = 64 * 1024;
 /**
- * Entry data up to this size is copied into slabs. Larger data is not copied, because it usually has its own buffer and would waste space
- * at the end of a slab.
+ * Entry data up to this size is copied into shared buffers (slabs). Larger data is not copied: it usually has its own buffer, and would
+ * waste space at the end of a slab.
  */
 const COPIED_BYTES_MAX: number = 4 * 1024;
-/** Maximum numbers of free slabs and chunks kept for reuse. */
+/** Maximum numbers of free data buffers (slabs) and free metadata blocks (chunks) kept for reuse. */
 const FREE_SLABS_MAX = 64;
 const FREE_CHUNKS_MAX = 64;
 
@@ -33,7 +33,7 @@ class Chunk {
   readonly positions: Float64Array = new Float64Array(CHUNK_ENTRIES);
   readonly lengths: Float64Array = new Float64Array(CHUNK_ENTRIES);
   readonly areConfig: Uint8Array = new Uint8Array(CHUNK_ENTRIES);
-  /** References to the data of large entries (above COPIED_BYTES_MAX). Such data is not copied into a slab. */
+  /** References to the data of entries larger than COPIED_BYTES_MAX. Such data is not copied into the shared buffers. */
   readonly large: (Uint8Array | undefined)[] = [];
 }
 
@@ -44,9 +44,9 @@ export class PackedEntries {
   #chunksFrom: number;
   readonly #slabs: Uint8Array[] = [];
   readonly #freeSlabs: Uint8Array[] = [];
-  /** Number of slabs dropped from the front of the queue so far. */
+  /** Number of data buffers (slabs) dropped from the front of the queue so far. */
   #slabsFrom = 0;
-  /** Position at which the next entry's data will be written. */
+  /** Byte position at which the next entry's data will be written, counted across all data buffers (slabs). */
   #end = 0;
   #droppedIndex: number;
   #lastIndex: number;
@@ -137,8 +137,8 @@ export class PackedEntries {
   }
 
   /**
-   * Reserves contiguous space at `#end`, and returns the slab that contains the space. If the current slab has too little room, `#end`
-   * first moves to the next slab.
+   * Reserves contiguous space for an entry's data at the write position (`#end`), and returns the buffer (slab) that contains the space. If
+   * the current slab has too little room, the write position first moves to the next slab.
    */
   #reserve(bytes: number): Uint8Array {
     const room = SLAB_BYTES - (this.#end % SLAB_BYTES);

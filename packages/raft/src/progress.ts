@@ -60,8 +60,9 @@ export class Progress {
   /** The last index of the snapshot in flight, or 0 outside the `snapshot` state. Invariant: pendingSnapshot < next. */
   pendingSnapshot = 0;
   /**
-   * True if the member has sent a message recently; the leader clears this flag every electionTicks. The flag starts as true for a newly
-   * added member, which has had no time to answer. A newly elected leader sets it to false for all other members.
+   * True if the member has sent a message since the leader last cleared this flag, which happens once per election timeout.
+   *
+   * A newly added member starts with true, because it has had no time to answer. After an election, all followers start with false.
    */
   recentlyActive = true;
   /** Tick of the member's last message. Initially the tick at which this Progress was created. */
@@ -77,14 +78,16 @@ export class Progress {
   /** Append messages in flight. Invariant: empty outside `replicate`. */
   readonly inflights: Inflights;
   /**
-   * The commit index last sent to the member, used to avoid sending it twice. The value goes down if an append was rejected or probably
-   * lost. It can also go down after a heartbeat, because a heartbeat's commit index is at most `match`.
+   * The commit index last sent to the member, used to avoid sending the same index twice.
+   *
+   * The value goes down if an append was rejected or probably lost. A heartbeat can also lower the value, because the commit index in a
+   * heartbeat is capped at the member's match index.
    */
   #commitSent = 0;
 
   /**
-   * True if the member has sent a message within the last two election timeouts. Unlike `recentlyActive`, this does not briefly turn false
-   * every electionTicks.
+   * True if the member has sent a message within the last two election timeouts. This value is steadier than `recentlyActive`, which the
+   * leader clears once per election timeout.
    */
   get isActive(): boolean {
     return this.recentlyActive || this.activeBefore;
@@ -100,8 +103,8 @@ export class Progress {
   }
 
   /**
-   * Switches to the `probe` state. Probing starts after the match index or after the pending snapshot, whichever is later. If the snapshot
-   * failed, the caller must clear pendingSnapshot first.
+   * Switches to the `probe` state. The first probe starts after the match index or after the index of the snapshot in flight, whichever is
+   * higher. If sending the snapshot failed, the caller must clear pendingSnapshot first.
    */
   becomeProbe(): void {
     const snapshot = this.pendingSnapshot;
@@ -131,7 +134,7 @@ export class Progress {
   /**
    * Records that the member has stored everything up to `index`. Returns false for a stale acknowledgement.
    *
-   * The caller frees the window (inflights.freeUpTo) and changes the state.
+   * The caller must free the acknowledged in-flight messages (inflights.freeUpTo) and update the replication state.
    */
   maybeUpdate(index: number): boolean {
     if (index <= this.match) return false;
@@ -143,11 +146,11 @@ export class Progress {
   }
 
   /**
-   * Handles the rejection of an append. The `rejected` argument is that append's previous index, and `hint` is the highest index at which
-   * the logs may match.
+   * Handles the rejection of an append. `rejected` is the append's previousIndex, and `hint` is the highest index at which the logs may
+   * match.
    *
    * Returns false and does nothing if the rejection is stale. Otherwise lowers the next index, but keeps it above the match index. The
-   * caller must then resend. In the `replicate` state, it must call becomeProbe() first.
+   * caller must then resend the entries, after calling becomeProbe() if the state is `replicate`.
    */
   maybeDecrementTo(rejected: number, hint: number): boolean {
     if (this.state === 'replicate') {
@@ -160,19 +163,20 @@ export class Progress {
       this.next = Math.max(Math.min(rejected, hint + 1), this.match + 1);
       this.probeSent = false;
     } else {
-      // The rejection predates the pending snapshot, so it is stale.
+      // A snapshot is in flight. The rejection concerns an append sent before that snapshot, so ignore it.
       return false;
     }
-    // The follower ignored the commit index in the rejected append, so that index must be sent again.
+    // A follower ignores the commit index in an append that it rejects, so the commit index must be sent again.
     this.#commitSent = Math.min(this.#commitSent, this.next - 1);
     this.#check();
     return true;
   }
 
   /**
-   * Records that an append was sent, starting at the next index. The arguments are its number of entries and its data size. An append may
-   * be empty, to probe the log or to carry the commit index. While the in-flight window is full, appends must be empty. In the `snapshot`
-   * state, no append is allowed.
+   * Records that an append was sent, starting at the follower's next index. `count` is the number of entries and `bytes` is their size.
+   *
+   * An append may be empty, to probe the log or to carry the commit index. While the in-flight window is full, appends must be empty. In
+   * the `snapshot` state, no append is allowed.
    */
   sentEntries(count: number, bytes: number): void {
     assert(this.state !== 'snapshot', () => 'append sent while a snapshot is under way');
@@ -185,14 +189,14 @@ export class Progress {
       this.next += count;
       this.inflights.add(this.next - 1, bytes);
     }
-    // If the window is full, pause until the next response, even if this append was empty.
+    // If the in-flight window is full, pause sending until the follower's next response, even if this append was empty.
     this.probeSent = this.inflights.full();
     this.#check();
   }
 
   /**
-   * True if no append may be sent now. Even if the in-flight window is full, a heartbeat response ends the pause, so that one empty append
-   * can be sent.
+   * True if no append may be sent to the member now. A heartbeat response allows one more append even if the in-flight window is full; that
+   * append has no entries.
    */
   isPaused(): boolean {
     return this.state === 'snapshot' || this.probeSent;

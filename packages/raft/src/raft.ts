@@ -102,7 +102,9 @@ export class Raft {
     this.#dispatch(message);
   }
 
-  /** Appends an entry at the leader. The next Ready sends it together with all other entries proposed since the previous Ready. */
+  /**
+   * Appends an entry to the leader's log. The next ready() call sends the entry, batched with all others proposed since the previous call.
+   */
   propose(data: Uint8Array): ProposeResult {
     const refusal = this.#proposeRefusal(data.length);
     if (refusal !== undefined) return { accepted: false, reason: refusal };
@@ -154,8 +156,9 @@ export class Raft {
   }
 
   /**
-   * Starts an election immediately, beginning with a pre-vote. Returns false and does nothing if this member cannot lead now. With lease
-   * reads, it also returns false while this member must honour the leader's lease, unless the cluster has only one voter.
+   * Starts an election immediately, beginning with a pre-vote. Returns false and does nothing in these cases:
+   * - This member cannot lead now.
+   * - Lease reads are on, the leader's lease has not expired, and the cluster has more than one voter.
    */
   campaign(): boolean {
     const { core } = this;
@@ -166,8 +169,8 @@ export class Raft {
   }
 
   /**
-   * Number of upcoming ticks in which no timeout fires, or 0 if there is no leader. The caller may postpone this many tick() calls. It
-   * must catch up on the postponed calls before it passes any other input.
+   * Number of upcoming ticks in which no timeout fires, or 0 if no leader is known. The caller may postpone this many tick() calls, but
+   * must make them before giving Raft any other input.
    */
   get idleTicks(): number {
     const { core } = this;
@@ -186,7 +189,10 @@ export class Raft {
     return takeReady(this.core);
   }
 
-  /** Reports that every Ready up to this id is durable and that its messagesAfterPersist have been sent. Ids must increase. */
+  /**
+   * Reports that the disk writes of every output batch (Ready) up to this id are durable. The caller must have sent those batches'
+   * messagesAfterPersist. Ids must increase from call to call.
+   */
   persisted(readyId: number): void {
     const { core } = this;
     assert(
@@ -224,8 +230,8 @@ export class Raft {
   }
 
   /**
-   * Drops the entries up to `index` from memory. An entry stays if it is not yet applied or not yet durable. If a follower is receiving a
-   * snapshot, the entries after that snapshot stay too.
+   * Drops the entries up to `index` from memory, except those that are not yet applied or not yet durable. If an active follower is
+   * receiving a snapshot, the entries after that snapshot are kept too.
    */
   compact(index: number): void {
     const { core } = this;
@@ -324,7 +330,7 @@ export class Raft {
     const { core } = this;
     if (core.role !== 'leader') return 'not-leader';
     if (core.transferee !== NO_MEMBER || core.removalInLog || core.isRetiring) return 'transferring';
-    // Accept a proposal of any size if all entries are committed. Otherwise a proposal larger than the limit could never succeed.
+    // If no data is uncommitted, accept a proposal of any size. Otherwise a proposal larger than uncommittedBytesMax could never succeed.
     const full = core.uncommittedBytes > 0 && core.uncommittedBytes + bytes > core.options.uncommittedBytesMax;
     return full && bytes > 0 ? 'full' : undefined;
   }
@@ -341,7 +347,8 @@ export class Raft {
         becomeFollower(core, message.term, NO_MEMBER);
         return true;
       case 'pre-vote-response':
-        // Step down only on a rejection, which carries the sender's real term. A granted pre-vote just echoes the proposed term.
+        // Step down only if the pre-vote was rejected, because only a rejection carries the sender's real term. A granted pre-vote just
+        // echoes the term that this member proposed.
         if (!message.granted) becomeFollower(core, message.term, NO_MEMBER);
         return true;
       case 'append':
@@ -369,7 +376,7 @@ export class Raft {
     const { from: to, type } = message;
     const { id: from, term } = core;
     if (type === 'append' || type === 'heartbeat' || type === 'install-snapshot') {
-      // Only the term matters: it makes the receiver step down.
+      // The receiver steps down when it sees the higher term. The other fields of this response do not matter.
       core.sendAfterPersist({
         type: 'append-response',
         from,

@@ -69,7 +69,10 @@ export function askReads(core: Core): void {
   if (reads.confirmed < round) broadcastHeartbeat(core, round);
 }
 
-/** Sends the periodic heartbeat, which also retries any unconfirmed read round. */
+/**
+ * Sends the periodic heartbeat. If reads are still waiting for a quorum to confirm the leadership, this heartbeat asks for that
+ * confirmation again.
+ */
 export function heartbeat(core: Core): void {
   const { reads, options } = core;
   const asks = options.reads === 'lease' || core.isRetiring;

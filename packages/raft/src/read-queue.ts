@@ -18,7 +18,10 @@ export interface ReadRound {
 }
 
 export class ReadQueue {
-  /** Reads not yet assigned to a heartbeat round. They wait for the next Ready, or for the leader's first commit in its term. */
+  /**
+   * Reads that no heartbeat round has been sent for yet. The next ready() call sends that round, provided that the leader has committed an
+   * entry in its term.
+   */
   waiting: WaitingRead[] = [];
   /** Heartbeat rounds in flight, with their reads, oldest first. */
   asked: ReadRound[] = [];
@@ -26,7 +29,7 @@ export class ReadQueue {
   /** Number of the latest heartbeat round. Round numbers are never reused within a term. */
   round = 0;
   confirmed = 0;
-  /** Last round that each member has answered. */
+  /** The latest heartbeat round that each member has answered. */
   readonly acknowledged: Map<MemberId, number> = new Map();
   /** Send times of heartbeat rounds, used to compute the lease. At most one round is recorded per tick. */
   sentAt: { readonly round: number; readonly tick: number; readonly time: number }[] = [];

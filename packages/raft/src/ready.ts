@@ -21,7 +21,10 @@ function hardStateNews(core: Core): HardState | undefined {
     : { term, vote, commit };
 }
 
-/** True if this Ready can carry committed entries. A Ready with a snapshot cannot, because the snapshot must be installed first. */
+/**
+ * True if the next output batch (Ready) can carry committed entries. A batch with a snapshot cannot, because the snapshot must be installed
+ * first.
+ */
 function hasEntriesToApply(core: Core): boolean {
   return core.unreportedSnapshot === undefined && core.log.hasEntriesToApply;
 }
@@ -73,8 +76,8 @@ export function takeReady(core: Core): Ready {
     messages: messages.length > 0 ? messages : NO_MESSAGES,
     messagesAfterPersist: messagesAfterPersist.length > 0 ? messagesAfterPersist : NO_MESSAGES,
     readStates: readStates.length > 0 ? readStates : NO_READ_STATES,
-    // A new term or vote always needs an fsync [B54]. A new commit index needs one only if it commits a configuration change. That change
-    // may remove the leader, which must be sure that the others will remember its removal after a crash (transfer.ts).
+    // A new term or vote always needs an fsync [B54]. A new commit index needs an fsync only if it commits a configuration change. Such a
+    // change may remove the leader, and the other members must remember that removal after a crash (transfer.ts).
     mustSync:
       entries.length > 0 ||
       snapshot !== undefined ||

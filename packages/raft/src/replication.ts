@@ -1,8 +1,8 @@
 /**
  * The leader's messages to followers (appends, snapshots, heartbeats) and the commit rule (Raft paper 5.3, 5.4.2).
  *
- * A proposal adds its entry to the log and sets the flag appendsDue, but sends nothing. The append messages are built when ready() is
- * called, so a thousand proposals can share one message per follower.
+ * A proposal adds its entry to the log and sets the flag appendsDue, but sends nothing. The append messages are built only when ready() is
+ * called. That way, a thousand proposals can share one message per follower.
  */
 import type { Core } from './core.js';
 import type { Progress } from './progress.js';
@@ -43,7 +43,9 @@ export function raiseCommit(core: Core, index: number): void {
   }
 }
 
-/** True if makeAppends() would send something to this member. The result must be exact, because hasReady() relies on it. */
+/**
+ * True if makeAppends() would send something to this member. The result must be exact, because hasReady() uses it to report pending output.
+ */
 function appendWanted(core: Core, id: MemberId, progress: Progress): boolean {
   if (progress.isPaused()) return false;
   const { log } = core;
@@ -84,7 +86,7 @@ export function sendAppend(core: Core, to: MemberId, progress: Progress): void {
     sendSnapshot(core, to, progress);
     return;
   }
-  // If too many appends are in flight, send one without entries to detect whether earlier ones were lost.
+  // If too many appends are in flight, send an append without entries. The response to it shows whether earlier appends were lost.
   const withheld = progress.state === 'replicate' && progress.inflights.full();
   const entries = withheld ? [] : log.slice(progress.next, options.appendBytesMax);
   const bytes = log.weightBetween(previousIndex, previousIndex + entries.length);
@@ -103,8 +105,8 @@ export function sendAppend(core: Core, to: MemberId, progress: Progress): void {
 }
 
 /**
- * Queues an install-snapshot message. The message tells the caller to send the follower a snapshot taken at the last applied index.
- * Entries after that index stay in memory until the snapshot has arrived (see compact() in raft.ts).
+ * Queues an install-snapshot message, which asks the application to send the follower a snapshot taken at the last applied index. Entries
+ * after that index stay in memory until the snapshot has arrived (see compact() in raft.ts).
  */
 function sendSnapshot(core: Core, to: MemberId, progress: Progress): void {
   const { log } = core;
@@ -119,11 +121,14 @@ function sendSnapshot(core: Core, to: MemberId, progress: Progress): void {
   });
 }
 
-/** Sends heartbeats. `readContext` identifies the read round that the responses will confirm, or is 0 if there is none. */
+/**
+ * Sends a heartbeat to every follower. `readContext` is the number of the heartbeat round, which followers echo to confirm waiting reads,
+ * or 0 if no confirmation is needed.
+ */
 export function broadcastHeartbeat(core: Core, readContext: number): void {
   for (const to of core.peers) {
     const progress = core.progress.get(to) as Progress;
-    // Cap the commit index at `match`, because the member's log may differ from the leader's beyond that point.
+    // Cap the commit index at the follower's match index, because the follower's log may differ from the leader's beyond that point.
     const commit = Math.min(progress.match, core.log.commit);
     if (core.isRetiring && commit >= core.configCommit && readContext > 0 && !core.farewellRounds.has(to)) {
       core.farewellRounds.set(to, readContext);

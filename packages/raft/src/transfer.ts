@@ -58,7 +58,7 @@ export function startTransfer(core: Core, to: MemberId): boolean {
   return true;
 }
 
-/** Orders the target to campaign once it has the whole log. */
+/** Orders the target of a leadership transfer to campaign, once the target has the leader's whole log. */
 export function continueTransfer(core: Core, id: MemberId): void {
   if (core.transferee !== id) return;
   if (core.progress.get(id)?.match !== core.log.lastIndex) return;
@@ -81,7 +81,10 @@ export function acknowledgeFarewell(core: Core, from: MemberId, round: number): 
   retire(core);
 }
 
-/** Makes a removed leader hand over leadership and step down, once a quorum knows of the removal and some voter has the whole log. */
+/**
+ * Makes a removed leader hand over leadership and step down. The handover waits until a quorum knows of the removal and some voter has the
+ * whole log.
+ */
 export function retire(core: Core): void {
   if (!core.isRetiring) return;
   const result = voteResult(core.config, (id) => (core.farewellKnown.has(id) ? true : undefined));

@@ -50,9 +50,9 @@ export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader';
 export interface ConfigState {
   readonly voters: readonly MemberId[];
   readonly learners: readonly MemberId[];
-  /** Outgoing half of a joint configuration (Raft thesis 4.3). */
+  /** In a joint configuration, the voters of the old configuration (Raft thesis 4.3). */
   readonly votersOutgoing: readonly MemberId[];
-  /** Voters of the outgoing half that become learners when the joint configuration ends. */
+  /** Voters of the old configuration that become learners when the joint configuration ends. */
   readonly learnersNext: readonly MemberId[];
   /** True if the leader ends the joint configuration as soon as it is committed. */
   readonly autoLeave: boolean;
@@ -74,8 +74,10 @@ export type SingleChange = {
 export interface ConfigChange {
   readonly changes: readonly SingleChange[];
   /**
-   * Controls joint consensus. `auto` uses a joint configuration only when needed; the two `joint-` modes always use one. The leader leaves
-   * the joint configuration automatically, except with `joint-explicit`, where the application must propose an empty change.
+   * How the change uses a joint configuration:
+   * - `auto`: only when needed. The leader leaves the joint configuration automatically.
+   * - `joint-implicit`: always. The leader leaves the joint configuration automatically.
+   * - `joint-explicit`: always. The application must propose an empty change to leave the joint configuration.
    */
   readonly transition: 'auto' | 'joint-implicit' | 'joint-explicit';
   /** Application data, such as the member's name and addresses. */
@@ -92,7 +94,7 @@ export interface SnapshotMetadata {
 interface MessageBase {
   readonly from: MemberId;
   readonly to: MemberId;
-  /** Term of the sender; for a pre-vote, the term in which it would campaign. */
+  /** The sender's term. A pre-vote request instead carries the term in which the sender would campaign. */
   readonly term: number;
 }
 
@@ -118,8 +120,8 @@ export interface AppendResponseMessage extends MessageBase {
 }
 
 /**
- * A leader's periodic heartbeat. `commit` is at most the follower's match index. `readContext` is the number of the read round that the
- * response will confirm, or 0 if there is none.
+ * A leader's periodic heartbeat. `commit` is at most the follower's match index. `readContext` is the number of the heartbeat round, which
+ * the follower echoes to confirm waiting reads, or 0 if no confirmation is needed.
  */
 export interface HeartbeatMessage extends MessageBase {
   readonly type: 'heartbeat';
@@ -161,8 +163,9 @@ export interface TimeoutNowMessage extends MessageBase {
 }
 
 /**
- * This message has two uses. From a follower, it asks the leader to hand over leadership to `transferee`. From a leader that has just
- * stepped down, it asks `transferee` to campaign if eligible.
+ * This message has two uses:
+ * - A follower sends it to ask the leader to hand over leadership to `transferee`.
+ * - A leader that has just stepped down sends it to ask `transferee` to campaign. The recipient ignores the request if it may not lead.
  */
 export interface TransferLeaderMessage extends MessageBase {
   readonly type: 'transfer-leader';
@@ -229,7 +232,7 @@ export interface Ready {
   readonly messages: readonly Message[];
   readonly messagesAfterPersist: readonly Message[];
   readonly readStates: readonly ReadState[];
-  /** False if the write needs no sync, because only the commit index changed and losing it is safe. */
+  /** True if the write must be synced. False if at most the commit index changed, and that change can safely be lost in a crash. */
   readonly mustSync: boolean;
 }
 
@@ -282,9 +285,9 @@ export interface InitialState {
   readonly hardState: HardState;
   /** The last entry applied to the state machine, and the configuration at that entry. */
   readonly applied: SnapshotMetadata;
-  /** The log position just before the first element of `entries`. This position is never after `applied`. */
+  /** Index and term of the entry just before the first element of `entries`. The index is at most `applied.index`. */
   readonly compacted: { readonly index: number; readonly term: number };
-  /** Entries after `compacted`, without a gap and all durable. */
+  /** The log entries after the `compacted` position. They must be contiguous and durable. */
   readonly entries: readonly Entry[];
 }
 
@@ -312,13 +315,18 @@ export interface RaftConfig {
    * x 10 ms = 1 MB.
    */
   readonly inflightBytesMax: number;
-  /** Maximum bytes of uncommitted data at the leader. Proposals beyond it are rejected as `full`, unless nothing is uncommitted. */
+  /**
+   * Maximum bytes of uncommitted data at the leader. A proposal that would exceed this limit is rejected as `full`. If no data is
+   * uncommitted, a proposal of any size is accepted.
+   */
   readonly uncommittedBytesMax: number;
-  /** Maximum bytes of committed entries in one Ready, so that applying them does not delay other work. */
+  /** Maximum bytes of committed entries in one output batch (Ready), so that applying them does not delay other work. */
   readonly committedBytesPerReadyMax: number;
   /**
-   * Each entry counts as at least this many bytes towards appendBytesMax, inflightBytesMax and committedBytesPerReadyMax. Default 0. An
-   * Entry object takes about 200 bytes of heap, so without a minimum, a window full of tiny entries can exhaust the heap.
+   * Minimum bytes that each entry counts towards appendBytesMax, inflightBytesMax and committedBytesPerReadyMax. Default: 0.
+   *
+   * An Entry object takes about 200 bytes of heap, however small its data. Without a minimum, those byte limits could admit enough tiny
+   * entries to exhaust the heap.
    */
   readonly entryBytesMin?: number;
   /**

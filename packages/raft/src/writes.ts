@@ -39,7 +39,10 @@ export class WriteQueue {
     this.#writes.push(write);
   }
 
-  /** Called when the log is truncated after `index`. Afterwards, no write in flight has a durableIndex beyond the truncation point. */
+  /**
+   * Handles a truncation of the log after `index`. Caps each in-flight write's durableIndex at `index`, so that the write cannot mark
+   * replaced entries as durable.
+   */
   truncated(index: number): void {
     for (const write of this.#writes) write.durableIndex = Math.min(write.durableIndex, index);
   }

@@ -1,4 +1,4 @@
-/** The exported functions refuse wrong arguments before anything changes. */
+/** Tests that the exported functions reject invalid arguments before changing any state. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { inspect } from 'node:util';

@@ -1,4 +1,4 @@
-/** The encoding of configuration changes: every change can be decoded again, and all other bytes are refused. */
+/** Tests the encoding of configuration changes: every encoded change can be decoded again, and any other byte sequence is rejected. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { isOwnFailure, spoilt } from '@quorate/replica/testing';

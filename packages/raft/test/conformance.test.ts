@@ -23,7 +23,7 @@ import { type DataDrivenCase, parseDataDriven } from './support/data-driven.js';
 
 const checkout = process.env['ETCD_RAFT'];
 
-/** Runs every file of a folder with a new harness. */
+/** Runs every test case file in a folder, each with a new test harness. */
 function runFolder(name: string, createHarness: () => (testCase: DataDrivenCase) => string): void {
   if (checkout === undefined) {
     it(name, { skip: 'ETCD_RAFT is not set' }, () => undefined);
@@ -49,7 +49,7 @@ function runFolder(name: string, createHarness: () => (testCase: DataDrivenCase)
 interface QuorumCase {
   readonly config: QuorumConfig;
   readonly joint: boolean;
-  /** Each voter's value as written in the test file. Voters that have not responded are absent. */
+  /** Each voter's vote or match index, as written in the test file. Voters that have not responded are absent. */
   readonly said: ReadonlyMap<MemberId, string>;
 }
 
@@ -159,7 +159,10 @@ function readChanges(input: string): SingleChange[] {
     });
 }
 
-/** Mimics etcd-io/raft's Changer. Holds a configuration and one Progress per member, created when the member is added. */
+/**
+ * Mimics the Changer type of etcd-io/raft. Holds a configuration and each member's replication progress, which is created when the member
+ * is added.
+ */
 class ConfigChangeHarness {
   #config = EMPTY_CONFIG;
   #progress = new Map<MemberId, Progress>();

@@ -18,7 +18,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant('reset' as const) }) },
 );
 
-/** The window as a plain list. */
+/** A reference model of the window of in-flight messages, kept as a plain list. */
 class NaiveInflights {
   messages: { readonly lastIndex: number; readonly bytes: number }[] = [];
   readonly messagesMax: number;

@@ -1,4 +1,4 @@
-/** Each invariant is broken on purpose, and the checks must report it by its id. */
+/** Breaks each Raft invariant on purpose, and tests that the invariant checks report the id of the broken invariant. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { checkState, checkTransition, Raft, snapshotState } from '../src/index.js';

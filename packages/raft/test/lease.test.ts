@@ -61,8 +61,8 @@ test('[C5] a follower whose ticks come all at once keeps its promise to the lead
   tick(1, 1);
   cluster.settle();
   clock.ticks += 1;
-  // Tick member 2 without advancing the clock: first past one election timeout, then past two more. It must neither vote for member 3 nor
-  // campaign, because by the clock the lease is still valid.
+  // Tick member 2 for three election timeouts in total, while the clock stands still. The leader's lease is measured by the clock and so
+  // stays valid. Member 2 must therefore neither campaign nor vote for member 3.
   for (const count of [ELECTION_TICKS, 2 * ELECTION_TICKS]) {
     tick(count, 2);
     tick(2 * ELECTION_TICKS, 3);

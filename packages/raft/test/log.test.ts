@@ -1,4 +1,4 @@
-/** RaftLog and its packed entries, compared with a simple model: one array for the log, one for the disk. */
+/** Tests RaftLog, including its compact entry storage, against a simple model: one array for the log and one for the disk. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
@@ -6,7 +6,10 @@ import { EMPTY_CONFIG, type Entry } from '../src/index.js';
 import { RaftLog } from '../src/log.js';
 
 const DATA = new Uint8Array(1);
-/** Unusual data sizes, keyed by entry number modulo 40. Some are near 4,096 bytes, because the log copies data only up to that size. */
+/**
+ * Unusual data sizes for test entries. Each map key is an entry number modulo 40. Some sizes are near 4,096 bytes, the largest size that
+ * the log copies into its own buffers.
+ */
 const ODD_SIZES: ReadonlyMap<number, number> = new Map([
   [3, 0],
   [7, 4096],
@@ -23,7 +26,7 @@ function logOf(terms: readonly number[], compacted = { index: 0, term: 0 }): Raf
   return new RaftLog(compacted, entriesFrom(compacted.index + 1, terms), compacted.index, 0);
 }
 
-/** Operations on a follower's log. Their random arguments are mapped to valid values when the step runs. */
+/** One random operation on a follower's log. Its arguments are mapped to valid values when the operation runs. */
 type Step =
   | { readonly kind: 'append'; readonly back: number; readonly count: number; readonly newTerm: boolean }
   | { readonly kind: 'commit' | 'apply' | 'compact' | 'restart'; readonly part: number }
@@ -69,8 +72,8 @@ class Model {
   entries: Entry[] = [];
   disk: Entry[] = [];
   /**
-   * Writes in flight. Each write replaces the entries on disk from its own first index onwards. A write that follows a snapshot replaces
-   * the whole log.
+   * Disk writes in flight. Each write overwrites the log on disk, starting at the write's first entry. After a snapshot is installed, the
+   * write replaces the whole log.
    */
   writes: { readonly id: number; readonly entries: readonly Entry[] }[] = [];
   term = 1;
@@ -120,7 +123,7 @@ class Model {
   }
 
   #append(back: number, count: number, newTerm: boolean): void {
-    // A leader never overwrites committed entries, or its own entries from the current term.
+    // Generate only appends that a real leader could send: they overwrite neither committed entries nor entries from the leader's own term.
     const previousIndex = Math.max(this.commit, this.entries.length - back);
     if (newTerm) this.term += 1;
     const previousTerm = this.entries[previousIndex - 1]?.term ?? 0;
@@ -294,7 +297,7 @@ test('a higher last term is more up to date than a longer log (Raft paper 5.4.1)
       assert.equal(logOf(terms).isUpToDate(lastIndex, lastTerm), expected);
     }),
   );
-  // An empty log after a snapshot is as up to date as the snapshot [B39].
+  // If a snapshot has emptied the log, elections must compare logs by the snapshot's last index and term [B39].
   const afterSnapshot = logOf([], { index: 10, term: 4 });
   assert.equal(afterSnapshot.isUpToDate(9, 4), false);
   assert.equal(afterSnapshot.isUpToDate(10, 4), true);

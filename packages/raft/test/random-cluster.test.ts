@@ -106,8 +106,8 @@ class Run {
   }
 
   /**
-   * Ticks all members. In runs without lease reads, one member ticks slowly. If that member is the leader, it is slow to notice a new
-   * leader. Runs with lease reads have no slow member, because leases need clocks that advance at the same rate.
+   * Ticks all members. In runs without lease reads, one member skips most ticks, so that as a leader it is slow to notice its replacement.
+   * Runs with lease reads have no slow member, because leases need clocks that advance at the same rate.
    */
   #ticks(): void {
     for (const member of this.cluster.up) {
@@ -199,7 +199,7 @@ class Run {
       this.cluster.heal();
       return;
     }
-    // Often isolate the leader, because most safety rules concern a leader that is unaware of being cut off.
+    // Isolate the leader in half of the cases, because most safety rules concern a leader that does not know that it is cut off.
     const leader = this.cluster.up.find(({ raft }) => raft.role === 'leader');
     if (leader !== undefined && random.chance(50)) this.cluster.isolate(leader.id);
     else this.cluster.cut(1 + random.below(MEMBERS_MAX), 1 + random.below(MEMBERS_MAX));
@@ -247,7 +247,7 @@ test('[C1] [C2] [C3] [C4] [C5] clusters stay safe with random faults, and agree 
     reads += run.cluster.readsAnswered;
     commits += Math.max(...run.cluster.up.map(({ raft }) => raft.commit));
   }
-  // A run that makes no progress would prove nothing.
+  // Require some progress, because a cluster that does nothing would pass every safety check.
   assert.ok(commits / seeds.length > 10, `${commits} entries committed in ${seeds.length} runs`);
   assert.ok(chosen !== undefined || reads > RUNS, `${reads} reads answered`);
 });

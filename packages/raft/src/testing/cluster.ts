@@ -51,9 +51,12 @@ export class Cluster {
   readonly #cut: Set<string> = new Set();
   readonly #options: ClusterOptions;
   readonly #leaders: Map<number, MemberId> = new Map();
-  /** Maps each (index, term) to the entry's content and the previous entry's term. Used to check log matching (C2). */
+  /** Maps each (index, term) to the entry's content and the previous entry's term. Used to check Raft's log matching property (rule C2). */
   readonly #written: Map<string, string> = new Map();
-  /** For rules C3 and C4: the committed entry at each index, and the term in which a member first saw it committed. */
+  /**
+   * The committed entry at each index, and the term in which a member first saw it committed. Used to check leader completeness (C3) and
+   * state machine safety (C4).
+   */
   readonly #committed: Map<number, { readonly text: string; readonly term: number; readonly seenIn: number }> =
     new Map();
   #commitMax: number = FOUNDING.index;
@@ -160,7 +163,7 @@ export class Cluster {
     sender.run((raft) => raft.reportSnapshot(message.to, 'failed'));
   }
 
-  /** Takes a Ready and sends the messages that need not wait for the disk. */
+  /** Takes the member's next output batch (Ready), and sends the messages that need not wait for the disk. */
   take(id: MemberId): Ready {
     const member = this.member(id);
     const ready = member.take();
@@ -186,7 +189,7 @@ export class Cluster {
     return ready;
   }
 
-  /** Takes one Ready and processes it completely: sends its messages, writes its entries and applies the committed ones. */
+  /** Takes one output batch (Ready) and processes it completely: sends its messages, writes its entries and applies the committed ones. */
   process(id: MemberId): Ready {
     const ready = this.take(id);
     const member = this.member(id);

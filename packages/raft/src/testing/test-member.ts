@@ -46,7 +46,7 @@ export class TestMember {
   #raft: Raft | undefined;
   history: string[] = [];
   appliedIndex = 0;
-  /** Readys whose writes are in progress, oldest first, each with its snapshot data, if any. */
+  /** Output batches (Readys) whose disk writes are in progress, oldest first. Each comes with its snapshot data, if any. */
   readonly writing: { readonly ready: Ready; readonly state: MachineState | undefined }[] = [];
   readonly applying: Entry[] = [];
   /** Received snapshot data, by index. */
@@ -107,7 +107,10 @@ export class TestMember {
     this.run((raft) => raft.step(message));
   }
 
-  /** Takes a Ready from the core, and queues the disk write and the committed entries. The caller sends the Ready's messages. */
+  /**
+   * Takes the Raft core's next output batch (Ready), and queues its disk write and its committed entries. The caller sends the batch's
+   * messages.
+   */
   take(): Ready {
     const promised = this.raft.hasReady();
     const ready = this.run((raft) => raft.ready());
@@ -126,7 +129,10 @@ export class TestMember {
     return ready;
   }
 
-  /** Completes the oldest write and returns its Ready. The caller must send `messagesAfterPersist`, then call reportPersisted(). */
+  /**
+   * Completes the oldest disk write, and returns the output batch (Ready) that requested it. The caller must send the batch's
+   * `messagesAfterPersist`, then call reportPersisted().
+   */
   write(): Ready {
     const oldest = this.writing.shift();
     assert(oldest !== undefined, () => `member ${this.id} writes nothing`);

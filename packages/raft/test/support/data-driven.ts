@@ -21,7 +21,7 @@ const FENCE = '----';
 
 export function parseDataDriven(text: string): DataDrivenCase[] {
   const lines = text.split('\n');
-  // The text after the last newline is not a line.
+  // Drop the empty string that split() leaves after the final newline.
   if (lines.at(-1) === '') lines.pop();
   const cases: DataDrivenCase[] = [];
   let place = 0;

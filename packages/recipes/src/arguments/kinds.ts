@@ -73,7 +73,7 @@ export function wholeNumber(least: number): Check<number> {
 
 export const count: Check<number> = wholeNumber(0);
 
-/** A time in milliseconds. Infinity is allowed. */
+/** Returns a validator for a duration of at least `least` milliseconds. Infinity is allowed. */
 export function milliseconds(least: number): Check<number> {
   return kind(`a number of milliseconds, at least ${least}`, (value) => typeof value === 'number' && value >= least);
 }
@@ -116,8 +116,8 @@ export function isBytes(value: unknown): value is Bytes {
 const BYTES = 'a string or a Uint8Array, such as a Buffer';
 
 /**
- * Returns the bytes without copying them. The application could modify the bytes later, so encode the request before returning control to
- * the application.
+ * Validates a string or byte array, and returns its bytes without copying an array. Encode the request before returning control to the
+ * application, which could otherwise modify the array first.
  */
 export const sharedBytes: Check<Uint8Array> = (name, value) => {
   if (typeof value === 'string') return encoder.encode(value);
@@ -168,8 +168,10 @@ export function textOf(value: Uint8Array): string {
 }
 
 /**
- * Validates the options and returns a copy. `owner` is the function name for error messages. An option that is set to undefined stays in
- * the copy. Undefined means "use the default", except in key selections, where it can be an error (selection.ts).
+ * Validates the options and returns a copy. `owner` is the function name for error messages.
+ *
+ * An option that is set to undefined stays in the copy and normally means "use the default". For an option that selects keys, such as
+ * `prefix`, undefined can be an error instead (selection.ts).
  */
 export function optionsOf<Options extends object>(owner: string, given: unknown, table: Table<Options>): Options {
   const taken: Record<string, unknown> = {};

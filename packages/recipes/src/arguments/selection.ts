@@ -1,8 +1,8 @@
 /**
- * Key selections: `key`, `prefix`, or `from` and `to`.
+ * Options that select keys: `key`, `prefix`, or `from` and `to`.
  *
  * Reads and watches default to all keys. Deletes and conditions require an explicit selection; use `{ prefix: '' }` for all keys. A field
- * set to undefined is rejected, because a typo such as `{ prefix: config.prefx }` would otherwise select too many keys.
+ * set to undefined is rejected. Otherwise a typo such as `{ prefix: config.prefx }` would select too many keys.
  */
 import { invalid } from '../common/errors.js';
 import { type Bytes, bytes, isBytes, key as keyOf, optionsOf, type Table, wrong } from './kinds.js';
@@ -36,24 +36,30 @@ interface Excluded {
   readonly to: 'key' | 'prefix';
 }
 
-/** The property names of a type, or `never` for `any` and for types with an index signature. */
+/** The property names of a type. Evaluates to `never` if the type is `any` or has an index signature. */
 export type Known<Given> = string extends keyof Given ? never : keyof Given;
 
-/** The selection fields that are required in the given type. Optional fields are left out, because they are checked at run time. */
+/**
+ * The key selection fields (`key`, `prefix`, `from`, `to`) that the given type declares as required. Optional fields are left out, because
+ * they are checked at run time.
+ */
 type Present<Given> = {
   [Name in Known<Given> & Field]-?: object extends Pick<Given, Name> ? never : Name;
 }[Known<Given> & Field];
 
 /**
- * A type constraint for options that select keys, used as `<Given extends Selecting<Given, Options>>`. It makes the compiler reject
- * unknown options and mutually exclusive fields. It also rejects selection fields that may be undefined, even without
- * exactOptionalPropertyTypes.
+ * A type constraint for options that select keys. Usage: `<Given extends Selecting<Given, Options>>`.
+ *
+ * The constraint makes these mistakes compile errors:
+ * - an unknown option;
+ * - two fields that exclude each other, such as `key` and `prefix`;
+ * - a selection field that may be undefined, even if exactOptionalPropertyTypes is off.
  */
 export type Selecting<Given, Options> = Options & { readonly [Name in Present<Given>]: Bytes } & {
   readonly [Name in Excluded[Present<Given>]]?: undefined;
 } & { readonly [Name in Exclude<Known<Given>, keyof Options>]: never };
 
-/** The type of an argument that is one key or a selection. */
+/** The type of an argument that is either one key or a key selection, such as a prefix or a range. */
 export type SelectingKeys<Given> = Bytes | Selecting<Given, KeySelection>;
 
 /** A key range as it appears in etcd requests. */
@@ -64,7 +70,7 @@ export interface KeyRange {
 }
 
 const NOTHING = new Uint8Array(0);
-/** A single zero byte: the smallest key as a range start, and "unbounded" as a range end. */
+/** A single zero byte. As a range start it is the smallest key, and as a range end it means "no end". */
 const ZERO = new Uint8Array(1);
 const EVERY_KEY: KeyRange = { key: ZERO, rangeEnd: ZERO };
 
@@ -74,8 +80,8 @@ export const SELECTION: Table<SelectionOptions> = { key: bytes, prefix: bytes, f
 const FIELDS = Object.keys(SELECTION) as readonly Field[];
 
 /**
- * Converts validated options to a key range. If the options contain no selection field, the function selects every key or throws,
- * depending on `withoutFields`.
+ * Converts validated options to a key range. `withoutFields` decides what happens if none of `key`, `prefix`, `from` and `to` is given: the
+ * function either selects every key or throws.
  */
 export function rangeOf(owner: string, options: SelectionOptions, withoutFields: 'every key' | 'refused'): KeyRange {
   const given = FIELDS.filter((field) => field in options);
@@ -110,7 +116,8 @@ export function rangeOfKeys(owner: string, keys: unknown): KeyRange {
 
 /** Returns the range of all keys that start with the prefix. */
 export function prefixRange(prefix: Uint8Array): KeyRange {
-  // To get the first key past the prefix, increment the last byte that is below 0xff and drop the bytes after it.
+  // Compute the end of the range, which is the smallest key after all keys with this prefix. To do so, increment the last byte that is
+  // below 0xff and drop the bytes after it.
   const last = prefix.findLastIndex((byte) => byte < 0xff);
   if (last < 0) return prefix.length === 0 ? EVERY_KEY : { key: prefix, rangeEnd: ZERO };
   // Copy with Uint8Array.from(). The prefix may be a Buffer, whose slice() does not copy.

@@ -21,7 +21,7 @@ export function budget(clock: Clock, { deadlineMs, signal }: Bounds): () => Boun
 }
 
 /**
- * Runs the work, but rejects on timeout or abort. The work itself is not cancelled. The error carries the given outcome, which tells the
+ * Runs `work`, but rejects on timeout or abort, without cancelling the work. The `outcome` argument goes into that error, to tell the
  * caller whether the request may have been applied.
  */
 export async function bounded<Result>(

@@ -24,8 +24,8 @@ export function copyOf<Type>(value: Type, copies: Map<unknown, unknown> = new Ma
   } else if (!(copy instanceof Uint8Array)) {
     for (const [field, item] of Object.entries(copy)) Reflect.set(copy, field, copyOf(item, copies));
   }
-  // Remove the finished copy from the map, so that two fields that refer to the same object get separate copies. The map exists only to
-  // detect cycles.
+  // The `copies` map exists only to detect cycles, so remove the finished copy from it. Two fields that refer to the same object then get
+  // separate copies.
   copies.delete(value);
   return copy as Type;
 }

@@ -1,4 +1,4 @@
-/** The error class shared by embedded and remote stores. */
+/** The error class for all store calls, whether the store runs in this process or on a server. */
 
 /**
  * Whether a failed request was applied.

@@ -8,7 +8,10 @@ export function tagOf(value: unknown): string {
 
 const SERIALIZABLE = new Set(['Object', 'Array', 'Number', 'String', 'Boolean']);
 
-/** Describes the value if JSON cannot represent it, and otherwise returns undefined. `original` is the value before toJSON(). */
+/**
+ * Returns a description of a value that JSON cannot represent, such as "an invalid Date". Returns undefined for all other values.
+ * `original` is the value before toJSON() was called.
+ */
 function lossOf(original: unknown, value: unknown): string | undefined {
   if (typeof value === 'number') return Number.isFinite(value) ? undefined : String(value);
   if (value === null) return tagOf(original) === 'Date' ? 'an invalid Date' : undefined;

@@ -18,7 +18,10 @@ export function editDistance(left: string, right: string): number {
 const NAME_LENGTH_MIN = 3;
 const NAME_LENGTH_MAX = 64;
 
-/** Returns the closest known name, ignoring case and underscores, or undefined if over half of the characters differ. */
+/**
+ * Returns the known name closest to `name`, ignoring case and underscores. Returns undefined if even the closest name differs in over half
+ * of the characters.
+ */
 export function nearest(name: string, known: readonly string[]): string | undefined {
   if (name.length < NAME_LENGTH_MIN || name.length > NAME_LENGTH_MAX) return undefined;
   const plain = plainOf(name);

@@ -49,8 +49,10 @@ export interface Linked {
 }
 
 /**
- * Returns a signal that aborts when any source signal does. Each read of its `aborted` property checks the sources again. This matters
- * after a process pause: a source may belong to a lease that has expired, although its timer has not fired yet.
+ * Returns a signal that aborts when any source signal does.
+ *
+ * Each read of the `aborted` property checks the sources again. This matters after a process pause, when a lease may have expired before
+ * the timer that aborts its signal has fired.
  */
 export function linked(...given: readonly (AbortSignal | undefined)[]): Linked {
   const controller = new AbortController();

@@ -53,7 +53,8 @@ async function pass(store: BasicStore, place: Turn, round: Round, signal: AbortS
   const { name } = place;
   let isOpen = false;
   try {
-    // Start at the revision at which this process arrived. The barrier may have filled since then, and some processes may have left.
+    // Follow the barrier's keys from the revision at which this process arrived. The current keys are not enough: the barrier may have
+    // opened meanwhile, and some processes may already have left.
     for await (const { state } of follow(store, { prefix: `${name}/` }, { signal, revision: place.revision })) {
       const arrivals = lineOf(name, state.values());
       if (!arrivals.some(({ createRevision }) => createRevision === place.revision)) return false;
