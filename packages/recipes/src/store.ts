@@ -21,7 +21,7 @@ import { type SemaphoreOptions, semaphore } from './recipes/semaphore.js';
 import { BytesValue, type Initial, type Value, valueOf } from './recipes/value.js';
 import { BasicStore } from './store/basic-store.js';
 
-/** Registers a manually managed lock, so that close() releases it. */
+/** Makes close() release a lock that the application must otherwise release itself. */
 function kept(store: BasicStore, held: Lock): Lock {
   const forget = store.hold(() => held.release());
   const release = async (): Promise<void> => {
@@ -35,7 +35,10 @@ function workOf<Result>(name: string, value: unknown): LockedWork<Result> {
   return callback<LockedWork<Result>>()(name, value);
 }
 
-/** Throws if options are passed after the callback. The mistake is easy to make, because lead() does take its options last. */
+/**
+ * Throws if options are passed after the callback. The mistake is easy to make, because another Store method, lead(), takes its options
+ * last.
+ */
 function checkOrder(owner: string, given: readonly unknown[]): void {
   const workAt = given.findIndex((argument) => typeof argument === 'function');
   if (workAt !== -1 && given.slice(workAt + 1).some((argument) => argument !== undefined)) {
@@ -84,7 +87,8 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   async lock<Result>(name: string, ...given: readonly unknown[]): Promise<Result | Lock> {
     checkOrder('lock', given);
     const [options, work] = typeof given[0] === 'function' ? [undefined, given[0]] : given;
-    // Reject an explicit undefined callback: treating it as omitted would return a lock that nobody releases.
+    // Reject a callback argument that is explicitly undefined. Treating that argument as omitted would return a lock that the caller does
+    // not know to release.
     const todo = given.length < 2 && work === undefined ? undefined : workOf<Result>('work', work);
     const held = await lock(this, name, options as LockOptions | undefined);
     return todo === undefined ? kept(this, held) : await this.task(during(held, todo));
@@ -116,8 +120,9 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
 
   /**
    * Joins the election `name` and runs `work` whenever this process becomes the leader. `work` gets a `signal` that is aborted when
-   * leadership is lost. The call resolves when `work` finishes while this process is still the leader, or when `options.signal` is
-   * aborted.
+   * leadership is lost.
+   *
+   * The call resolves when `work` finishes without having lost leadership. Aborting `options.signal` also resolves the call.
    */
   async lead(name: string, work: LeaderWork, options?: LeadOptions): Promise<void> {
     await this.task(lead(this, name, work, options));

@@ -71,7 +71,7 @@ test('a page in Chromium uses the store', { skip }, async () => {
   const profile = mkdtempSync(path.join(tmpdir(), 'quorate-chromium-'));
   const flags = ['--headless', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking'];
   const own = ['--disable-component-update', '--disable-sync', `--user-data-dir=${profile}`];
-  // Chromium refuses to run as root with its sandbox.
+  // Disable the sandbox when running as root, because Chromium otherwise refuses to start.
   const asRoot = process.getuid?.() === 0 ? ['--no-sandbox'] : [];
   const browser = spawn('chromium', [...flags, ...own, ...asRoot, origin], { stdio: 'ignore' });
   const ended = new Promise((resolve) => browser.once('exit', resolve));

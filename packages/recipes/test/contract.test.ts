@@ -6,7 +6,7 @@ import type { MovableClock } from '@quorate/replica/test-store';
 import { waitUntil } from '@quorate/replica/testing';
 import { type Opened, STORES } from './stores.js';
 
-/** The kind and the outcome of a call's error. */
+/** Awaits a call that must fail, and returns the `kind` and `outcome` fields of its error. */
 async function errorOf(call: Promise<unknown>): Promise<readonly [kind: string, outcome: string]> {
   const error: unknown = await call.then(
     () => assert.fail('the call succeeded'),
@@ -222,7 +222,8 @@ for (const kind of STORES) {
       stop.abort();
       assert.equal((await next).done, true);
       const { revision } = await store.kv.put('x', '1');
-      // The second call finds the history already compacted, as it would after an automatic compaction.
+      // Compact twice. The second call must succeed although the revision is already compacted, as it could be after an automatic
+      // compaction.
       for (const _ of [1, 2]) await store.kv.compact(revision);
       const late = store.watch({ key: 'x', startRevision: 1 }).batches();
       await assert.rejects(

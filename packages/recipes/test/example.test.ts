@@ -72,7 +72,8 @@ async function survivesItsLeader(together: Together, numbers: readonly number[])
   await waitUntil(
     () => together.saying(/ leads$/).at(-1) !== first && others.every((number) => hasCounted(number, before)),
   );
-  // A killed process may have incremented the counter without printing it. Gaps are therefore allowed, but duplicates are not.
+  // A killed process may have incremented the counter without printing the new value. The printed values may therefore have gaps, but no
+  // duplicates.
   const counts = together.counts();
   assert.equal(new Set(counts).size, counts.length);
   assert.ok(Math.max(...counts) <= counts.length + 1, 'numbers are missing');

@@ -1,4 +1,4 @@
-/** Every program in the guide runs unmodified and prints what its comments say. */
+/** Tests that every program in the guide runs unmodified and prints the output shown in its comments. */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -64,7 +64,7 @@ async function serves(program: string, request: (address: string) => Promise<voi
   });
   try {
     const address = `http://localhost:${port}`;
-    // Wait without sending a request, because the first example counts requests.
+    // Wait for the port to open without sending an HTTP request, because the guide's first example counts the requests that it receives.
     await waitUntil(() => isListening(port));
     await request(address);
   } finally {
@@ -72,7 +72,10 @@ async function serves(program: string, request: (address: string) => Promise<voi
   }
 }
 
-/** A script that runs all programs in one process, which is ten times faster than one process each. Prints a JSON line per program. */
+/**
+ * A script that runs all of the guide's programs in one process, which is ten times faster than one process each. The script prints one
+ * JSON line per program.
+ */
 const RUNNER = `
   const said = [];
   console.log = (...things) => said.push(things.join(' '));

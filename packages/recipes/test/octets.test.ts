@@ -1,4 +1,4 @@
-/** The byte arrays that the client returns in browsers behave like a Buffer. */
+/** Tests that the byte arrays which the client returns in browsers behave like a Node.js Buffer. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TextBytes } from '../src/common/octets.js';

@@ -1,4 +1,4 @@
-/** Tests how a queue worker handles the jobs it has claimed when its watch events or requests are delayed. */
+/** Tests how a queue worker handles its claimed jobs when requests or watch events are delayed. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { op } from '@quorate/recipes';

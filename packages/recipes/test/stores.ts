@@ -11,7 +11,10 @@ import { EtcdServers, QUORATE_ETCD, skipWithoutEtcd } from '@quorate/replica/tes
 
 export interface Opened {
   readonly store: Store;
-  /** A second client of the same store, standing in for another process. For an in-process store, it may be the same object. */
+  /**
+   * A second client of the same store, which plays the role of another process. For an in-process store, this may be the same object as
+   * `store`.
+   */
   readonly other: Store;
   close(): Promise<void>;
 }

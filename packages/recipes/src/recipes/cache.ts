@@ -124,8 +124,8 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
       ...call,
     });
     const lastPut = keyValues[0]?.modRevision ?? 0;
-    // A cache that has seen the latest put can have missed only deletions. A missed deletion would leave it with more keys than the store,
-    // so equal key counts prove that the cache is up to date.
+    // The cache is also up to date if it has seen the latest put and has as many keys as the store. After that put it can have missed only
+    // deletions, and a missed deletion would leave it with more keys.
     const isCurrent = (): boolean =>
       this.#revision >= revision || (this.#revision >= lastPut && this.#keys === count && this.#revision > 0);
     while (!isCurrent()) {

@@ -10,7 +10,7 @@ export interface Codec<Input, Output> {
   decode(bytes: Uint8Array): Output | Promise<Output>;
   /** Value to use when the key does not exist. */
   absent?(): Promise<Output | undefined>;
-  /** Validates an already decoded value. Rejects if the value is not a possible result of decode(). Not every codec can check this. */
+  /** Validates an already decoded value, and rejects if decode() could never return that value. Only some codecs have this method. */
   checkOutput?(value: unknown): Promise<void>;
   /**
    * Checks an update, given the decoded old value and the encoded new value. Rejects if the new value copies a field that the schema has
@@ -111,15 +111,16 @@ function acceptsItsOutput(schema: Schema<unknown, unknown>): boolean {
     const options = { target: 'draft-2020-12' };
     return JSON.stringify(jsonSchema.input(options), widened) === JSON.stringify(jsonSchema.output(options), widened);
   } catch {
-    // JSON Schema cannot describe the result of a transform.
+    // Conversion to JSON Schema throws if the schema has a transform, so treat the input and output types as different.
     return false;
   }
 }
 
 /**
  * A replacer for JSON.stringify() that drops `required` and `additionalProperties: false` from a JSON Schema.
- * Parsing adds defaults and strips unknown fields. So these keywords can differ between input and output even if the schema has no
- * transform.
+ *
+ * Use it when comparing a schema's input and output types. These two keywords can differ even without a transform, because parsing adds
+ * defaults and strips unknown fields.
  */
 function widened(keyword: string, value: unknown): unknown {
   if (keyword === 'required' && Array.isArray(value)) return undefined;

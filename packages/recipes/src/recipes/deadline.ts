@@ -13,8 +13,8 @@ export interface Deadline {
 }
 
 /**
- * Starts a timer that aborts the given signal (`ends`) at the deadline. clear() cancels the timer. `what` names the call in the error
- * message.
+ * Starts a timer that aborts `ends` after `deadlineMs`. The result's clear() method cancels the timer. The `what` argument is the name of
+ * the call, for the error message.
  */
 export function deadlineOf(store: BasicStore, what: string, ends: Linked, deadlineMs: number = Infinity): Deadline {
   let timeout: StoreError | undefined;

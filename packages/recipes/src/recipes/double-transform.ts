@@ -1,13 +1,15 @@
 /**
- * Detects fields that update() would transform twice. The update callback receives the schema's output type but must return the input type.
- * If the callback copies a transformed field unchanged (say, seconds converted to milliseconds), every update converts the field again.
+ * Detects fields that update() would transform twice.
+ *
+ * Example: a schema converts a stored field from seconds to milliseconds. The update callback receives milliseconds but must return
+ * seconds. If the callback copies the field unchanged, every update converts the field again.
  */
 
 type Path = readonly string[];
 
 /**
- * Returns the path of a field that would be transformed twice, if any. Such a field was copied unchanged from the old value, and the
- * schema changes it on every parse.
+ * Returns the path of a field that the schema would transform twice, or undefined if there is none. Such a field was copied unchanged from
+ * the old value, although the schema changes the field on every parse.
  */
 export async function transformedTwice(
   old: unknown,
@@ -24,7 +26,8 @@ export async function transformedTwice(
     const [again, further] = [await parse(json), await parse(JSON.stringify(output))];
     return suspects.find((path) => at(again, path) === at(output, path) && at(further, path) !== at(output, path));
   } catch {
-    // The schema rejects its own output. In that case, ordinary validation already catches a field that was copied from the output.
+    // The schema rejects its own output as input. A field copied from the output then fails ordinary validation, so nothing needs reporting
+    // here.
     return undefined;
   }
 }

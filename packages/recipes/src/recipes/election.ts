@@ -80,12 +80,14 @@ export async function lead(store: BasicStore, name: string, work: LeaderWork, op
 async function leadOnce(store: BasicStore, leadership: Turn, work: LeaderWork, signal: AbortSignal): Promise<boolean> {
   const ends = linked(leadership.signal, signal);
   try {
-    // Check before starting: an already aborted signal fires no event, so a callback waiting for `abort` would hang.
+    // Do not start `work` if the signal is already aborted. The signal would fire no further `abort` event, so `work` could wait forever
+    // for one.
     if (ends.signal.aborted) return signal.aborted;
     await work({ ...leadership, signal: ends.signal });
     return signal.aborted || !leadership.signal.aborted;
   } catch (error) {
-    // A `lock-lost` error can refer to this leadership or to an unrelated lock. Check the leader key to find out.
+    // A `lock-lost` error can mean that leadership was lost, or that `work` lost an unrelated lock. To tell which, check whether this
+    // leader's key still exists.
     if (isLockLost(error) && !(await isHeld(store, leadership, ends.signal))) ends.abort(error);
     // Ignore errors after an abort: callbacks often throw when their signal fires.
     if (!ends.signal.aborted) throw error;

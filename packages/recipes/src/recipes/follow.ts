@@ -1,6 +1,7 @@
 /**
- * Yields the current state of a key range, then every change: reads the keys, then watches from the next revision. Rereads the keys if that
- * revision has been compacted. Recipes that track keys build on this.
+ * Yields the current state of a key range, then every change. Recipes that track keys build on this module.
+ *
+ * The module reads the keys, then watches from the next revision. If that revision has been compacted, it reads the keys again.
  */
 
 import type { Selecting, SelectionOptions } from '../arguments/selection.js';
@@ -20,7 +21,9 @@ export interface Change {
   readonly state: State;
   /** Revision up to which the state is complete. */
   readonly revision: number;
-  /** Events since the previous Change. Undefined after a full read, which happens at the start and after a compaction. */
+  /**
+   * The watch events since the previous result. Undefined if all keys were read instead, which happens at the start and after a compaction.
+   */
   readonly events: readonly WatchEvent[] | undefined;
 }
 
@@ -36,7 +39,7 @@ export interface FollowOptions {
   readonly left?: AbortSignal;
   /** Revision at which to do the initial read. Default: the newest. */
   readonly revision?: number;
-  /** Whether the state leaves out the values. Default: false. */
+  /** Whether to yield only the keys, without their values. Default: false. */
   readonly keysOnly?: boolean;
 }
 
@@ -74,7 +77,7 @@ export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
       }
     }
   } finally {
-    // If the read missed its deadline, this stops its retries.
+    // Abort the signal, so that a read that missed its deadline stops retrying.
     ends.abort();
     ends.end();
   }

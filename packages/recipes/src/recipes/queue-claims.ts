@@ -72,15 +72,15 @@ export class Claims {
       ends.end();
     }
     const [held, found] = [firstOf(results[1]), firstOf(results[2])];
-    // The claim is ours if its key has our lease. Do not rely on the transaction's `succeeded` flag: it is false on a retry if the first
-    // attempt already claimed the job.
+    // This worker owns the job if the claim key has this worker's lease. Do not rely on the transaction's `succeeded` flag: a retry reports
+    // false if the first attempt already claimed the job.
     if (found === undefined || held?.lease !== lease.id) return undefined;
     return { id, job: JSON.parse(textOf(found.value)) as StoredJob, key: claim, revision: held.createRevision };
   }
 
   /**
-   * Counts the attempt as a failure in advance, before the job runs. That way, a job that crashes the process still uses up its attempts.
-   * Returns the revision of this write, or undefined if the job must not run.
+   * Records the attempt as failed before the job runs, so that a job that crashes the process still uses up its attempts. Returns the
+   * revision of this write, or undefined if the job must not run.
    */
   async begin(claim: Claim): Promise<number | undefined> {
     const { id, job, revision } = claim;
@@ -99,8 +99,8 @@ export class Claims {
   }
 
   /**
-   * Deletes a completed job and records its id for deduplication. An expired claim is accepted if no other worker has started the job in
-   * the meantime. The `begun` argument is the revision that begin() returned.
+   * Deletes a completed job and records its id for deduplication. This works even if the worker's claim has expired, provided that no other
+   * worker has started the job since. `begun` is the revision that begin() returned.
    */
   async done({ id, revision }: Claim, begun: number): Promise<void> {
     const [claimed, at] = [this.#key('claims', id), this.#key('jobs', id)];
@@ -113,7 +113,7 @@ export class Claims {
     await this.#surely(() => this.#queue.memory.use(() => ({}), commit));
   }
 
-  /** Gives a job back to the queue. The attempt does not count. */
+  /** Puts a job back in the queue, without counting this attempt as a failure. */
   async giveBack(claim: Claim): Promise<void> {
     await this.#endClaim(claim, op.put(this.#key('jobs', claim.id), JSON.stringify(claim.job)));
   }

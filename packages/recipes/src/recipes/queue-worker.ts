@@ -62,7 +62,10 @@ export async function work<Type>(
   }
 }
 
-/** When other workers claim jobs first, a worker skips ahead in the queue to avoid them. It skips at most this many ready jobs. */
+/**
+ * Maximum number of ready jobs that a worker skips. A worker skips ahead in the queue after other workers have claimed the jobs that it
+ * tried.
+ */
 const SKIPPED_MAX = 64;
 
 class Worker<Type> {
@@ -83,9 +86,12 @@ class Worker<Type> {
   /** Id of the lease used in this worker's latest claim attempt. */
   #leaseId: bigint | undefined;
   #lease: Promise<Lease | undefined> | undefined;
-  /** Leases that the store has reported as gone. The worker can learn this before `lease.signal` is aborted. */
+  /** Leases that the store has reported as not found. Such a report can arrive before the lease's own signal is aborted. */
   readonly #lost = new WeakSet<Lease>();
-  /** Number of ready jobs to skip, so that workers do not all compete for the same job. */
+  /**
+   * Maximum number of ready jobs that this worker skips when it picks the next job. Skipping keeps workers from all competing for the same
+   * job.
+   */
   #skipped = 0;
   #problem: { readonly error: unknown } | undefined;
 
@@ -104,7 +110,9 @@ class Worker<Type> {
     this.#claims = new Claims(store, queue as WorkedQueue<never>);
   }
 
-  /** Runs jobs until the worker is stopped. Calls the `reached` callback each time the store reports the queue's state. */
+  /**
+   * Runs jobs until the worker is stopped. Calls `reached` each time data about the queue arrives, which shows that the store is reachable.
+   */
   async run(reached: () => void): Promise<void> {
     const { signal } = this.#ends;
     try {
@@ -142,8 +150,8 @@ class Worker<Type> {
       this.#state.get(idOf(octets(`${this.#queue.name}/${kind}/${id}`)));
     const [job, claim] = [find('jobs'), find('claims')];
     if (job === undefined) this.#claimed.delete(id);
-    // A claim request may time out and still succeed. This worker then owns a job that it has not started. Treat that job as ready,
-    // because no other worker can run it.
+    // A request to claim a job may time out at this worker but succeed in the store. This worker then owns a job that it has not started.
+    // Treat that job as ready, because no other worker can run it.
     const isFree =
       claim === undefined || (claim.lease === this.#leaseId && claim.createRevision > (this.#claimed.get(id) ?? 0));
     if (job !== undefined && isFree && find('delays') === undefined) this.#waiting.add(id);
@@ -172,7 +180,8 @@ class Worker<Type> {
     let left = Math.floor(this.#store.random() * (this.#skipped + 1));
     let last: string | undefined;
     for (const id of this.#waiting) {
-      // Skip jobs that are already running. A lagging watch can report such a job as ready, and take() would then start it a second time.
+      // Skip jobs that this worker is already running. A lagging watch can report such a job as ready, and the worker would then start the
+      // job a second time.
       if (this.#running.has(id)) continue;
       last = id;
       if (left === 0) break;
@@ -212,7 +221,8 @@ class Worker<Type> {
     const begun = await this.#claims.begin(claim);
     if (begun === undefined) return;
     try {
-      // Check before starting: an already aborted signal fires no event, so a callback waiting for `abort` would hang.
+      // Do not start the handler if the signal is already aborted. The signal would fire no further `abort` event, so the handler could
+      // wait forever for one.
       signal.throwIfAborted();
       const value = await this.#queue.codec.decode(octets(JSON.stringify(job.value)));
       await this.#handler({ id, value, attempt: job.failures + 1, key, revision }, { signal });

@@ -30,9 +30,15 @@ export interface RateLimitResult {
 
 /** Key prefix, so that a rate limit does not collide with a lock of the same name. */
 const PREFIX = 'quorate/limits/';
-/** A call first lists at most this many occupied slots and only counts the rest. It lists all of them only if necessary. */
+/**
+ * Maximum number of occupied slots that a rate limit check fetches at first; the other slots are only counted. The check fetches all slots
+ * only if necessary.
+ */
 const LISTED_MAX = 64;
-/** If at most this fraction of the slots is occupied, trying a random slot is cheaper than listing all slots. */
+/**
+ * Occupancy threshold, as a fraction of all slots. Up to this fraction, trying a random slot is cheaper than fetching all slots to find a
+ * free one.
+ */
 const SPARSE = 0.75;
 
 const RATE_LIMIT: Table<RateLimitOptions> = { ...CALL, count: wholeNumber(1), perMs: storedTime(1) };
@@ -44,10 +50,11 @@ export async function rateLimit(store: BasicStore, name: string, options: RateLi
   const left = budget(store.clock, limits);
   const prefix = `${PREFIX}${nameOf('name', name)}/`;
   const slotOf = ({ key }: KeyValue): number => Number(textOf(key).slice(prefix.length));
-  // Ignore keys that belong to a nested rate limit, such as `a/1` when this one is `a`. Their slot number parses as NaN. Also ignore slots
-  // left over from a time when the limit was higher.
+  // Ignore two kinds of keys under the prefix:
+  // - keys of a rate limit with a nested name, such as `a/1` inside `a`, whose slot number parses as NaN;
+  // - slots left over from a time when the limit was higher.
   const isSlot = (found: KeyValue): boolean => slotOf(found) < count;
-  // This range covers the keys that have a digit after the prefix, because ':' follows '9' in ASCII.
+  // Select the keys that have a digit after the prefix. The range ends at ':', the character after '9' in ASCII.
   const slots = { from: `${prefix}0`, to: `${prefix}:` };
   for (;;) {
     let read = await store.kv.range({ ...slots, limit: LISTED_MAX, ...left() });
@@ -56,7 +63,7 @@ export async function rateLimit(store: BasicStore, name: string, options: RateLi
     const taken = read.keyValues.filter(isSlot);
     const free = count - taken.length - (read.count - read.keyValues.length);
     if (free === 0) return { allowed: false, remaining: 0, retryAfterMs: await untilFree(store, taken, left()) };
-    // Pick at random among the slots not known to be occupied, so that concurrent callers rarely collide.
+    // Pick a random slot, leaving out those known to be occupied. The randomness makes collisions between concurrent callers rare.
     let slot = Math.floor(store.random() * (count - taken.length));
     for (const occupied of taken.map(slotOf).toSorted((one, other) => one - other)) {
       if (occupied <= slot) slot += 1;
@@ -66,15 +73,15 @@ export async function rateLimit(store: BasicStore, name: string, options: RateLi
   }
 }
 
-/** Estimates the milliseconds until the rate limit has a free slot again, which is when the oldest slot expires. */
+/** Estimates the milliseconds until the rate limit allows another call, which is when the oldest occupied slot expires. */
 async function untilFree(store: BasicStore, taken: readonly KeyValue[], call: CallOptions): Promise<number> {
   const oldest = taken.reduce((one, other) => (one.createRevision <= other.createRevision ? one : other));
   const { remainingSeconds, grantedSeconds } = await store.leases.timeToLive(oldest.lease, call);
   // Add a second, because the store rounds the remaining TTL down.
   const roundedMs = (Math.max(0, remainingSeconds) + 1) * 1000;
   const ttlMs = Number(textOf(oldest.value));
-  // The key's value holds the slot's exact TTL, so the wait cannot be longer than that. There are two exceptions: older releases leave the
-  // value empty, and etcd may grant a longer lease than requested.
+  // The wait is at most the slot's exact TTL, which is stored as the key's value. Skip this cap if the value is empty, as older releases
+  // leave it, or if etcd granted a longer lease than requested.
   const isTtlKnown = ttlMs > 0 && grantedSeconds <= Math.ceil(ttlMs / 1000);
   return isTtlKnown ? Math.min(roundedMs, ttlMs) : roundedMs;
 }
@@ -89,7 +96,8 @@ async function take(store: BasicStore, key: string, ttlMs: number, call: CallOpt
       .commit(call);
     return succeeded;
   } catch (error) {
-    // On etcd, the lease is granted separately and can expire before the put arrives.
+    // Treat a missing lease as a failed attempt. On etcd, the key's lease is granted in a separate request and can expire before the put
+    // arrives.
     if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;
     return false;
   }

@@ -27,7 +27,10 @@ export interface ScheduleOptions {
   readonly onError?: (error: unknown) => void;
 }
 
-/** One scheduled run. Also acts as a lock: pass it to writes as `fence`, and stop when `signal` is aborted. */
+/**
+ * One scheduled run, which also acts as a lock. Pass the run as the `fence` option of writes, and stop working when its `signal` is
+ * aborted.
+ */
 export interface Run extends Turn {
   /** The run's scheduled start time. */
   readonly plannedAt: Date;
@@ -120,7 +123,7 @@ async function runOnce(
     const last = await store.kv.get(record, { signal: options.signal });
     const doneMs = last === undefined ? 0 : Date.parse(textOf(last.value));
     if (doneMs <= store.clock.dateMs() + CLOCKS_DIFFER_MS) return doneMs >= plannedAt.getTime();
-    // Ignore a last-run time in the future, so that one process with a wrong clock cannot suppress all runs.
+    // Ignore a last-run time that lies in the future. Otherwise one process with a wrong clock could make all processes skip their runs.
     const date = new Date(doneMs).toISOString();
     globalThis.process?.emitWarning(`the schedule ${name} was run by a process whose clock says ${date}`);
     return false;
@@ -134,7 +137,7 @@ async function runOnce(
     try {
       await work({ ...turn, signal: ends.signal, plannedAt });
     } catch (error) {
-      // The run lost its lock or was aborted. Leave it unrecorded, so that another process takes over.
+      // If the run lost its lock or was aborted, do not record it as done. Another process then repeats the run.
       if (ends.signal.aborted) return {};
       ended = { error };
     }
@@ -144,7 +147,7 @@ async function runOnce(
     return ended;
   } catch (error) {
     if (!(error instanceof StoreError) || error.kind !== 'lock-lost') throw error;
-    // Abort the run, so that the next waiting process repeats it.
+    // The run has lost its lock, so abort the run. The next waiting process will repeat it.
     ends.abort(error);
     return {};
   } finally {

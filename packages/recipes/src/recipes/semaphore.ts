@@ -1,4 +1,4 @@
-/** Semaphores: at most `count` processes at a time. */
+/** Semaphores: locks that up to `count` processes can hold at a time. */
 import { name as nameOf, optionsOf, type Table, wholeNumber } from '../arguments/kinds.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { TURN, type Turn, type TurnOptions, takeTurn } from './turns.js';

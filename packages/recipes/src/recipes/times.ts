@@ -6,7 +6,7 @@ import { invalid } from '../common/errors.js';
 export function timesOf(pattern: string, timeZone: string): Cron {
   try {
     const times = new Cron(pattern, { timezone: timeZone });
-    // An unknown time zone throws in nextRun(), not in the constructor.
+    // Call nextRun() inside the try block: for an unknown time zone, nextRun() throws but the constructor does not.
     if (times.nextRun() !== null) return times;
   } catch (error) {
     throw invalid(`the schedule "${pattern}": ${error instanceof Error ? error.message : String(error)}`, error);

@@ -44,11 +44,16 @@ export interface Turn extends AsyncDisposable {
   /** Revision at which the key was created. Increases with each new holder, so it can serve as a fencing token. */
   readonly revision: number;
   /**
-   * This signal fires when the lock is released or its lease expires. On expiry, it fires before another process can take over, unless
-   * this process is paused (see lock.ts). If someone else deletes the key, the signal fires shortly afterwards.
+   * This signal fires in three cases:
+   * - The lock is released.
+   * - The lock's lease expires. The signal fires before another process can take over, unless this process is paused (see lock.ts).
+   * - Someone else deletes the lock's key. The signal fires shortly afterwards.
    */
   readonly signal: AbortSignal;
-  /** Lets the next waiter take over. If the store is unreachable, the handover happens after `ttlMs`. Idempotent; never rejects. */
+  /**
+   * Releases the lock, so that the next waiter takes over. If the store is unreachable, the handover happens when the lease expires
+   * (`ttlMs`). The call is idempotent and never rejects.
+   */
   release(): Promise<void>;
 }
 
@@ -79,7 +84,7 @@ function turnOf(
     try {
       await persist(store, ends.signal, () => lease.revoke({ signal: ends.signal }));
     } catch {
-      // The lease has ended already.
+      // Ignore the error: the lease has already ended, so there is nothing to release.
     } finally {
       ends.end();
     }
@@ -87,7 +92,9 @@ function turnOf(
   return { name, key, revision, signal, release, [Symbol.asyncDispose]: release };
 }
 
-/** Releases a lock or wait queue entry that is no longer needed. Waits at most ABANDON_MS for the release to complete. */
+/**
+ * Releases a lock, or a place in a lock's queue of waiters, that is no longer needed. Waits at most ABANDON_MS for the release to complete.
+ */
 export async function abandon(store: BasicStore, turn: Turn): Promise<void> {
   const done = new AbortController();
   const released = turn.release().finally(() => done.abort());
@@ -112,7 +119,7 @@ export interface Place {
   readonly places?: number;
   /** Value of this participant's key, visible to other processes. Default: empty. */
   readonly value?: string;
-  /** Called each time this participant has joined the wait queue. */
+  /** Called each time this process joins or rejoins the queue of waiters. */
   readonly joined?: () => void;
 }
 
@@ -138,7 +145,9 @@ export async function takeTurn(
 
 /**
  * Runs `work` until it finishes, the caller aborts, or the time runs out (`waitMs` or `deadlineMs`).
- * The work can report what it is waiting for through a callback. A timeout error then includes that description.
+ *
+ * `work` receives a callback with which it can describe what it is waiting for. If the time then runs out, the error is a `conflict` that
+ * includes the description.
  */
 export async function patiently<Result>(
   store: BasicStore,
@@ -147,7 +156,7 @@ export async function patiently<Result>(
   work: (signal: AbortSignal, waits: (forWhat: string) => void) => Promise<Result>,
 ): Promise<Result> {
   const ends = linked(signal, store.closing);
-  // `waitMs: 0` means "try once". It must not become a timeout of 0 ms, because even one attempt needs a round trip to the store.
+  // `waitMs: 0` means "try once". Do not treat it as a timeout of 0 ms, because even one attempt needs a round trip to the store.
   const limitMs = Math.min(waitMs === 0 ? Infinity : waitMs, deadlineMs);
   const deadline = deadlineOf(store, name, ends, limitMs);
   let others = '';
@@ -169,7 +178,10 @@ export async function patiently<Result>(
   }
 }
 
-/** Joins the wait queue by writing a leased key. Returns undefined if the lease ends or the caller aborts first. */
+/**
+ * Joins the queue of waiters by writing a key attached to a new lease. Returns undefined if the lease ends or the caller aborts before the
+ * key is written.
+ */
 async function enter(
   store: BasicStore,
   name: string,
@@ -182,7 +194,7 @@ async function enter(
   const ends = linked(signal, lease.signal);
   let turn: Turn | undefined;
   try {
-    // The key is unique to this lease, so the write is safe to retry after a lost response.
+    // Retrying this write after a lost response is safe, because no other process uses the key: its name contains the lease id.
     const txn = store
       .txn()
       .when(when.absent(key))
@@ -195,12 +207,14 @@ async function enter(
     return turn;
   } finally {
     ends.end();
-    // Clean up: the key may have been written even though no response arrived.
+    // Remove this process's key from the queue of waiters. The key may have been written even though no response arrived.
     if (turn === undefined) await abandon(store, turnOf(store, lease, { name, key, revision: 0 }));
   }
 }
 
-/** Ignores a `lease-not-found` error, so that a participant with a revoked lease rejoins the queue. Rethrows all other errors. */
+/**
+ * Ignores a `lease-not-found` error and rethrows all others. A waiter whose lease was revoked can then rejoin the queue with a new lease.
+ */
 function withoutLease(error: unknown): undefined {
   if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;
 }
@@ -212,8 +226,8 @@ interface Waiting {
 }
 
 /**
- * Waits until this participant is among the first `places` in the queue, and leaves the queue on failure.
- * Returns false if the participant's lease has ended.
+ * Waits until this process is among the first `places` waiters in the queue. Returns false if its lease ends first. On failure, the process
+ * leaves the queue.
  */
 async function hasItsTurn(
   store: BasicStore,
@@ -238,7 +252,7 @@ async function hasItsTurn(
       }
       if (!isPatient) throw new StoreError('conflict', 'rejected', `${turn.name} is held by others`);
       waits('still held by others');
-      // For an exclusive lock, watch only the predecessor, so that a release wakes one waiter instead of all.
+      // For an exclusive lock, watch only the waiter just ahead in the queue, so that a release wakes one waiter instead of all.
       const awaited = places === 1 ? { key: line[before - 1]?.key ?? '' } : { prefix: `${turn.name}/` };
       await deletion(store, { ...awaited, startRevision: read.revision + 1, signal: ends.signal });
     }

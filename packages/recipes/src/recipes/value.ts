@@ -26,16 +26,15 @@ import { warn } from './retry.js';
 
 export interface Initial<Output> {
   /**
-   * Value to use when the key does not exist. Each read returns a deep copy, but class instances inside the value are not copied.
+   * Value to use when the key does not exist. Each read returns a deep copy, except that class instances inside the value are shared.
    *
-   * If the schema supports Standard JSON Schema and has no transforms, this value is validated too. An invalid value makes the read
-   * reject.
+   * This value is validated only if the schema supports Standard JSON Schema and has no transforms. If validation fails, the read rejects.
    */
   readonly initial: Output;
 }
 
 export interface FollowSettings {
-  /** Abort this signal to end the loop. */
+  /** Abort this signal to stop following the value's changes. */
   readonly signal?: AbortSignal;
   /** Timeout in milliseconds for reading the current value; it does not limit the wait for changes. Default: none. */
   readonly deadlineMs?: number;
@@ -50,10 +49,10 @@ const INITIAL: Table<Initial<unknown>> = { initial: (_, value) => copyOf(value) 
 const PAUSE_MS_MAX = 100;
 
 /**
- * A key with a typed value. `Input` is the type that you write, and `Output` is the type that you read. They differ if the schema
+ * A key with a typed value. `Input` is the type that you write, and `Output` is the type that you read. The two types differ if the schema
  * transforms values or adds defaults.
  *
- * `Absent` is the type that get() returns for a missing key. It is `never` if there is an initial value, and `undefined` otherwise.
+ * `Absent` is the type that get() returns for a missing key: `undefined`, or `never` if an initial value takes the missing key's place.
  */
 export class Value<Input, Output = Input, Absent = undefined> {
   readonly #store: BasicStore;
@@ -100,8 +99,8 @@ export class Value<Input, Output = Input, Absent = undefined> {
     const markerKey = taken.once === undefined ? undefined : markerOf(taken.once, [op.put(this.#key, '')]);
     for (let attempts = 1; ; attempts += 1) {
       const found = await this.#store.kv.get(this.#key, left());
-      // The marker key records that this `once` id was already applied. Read it after the value. In the other order, an earlier attempt
-      // could commit between the two reads, and `change` would run on a value that already includes this update.
+      // A marker key exists if an update with this `once` id was already applied. Read the marker after the value. In the other order, an
+      // earlier attempt could commit between the two reads, and the update would be computed from its own result.
       const marker = markerKey === undefined ? undefined : await this.#store.kv.get(markerKey, left());
       if (marker !== undefined) return await this.#repeated(marker.createRevision, left);
       const old = await this.#read(found);
@@ -109,7 +108,8 @@ export class Value<Input, Output = Input, Absent = undefined> {
         const advice = 'put a first value, or pass { initial } where you make the value';
         throw new StoreError('invalid', 'invalid', `${textOf(this.#key)} does not exist: ${advice}`);
       }
-      // Pass a copy, because `change` may mutate its argument, which could be the schema's shared default object.
+      // Give the `change` callback a copy of the old value. The callback may mutate its argument, and the original could be a default
+      // object that the schema shares between reads.
       const next = await this.#codec.encode(await make(copyOf(old)));
       await this.#codec.checkUpdate?.(old, next);
       const { succeeded } = await this.#store.kv.compareAndSet(this.#key, found?.modRevision ?? 0, next, {
@@ -121,7 +121,8 @@ export class Value<Input, Output = Input, Absent = undefined> {
       if (succeeded) {
         const written = await this.#codec.decode(octets(next));
         if (taken.once === undefined) return written;
-        // Read the key again. If an earlier write had the same `once` id, this write was skipped, and the stored value may be different.
+        // Read the key again, because the stored value may differ from the one just sent. The store skips a write if an earlier write had
+        // the same `once` id.
         return (await this.#read(await this.#store.kv.get(this.#key, left()))) ?? written;
       }
       await pause(this.#store.clock, this.#store.random() * Math.min(PAUSE_MS_MAX, 2 ** attempts), taken.signal);
@@ -146,7 +147,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
     for await (const { state } of follow(this.#store, { key: this.#key }, { signal, deadlineMs, left })) {
       const [found] = state.values();
       const revision = found?.modRevision ?? 0;
-      // Skip duplicates: the key is reread after a compaction, even if it has not changed.
+      // Skip a value that was already yielded. After a compaction the key is read again, even if it has not changed.
       if (revision === last) continue;
       last = revision;
       let value: Output | undefined;
@@ -162,8 +163,8 @@ export class Value<Input, Output = Input, Absent = undefined> {
   }
 
   /**
-   * Returns the result for an update whose `once` id was already used: the key's current value. If the key has since been deleted, returns
-   * the value that the original update wrote at the given revision.
+   * Returns the result of a repeated update, one whose `once` id was already used. The result is the key's current value. If the key has
+   * since been deleted, the result is the value that the original update wrote at `revision`.
    */
   async #repeated(revision: number, left: () => Bounds): Promise<Output> {
     const current = await this.#read(await this.#store.kv.get(this.#key, left()));

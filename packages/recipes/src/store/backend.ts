@@ -47,7 +47,7 @@ export interface TxnResult {
   readonly succeeded: boolean;
   /** Results of the operations that ran, in order. */
   readonly results: readonly OperationResult[];
-  /** Set to true if a transaction with the same `once` id had already run. In that case no operation runs, and `results` is empty. */
+  /** True if this transaction was skipped, because one with the same `once` id had already run. `results` is then empty. */
   readonly repeated?: boolean;
 }
 
@@ -66,7 +66,10 @@ export interface WatchEvent {
   readonly type: 'put' | 'delete';
   /** The pair after the change. For a delete only `key` and `modRevision` are set. */
   readonly keyValue: KeyValue;
-  /** The key-value pair before the change. Requires the `previous` option; undefined if the key is new or the pair was compacted. */
+  /**
+   * The key-value pair before the change. Undefined unless the watch has the `previous` option. Also undefined if the key is new or its
+   * previous revision was compacted.
+   */
   readonly previous: KeyValue | undefined;
 }
 
@@ -74,7 +77,7 @@ export interface WatchEvent {
 export interface WatchBatch {
   /** Revision up to which every event has been reported. */
   readonly revision: number;
-  /** The first batch has no events. It only signals that the watch has begun. */
+  /** The events in this batch. The first batch has none: it only signals that the watch has begun. */
   readonly events: readonly WatchEvent[];
 }
 
@@ -83,7 +86,7 @@ export interface WatchBatch {
  * The watch resumes after a lost connection without missing or repeating events.
  */
 export interface Watch extends AsyncIterable<WatchEvent> {
-  /** Next revision that the watch reports, 0 until it has begun. */
+  /** The next revision that the watch will report, or 0 until the watch has begun. */
   readonly nextRevision: number;
   /** Yields events in batches, each with its revision. */
   batches(): AsyncGenerator<WatchBatch, void, undefined>;

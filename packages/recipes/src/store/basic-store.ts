@@ -25,7 +25,7 @@ export class BasicStore {
   readonly #closing = new AbortController();
   /** Background tasks. They stop on their own once `closing` is aborted. */
   readonly #tasks = new Set<Promise<unknown>>();
-  /** Callbacks that release the manually managed locks. close() runs them. */
+  /** Callbacks that release the locks acquired without a `work` callback. close() runs these callbacks. */
   readonly #held = new Set<() => Promise<void>>();
 
   /** Subclasses can pass `kvOf` to supply an extended `kv`. */
@@ -50,7 +50,10 @@ export class BasicStore {
     return this.#backend.closed;
   }
 
-  /** Registers a background task for close() to wait for. The task must stop once `closing` is aborted. Returns `work`. */
+  /**
+   * Registers `work` as a background task that close() waits for, and returns `work`. The task must stop once the `closing` signal is
+   * aborted.
+   */
   task<Result>(work: Promise<Result>): Promise<Result> {
     const settled = work.then(
       () => {},

@@ -70,7 +70,9 @@ export class Counters {
   }
 }
 
-/** Runs an increment, append or merge and returns the new value. A duplicate call (same `once` id) returns the original result. */
+/**
+ * Runs an increment, append or merge and returns the new value. A repeated call with the same `once` id returns the first call's result.
+ */
 export async function newValue(writes: Writes, operation: Operation, options: CallOptions & Guards): Promise<Buffer> {
   const transaction = { compare: [], success: [operation], failure: [], note: { text: operation } };
   const { results, first } = await writes.run(transaction, options);

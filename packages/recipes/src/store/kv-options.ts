@@ -53,7 +53,7 @@ export type PutOptions = Omit<AllPutOptions, 'ttlMs' | 'lease' | 'keepLease'> &
 
 export interface PutResult {
   readonly revision: number;
-  /** Whether the key did not exist before. */
+  /** True if the write created the key. */
   readonly created: boolean;
   /** The previous key-value pair, if the `previous` option was set and the key existed. */
   readonly previous?: KeyValue | undefined;
@@ -72,7 +72,7 @@ export interface DeleteOptions extends CallOptions, Guards {
 
 export interface DeleteResult {
   readonly revision: number;
-  /** Number of keys deleted. Always 0 if a range deletion was skipped as a duplicate (same `once` id). */
+  /** Number of keys deleted. Always 0 if the call repeats an earlier range deletion with the same `once` id. */
   readonly deleted: number;
   /** The deleted key-value pairs. Empty unless the `previous` option was set. */
   readonly previous?: readonly KeyValue[];

@@ -45,8 +45,8 @@ const FIRST_PAGE_KEYS = 32;
 /** Intended size of a page in bytes. */
 const PAGE_BYTES = 1024 * 1024;
 /**
- * If a write with a `once` id creates or deletes a key, it saves one of these texts in its marker key. A retry can then report the
- * original outcome.
+ * Texts that record whether an idempotent write (the `once` option) created or deleted a key. The write saves the text with its `once` id,
+ * so that a retry can report the original outcome.
  */
 const CREATED = 'created';
 const DELETED = 'deleted';
@@ -238,7 +238,10 @@ function readOf({ revision, consistency }: GetOptions): MessageInit<RangeRequest
   return { revision, serializable: consistency === 'serializable' };
 }
 
-/** Extracts the fields that select keys. An absent field stays absent, and a field set to undefined stays present. */
+/**
+ * Extracts the options that select keys: `key`, `prefix`, `from` and `to`. An option that is explicitly undefined is kept, so that later
+ * validation can tell it from an absent option.
+ */
 function selectionOf(options: SelectionOptions): SelectionOptions {
   return Object.fromEntries(Object.entries(options).filter(([name]) => name in SELECTION)) as SelectionOptions;
 }

@@ -1,8 +1,9 @@
 /**
  * Keeps this process's leases alive by renewing each after a third of its TTL.
  *
- * A lease's signal is aborted just under one TTL after the grant or the last successful renewal was sent. This is before the store can
- * expire the lease. A timer alone would fire late after a process pause, so reading `signal.aborted` also checks for expiry.
+ * Each lease has an abort signal that fires before the store can expire the lease. The signal's deadline is just under one TTL, counted
+ * from when the last successful grant or renewal request was sent. A timer alone would fire late after a process pause, so reading
+ * `signal.aborted` also checks the deadline.
  */
 import type { Clock } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
@@ -54,12 +55,12 @@ export class LeaseKeeper {
     this.#kept.get(id)?.stopKeepAlive();
   }
 
-  /** Forgets a lease that was revoked here, without aborting its signal. */
+  /** Stops tracking a lease that this process has revoked. The lease's signal is not aborted. */
   forget(id: bigint): void {
     this.#kept.get(id)?.forget();
   }
 
-  /** Stops all renewals. Signals are still aborted when their leases end. */
+  /** Stops all renewals. Each lease's abort signal still fires when that lease ends. */
   close(): void {
     for (const lease of this.#kept.values()) lease.stopKeepAlive();
   }

@@ -71,8 +71,11 @@ export class Leases {
   }
 
   /**
-   * Like grant(), but reports an unknown outcome as `rejected`. This is safe because the lease, even if it was granted, has no keys and
-   * simply expires. Call this only before your first write, because `rejected` promises that nothing changed.
+   * Like grant(), but an error with the outcome `unknown` is reported as `rejected` (nothing changed). This is safe because a lease that
+   * was granted anyway has no keys and simply expires.
+   *
+   * Call this method only before your operation's first write. After a write, `rejected` would wrongly tell the application that nothing
+   * changed.
    */
   async unused(options: GrantOptions & { readonly ttlMs: number }): Promise<Lease> {
     try {

@@ -15,7 +15,7 @@ export class Memory {
   readonly #leastMs: number;
   #period: Period | undefined;
 
-  /** `leastMs` is the minimum lifetime of a key on a shared lease. The key lives at most twice as long. */
+  /** `leastMs` is the minimum lifetime, in milliseconds, of a key attached to one of the shared leases. The maximum is twice as long. */
   constructor(leases: Leases, clock: Clock, leastMs: number) {
     this.#leases = leases;
     this.#clock = clock;
@@ -23,17 +23,18 @@ export class Memory {
   }
 
   /**
-   * Calls `write` with the current lease, and retries once with a new lease if the current lease no longer exists. The `left` callback
-   * returns the caller's remaining timeout and abort signal.
+   * Calls `write` with the current shared lease. If that lease no longer exists, retries once with a new lease. The `left` callback returns
+   * the caller's remaining timeout and abort signal.
    */
   async use<Result>(left: () => Bounds, write: (lease: bigint) => Promise<Result>): Promise<Result> {
     const period = this.#present();
-    // The lease request is shared by all callers, so no single caller may cancel it.
+    // All callers share one request for the lease. A caller's timeout or abort therefore ends only its own wait, and does not cancel that
+    // request.
     const lease = await bounded(this.#clock, left(), 'rejected', () => period.lease);
     try {
       return await write(lease);
     } catch (error) {
-      // Retry only if the store has lost the lease, for example because the cluster was restored from a backup.
+      // Retry only if the store no longer has the lease, for example because the cluster was restored from a backup.
       if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;
       if (this.#period === period) this.#period = undefined;
       const next = this.#present();

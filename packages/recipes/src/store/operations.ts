@@ -79,7 +79,10 @@ export interface PutSettings {
 
 export const PUT: Table<PutSettings> = { lease: leaseId, keepLease: flag, previous: flag, ttlMs: storedTime(1) };
 
-/** Makes unknown or conflicting put settings a compile error. A conflict between optional fields is caught only at run time. */
+/**
+ * Turns unknown or conflicting put options into a compile error. If the conflicting fields are declared optional, the conflict is caught
+ * only at run time.
+ */
 type Putting<Given> = [Given] extends [
   | { readonly lease: bigint; readonly keepLease: true }
   | ({ readonly ttlMs: number } & ({ readonly lease: bigint } | { readonly keepLease: true })),

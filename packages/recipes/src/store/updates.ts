@@ -1,9 +1,9 @@
 /**
- * Extensions to etcd's put request: server-computed values (increment, append, merge) and per-key TTLs.
- * The extensions need Quorate at cluster version 3 or later.
+ * Extensions to etcd's put request: server-computed values (increment, append, merge) and per-key TTLs. The extensions need Quorate at
+ * cluster version 3 or later.
  *
- * An extended request sets both `lease` and `ignoreLease`, so other servers reject it without side effects.
- * This file then falls back to computing the values locally and writing them with compare-and-swap.
+ * An extended request sets both `lease` and `ignoreLease`. A server without the extensions rejects that combination, without side effects.
+ * The client then computes the values locally and writes them with compare-and-swap.
  */
 import type { MessageInit, PutRequest, TxnRequest } from '@quorate/proto';
 import { type Computation, UPDATE_REFUSALS, updatedValue } from '@quorate/proto/updates';
@@ -26,18 +26,22 @@ const COMPUTATIONS: Readonly<Record<string, Computation>> = {
 };
 
 /**
- * Matches the errors that a server returns if it lacks the extensions to `put`. Such servers are etcd, etcd's gateway, and a Quorate
+ * Matches the errors that a server returns if it lacks Quorate's extensions to `put`. That applies to etcd, etcd's gateway, and a Quorate
  * cluster in the middle of an upgrade.
  */
 const UNKNOWN_TO_SERVER = /lease is provided|unknown field|needs cluster version/;
-/** Milliseconds to wait before sending extended put requests again after a rejection. The server may have been upgraded by then. */
+/**
+ * After a server rejects Quorate's extensions to `put`, the client waits this many milliseconds before trying them again. The server may
+ * have been upgraded by then.
+ */
 const ASK_AGAIN_MS = 60_000;
 /** Maximum backoff in milliseconds after a write conflict. */
 const PAUSE_MS_MAX = 50;
 
 /**
- * Tells a transaction to save a copy of a computed value, such as the result of an increment, under another key. The `of` field names the
- * operation that computes the value. The `in` field names a `put` operation; the copy is appended to that operation's value.
+ * Asks a transaction to also save a computed value, such as the result of an increment, under another key.
+ * - `of`: the operation that computes the value.
+ * - `in`: the `put` operation that saves the copy. The copy is appended to that operation's value.
  */
 export interface Note {
   readonly in: Operation;
@@ -64,13 +68,13 @@ function* extensionsOf({ success = [], failure = [] }: MessageInit<TxnRequest>):
 /** A standard etcd `put` request. It replaces an extended request if the server does not support the extensions. */
 interface Plain {
   readonly put: Put;
-  /** The new value, if it was computed. */
+  /** The new value, if the client computed it for an increment, append or merge. */
   readonly value?: Uint8Array;
 }
 
 /**
- * Computes the new value for a put operation. Throws on invalid input even in a branch that would not run, because the client cannot know
- * which branch will run.
+ * Computes the new value for an increment, append or merge. Invalid input throws even if the operation is in a transaction branch that
+ * would not run. The client cannot know in advance which branch will run.
  */
 function computed(put: Put, present: KeyValue | undefined): Uint8Array | undefined {
   const computation = COMPUTATIONS[put.change ?? 'SET'];
@@ -101,7 +105,10 @@ function replaced(
   return { compare, success: success.map(own), failure: failure.map(own) };
 }
 
-/** Returns the results with the computed values filled in. Also adds each executed operation to the `ran` set. */
+/**
+ * Returns a transaction's results, with the client-computed values of increments, appends and merges filled in. Also adds each executed
+ * operation to the `ran` set.
+ */
 function completed(
   operations: readonly Operation[],
   results: readonly OperationResult[],
@@ -131,8 +138,8 @@ export class Updates {
   }
 
   /**
-   * Like Backend.txn(), but emulates the extensions to `put` if the server lacks them. With a `note` argument, they are always emulated,
-   * because no server can copy a computed value to another key (see Note).
+   * Like Backend.txn(), but emulates Quorate's extensions to `put` on the client if the server lacks them. Passing `note` forces the
+   * emulation: a note copies a computed value to another key, which no server can do.
    */
   async txn(request: MessageInit<TxnRequest>, call: CallOptions, note?: Note): Promise<TxnResult> {
     if (!hasExtensions(request)) return await this.#backend.txn(request, call);
@@ -144,8 +151,8 @@ export class Updates {
         const isUnknown =
           error instanceof StoreError && error.outcome !== 'unknown' && UNKNOWN_TO_SERVER.test(error.message);
         if (!isUnknown) throw error;
-        // Stop sending extended requests for a while. The exception is a cluster version that is too low: a new cluster raises its version
-        // quickly, and another rejected request is harmless.
+        // The server lacks the extensions to `put`, so stop sending them for ASK_AGAIN_MS. Do not pause if only the cluster version is too
+        // low: a new cluster raises its version quickly, and another rejection is harmless.
         if (!error.message.includes('cluster version')) this.#askAgainMs = this.#backend.clock.nowMs() + ASK_AGAIN_MS;
       }
     }
@@ -169,7 +176,8 @@ export class Updates {
         if (signal?.aborted === true) throw cancelled(signal);
       }
     } catch (error) {
-      // The write may still be applied, so let its lease expire instead of revoking the lease.
+      // If the outcome is unknown, the write may still be applied later and need its leases. Let those leases expire instead of revoking
+      // them.
       if (!(error instanceof StoreError) || error.outcome === 'unknown') leases.clear();
       throw error;
     } finally {
@@ -201,7 +209,8 @@ export class Updates {
     const own = { requestTxn: replaced(request, plain) };
     const { revision, results } = await this.#backend.txn({ compare, success: [own], failure: [] }, left());
     const [inner] = completed([{ requestTxn: request }], results, plain, ran);
-    // A computed update to an existing key keeps the key's old lease. The newly granted lease is then unused and must be revoked.
+    // An increment, append or merge of an existing key keeps the key's old lease. The lease granted for that operation is then unused, so
+    // remove the operation from `ran` to have the lease revoked.
     for (const [operation, { put }] of plain) if (put.ignoreLease === true) ran.delete(operation);
     return inner?.kind === 'txn' ? { revision, succeeded: inner.succeeded, results: inner.results } : undefined;
   }

@@ -104,8 +104,8 @@ export class StoreWatch implements Watch, AsyncDisposable {
       }
     } finally {
       const closed = this.close();
-      // Wait for close() only if the watch was established. Otherwise the backend may still be connecting, and waiting would delay the
-      // timeout error.
+      // Wait for close() only if the watch was established. If it was not, the backend may still be connecting, and waiting for that would
+      // delay the caller's timeout error.
       if (next !== undefined) await closed;
     }
   }

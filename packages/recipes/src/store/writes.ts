@@ -53,19 +53,19 @@ export interface Transaction {
   readonly success: readonly Operation[];
   readonly failure: readonly Operation[];
   /**
-   * A result to save in this write's marker key, so that a retry can return the same result.
+   * A result to save for retries of this write. The result is stored in the marker key that records the write's `once` id.
    * - `text`: the string to save, or an operation that computes the value to save.
    * - `when`: an optional condition. If the condition is false, no result is saved.
    */
   readonly note?: { readonly text: string | Operation; readonly when?: Condition };
 }
 
-/** The saved result of the original write, returned when `once` detects a duplicate. */
+/** The saved result of an earlier write, returned when a write with the same `once` id is repeated. */
 export interface FirstWrite {
   readonly revision: number;
   /** The text that the original write saved (see `Transaction.note`). Empty if the condition for saving the text was false. */
   readonly note: string;
-  /** The saved result as bytes, used for increment, append and merge. */
+  /** The original write's saved result as bytes. Used for increment, append and merge. */
   readonly value: Buffer;
 }
 
@@ -76,7 +76,7 @@ export interface GuardedResult extends TxnResult {
 const ONCE_PREFIX = 'quorate/once/';
 /** Minimum time in milliseconds for which the store remembers a `once` id. */
 const REMEMBERED_MS = 600_000;
-/** The value of a marker key starts with '1' if the transaction's conditions were true, and with '0' otherwise. */
+/** The first character of a `once` marker key's value: '1' if the transaction's conditions were true, and '0' otherwise. */
 const [TRUE, FALSE] = ['1', '0'];
 
 export class Writes {
@@ -102,7 +102,10 @@ export class Writes {
     return innerOf(results, revision) ?? lockLost();
   }
 
-  /** Runs a transaction at most once per `once` id. The id is scoped to the keys written, so writes to different keys can share an id. */
+  /**
+   * Runs a transaction at most once for each idempotency id (the `once` option). The id is scoped to the keys written, so writes to
+   * different keys can share an id.
+   */
   async #once(transaction: Transaction, once: string, options: CallOptions & Guards): Promise<GuardedResult> {
     const { compare, success, failure, note } = transaction;
     const mark = markerOf(once, [...success, ...failure]);
@@ -111,7 +114,7 @@ export class Writes {
       const put = (text: string): Operation => op.put(mark, text, { lease });
       const noted = put(`${TRUE}${typeof note?.text === 'string' ? note.text : ''}`);
       const kept = note?.when === undefined ? noted : op.txn([note.when], [noted], [put(TRUE)]);
-      // If the transaction's conditions fail, write the marker key only if the failure branch modifies keys. A branch that only reads is
+      // If the transaction's conditions fail, record the `once` id only if the failure branch modifies keys. A branch that only reads is
       // safe to repeat.
       const otherwise = failure.some(isWrite) ? [put(FALSE), ...failure] : failure;
       const guarded = this.#updates.txn(
@@ -125,7 +128,8 @@ export class Writes {
       );
       const { revision: now, results } = await guarded.catch(async (error: unknown) => {
         if (!(error instanceof StoreError) || error.kind !== 'invalid') throw error;
-        // This may be a retry of a write that already succeeded, so check for the `once` marker before reporting the error.
+        // An earlier write with the same `once` id may have succeeded and made this retry invalid. Look for that write's marker key before
+        // reporting the error.
         const look = await this.#backend.txn({ success: [op.get(mark)] }, left());
         if (look.results.some((result) => result.kind === 'range' && result.count > 0)) return look;
         throw error;
@@ -135,8 +139,8 @@ export class Writes {
         const isMarked = inner.succeeded || otherwise !== failure;
         return isMarked ? { ...inner, results: inner.results.slice(1) } : inner;
       }
-      // Either the write is a duplicate, or the lock is lost. Look for the marker key first, because the retry of a successful write may
-      // arrive after the lock was released.
+      // Either this write already ran with the same `once` id, or its fencing lock is lost. Check for the earlier write's marker key first:
+      // a retry of a successful write may arrive after the lock was released.
       const [look] = results;
       const [seen] = look?.kind === 'range' ? look.keyValues : [];
       if (seen === undefined) return lockLost();
@@ -152,7 +156,7 @@ export class Writes {
   }
 }
 
-/** Returns the deduplication marker key for these operations and the `once` id. */
+/** Returns the key that marks this `once` id as used for these operations, so that a repeated write can be detected. */
 export function markerOf(once: string, operations: readonly Operation[]): string {
   return `${ONCE_PREFIX}${once}/${digestOf(operations)}`;
 }
@@ -174,7 +178,7 @@ function isWrite({ requestRange }: Operation): boolean {
   return requestRange === undefined;
 }
 
-/** Hashes the keys that the operations modify. The result is two FNV-1a hashes with different seeds, concatenated. */
+/** Hashes the keys that the operations modify. The result is the concatenation of two FNV-1a hashes with different seeds. */
 function digestOf(operations: readonly Operation[]): string {
   let [one, other] = [0x811c9dc5, 0x2f0b4c47];
   for (const key of operations.flatMap(changedKeys)) {

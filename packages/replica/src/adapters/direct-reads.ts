@@ -10,7 +10,10 @@
  */
 import { Readable } from 'node:stream';
 
-/** The part of a socket that readDirectly() changes. Packages without Node's types see this declaration too. */
+/**
+ * The part of a socket that readDirectly() changes. This interface is used instead of Node's Socket type, because packages without Node's
+ * type definitions also import the declaration.
+ */
 export interface Pushable {
   push(chunk: unknown): boolean;
 }
@@ -21,16 +24,21 @@ interface Internals extends Pushable {
   [field: symbol]: unknown;
 }
 
-/** Maximum size of a chunk. Small chunks let clients take turns; a large chunk can hold a whole frame between members. */
+/**
+ * Maximum bytes per socket read. Client connections use `small`, so that clients take turns. Connections between members use `large`, so
+ * that one read can hold a whole frame.
+ */
 const CHUNK_BYTES_MAX = { small: 64 * 1024, large: 512 * 1024 };
 /** All sockets share this buffer, because each read is handled before the next one begins. */
 const shared = Buffer.allocUnsafeSlow(CHUNK_BYTES_MAX.large);
-/** Node's symbols for the buffer and the callback of `onread`. They are the same for all sockets. */
+/** Node's internal symbols for the socket fields that hold the `onread` option's buffer and callback. All sockets use the same symbols. */
 let fields: readonly (symbol | undefined)[] | undefined;
 
 /**
- * After this call, a chunk is valid only during its `data` event: listeners must copy the bytes that they keep. The socket must not have an
- * encoding. Pausing and backpressure work as usual.
+ * Makes the socket read into a shared buffer. Each chunk is then valid only during its `data` event, so listeners must copy the bytes that
+ * they keep.
+ *
+ * The socket must not have an encoding. Pausing and backpressure work as usual.
  */
 export function readDirectly(socket: Pushable, chunks: 'small' | 'large' = 'small'): void {
   socket.push = push;
@@ -41,7 +49,8 @@ export function readDirectly(socket: Pushable, chunks: 'small' | 'large' = 'smal
   );
   const [buffer, callback] = fields;
   if (buffer === undefined || callback === undefined || handle?.useUserBuffer === undefined) return;
-  // A TLS socket can deliver data during a write, which would overwrite the chunk of another socket.
+  // Do not use the shared read buffer for TLS sockets. A TLS socket can deliver incoming data during a write call, and so overwrite a chunk
+  // that another socket's listener is still reading.
   if (internals.encrypted === true) return;
   const room = shared.subarray(0, CHUNK_BYTES_MAX[chunks]);
   internals[buffer] = room;
@@ -61,7 +70,7 @@ function push(this: Readable, chunk: unknown): boolean {
 
 function onRead(this: Readable, length: number): boolean {
   const chunk = shared.subarray(0, length);
-  // A chunk that has to wait in the stream's buffer needs memory of its own.
+  // Copy a chunk that must wait in the stream's buffer, because the next read overwrites the shared buffer.
   if (!isFlowing(this)) return this.push(Buffer.from(chunk));
   this.emit('data', chunk);
   return true;

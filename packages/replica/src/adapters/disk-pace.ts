@@ -1,8 +1,8 @@
 /**
  * Tracks the average duration of recent writes, to decide whether the main thread may block on the disk (docs/decisions/0004).
  *
- * The average is exponentially weighted. A failing disk is usually slow before it hangs, so writes normally move off the main thread
- * before a hang can block that thread.
+ * The average is exponentially weighted. A failing disk usually becomes slow before it hangs. The rising average then moves writes off the
+ * main thread, before a hang can block that thread.
  */
 
 /** A disk is quick if its average write takes less than this, in milliseconds. */

@@ -1,6 +1,6 @@
 /**
- * The real disk: one data folder. Reads are synchronous and happen only during member startup. Writes use Node's thread pool, so that a
- * hanging disk does not stop the main thread.
+ * Implements the Disk interface on one real data folder. Reads are synchronous and happen only during member startup. Writes use Node's
+ * thread pool, so that a hanging disk does not stop the main thread.
  *
  * There is one exception, which allowWaiting() enables. While the disk is fast, small writes that need a sync run on the main thread. This
  * saves a thread switch.
@@ -42,7 +42,7 @@ interface OpenFile {
   readonly fd: number;
   /** Descriptor of the same file opened with O_DSYNC, so that a write returns when it is durable. */
   syncedFd?: number;
-  /** True if a write has not been synced. */
+  /** True if the file has writes that are not yet synced. */
   isUnsynced: boolean;
   /** Number of operations that are using the file. */
   users: number;
@@ -50,7 +50,7 @@ interface OpenFile {
 
 /** Decides when blocking writes on the main thread are allowed. */
 export interface DiskWaiting {
-  /** Whether a blocking write is allowed now. Called before each short write. */
+  /** Whether a blocking write is allowed now. Called before each small write. */
   mayWait(): boolean;
   /** Reports how long the main thread has waited for a write. */
   waited(milliseconds: number): void;
@@ -181,7 +181,8 @@ export class FileDisk implements Disk {
 
   writeSynced(path: string, offset: number, chunks: readonly Uint8Array[], done: DiskDone): void {
     this.#withFile('write', path, done, (file, finished) => {
-      // O_DSYNC covers only the write itself. Earlier writes that were not synced need fdatasync().
+      // Use O_DSYNC only if all earlier writes to the file are synced, because O_DSYNC covers only the write itself. Otherwise call
+      // fdatasync() after the write.
       if (SYNCED_WRITES !== undefined && !file.isUnsynced) {
         this.#withSyncedFd(file, path, finished, (fd) => this.#writeThrough(fd, offset, chunks, finished));
         return;

@@ -13,11 +13,16 @@ const CHUNKS_MAX = 1024;
  */
 const ZEROS_BYTES: number = 1024 * 1024;
 /**
- * Smallest write of zeros. Linux caches a file in units (folios) as large as the write that created them, and each synced write of the
- * log visits its whole unit. Units of 64 KiB instead of 1 MiB save a third of such a write's processor time.
+ * Minimum size of a write that fills a log file with zeros.
+ *
+ * Linux caches a file in units (folios) as large as the write that created them. Each later synced write to the log processes the whole
+ * unit that it falls in. With units of 64 KiB instead of 1 MiB, such a write needs a third less processor time.
  */
 const PIECE_BYTES: number = 64 * 1024;
-/** If a write of zeros takes several times this many milliseconds, the next write is that many times larger. */
+/**
+ * Expected milliseconds for one write of zeros. If a write takes n times as long, the next write has n times the minimum size
+ * (PIECE_BYTES).
+ */
 const PIECE_MS = 0.75;
 
 let zeros: Uint8Array | undefined;
@@ -40,7 +45,7 @@ export function writeAll(fd: number, offset: number, chunks: readonly Uint8Array
     else if (written === 0) finished(new Error('the system writes nothing and reports no error'));
     else writeAll(fd, offset + written, rest, finished);
   };
-  // The log usually writes one chunk, and write() has less overhead than writev().
+  // The log usually writes a single buffer. For that case use write(), which has less overhead than writev().
   if (filled.length === 1) write(fd, first, 0, first.length, offset, onWritten);
   else writev(fd, filled.slice(0, CHUNKS_MAX), offset, onWritten);
 }
@@ -55,8 +60,10 @@ function dropBytes(chunks: readonly Uint8Array[], count: number): readonly Uint8
 }
 
 /**
- * Writes one piece at a time, so that the log always finds a free thread in the pool. Each piece waits for the event loop. The pieces grow
- * when that loop is busy, because the log would otherwise outrun its next segment.
+ * Writes zeros one piece at a time, so that writes to the log always find a free thread in Node's pool.
+ *
+ * Each piece takes at least one event loop turn, so a busy event loop slows this function down. The pieces then grow, so that the next log
+ * file is ready before the current one is full.
  */
 function writeZeros(fd: number, offset: number, end: number, pieceBytes: number, finished: FileCallback): void {
   zeros ??= new Uint8Array(ZEROS_BYTES);

@@ -2,11 +2,11 @@
  * A claim is a lock file that a process creates to show that it is using, or acquiring, a data folder.
  *
  *   lock-<process id>-<random digits>        the claim: a description of the process, as JSON; renewed each second
- *   lock-<process id>-<random digits>.held   the claim's lock in the kernel (kernel-lock.ts)
- *   lock-<process id>-<random digits>.taken  a claim that another process has taken away
+ *   lock-<process id>-<random digits>.held   the file that carries the claim's kernel lock (kernel-lock.ts)
+ *   lock-<process id>-<random digits>.taken  a claim that another process has revoked
  *
- * Quorate 0.1.0 uses the same file names and understands the first three JSON fields. A 0.1.0 process therefore respects the claims of
- * newer processes, provided that they run in the same container.
+ * Quorate 0.1.0 uses the same file names and understands the first three JSON fields. A 0.1.0 process therefore respects the claim of a
+ * newer Quorate version, provided that both processes run in the same container.
  */
 import { existsSync, readdirSync, readFileSync, statfsSync, unlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -19,7 +19,7 @@ export interface Claim {
   readonly startTime: string;
   /** The machine's current boot id, from /proc; '' on systems without /proc. */
   readonly boot: string;
-  /** Name of the machine or container. Lock files written by version 0.1.0 lack `host`, `isLocal` and `isHeld`. */
+  /** Name of the machine or container. This field, `isLocal` and `isHeld` are absent from lock files written by Quorate 0.1.0. */
   readonly host?: string;
   /** True if only one machine can mount the folder's file system. */
   readonly isLocal?: boolean | undefined;
@@ -96,8 +96,8 @@ export async function stateOf(folder: string, name: string, own: Claim): Promise
 }
 
 /**
- * Decides whether the owner of a lock file is dead or may be running elsewhere. The caller has already checked that no process on this
- * machine holds the file's kernel lock.
+ * Returns `dead` if a lock file's owner has certainly ended, and `unknown` if the owner may be running elsewhere. The caller has already
+ * checked that no process on this machine holds the file's kernel lock.
  */
 function stateByLock(claim: Claim, own: Claim): ClaimState {
   const isSameKernel = claim.boot === own.boot && (own.boot !== '' || claim.host === own.host);
@@ -109,8 +109,8 @@ function stateByLock(claim: Claim, own: Claim): ClaimState {
 function stateByProcess(claim: Claim, own: Claim): ClaimState {
   if (claim.boot !== '' && claim.boot !== own.boot) return own.isLocal === true ? 'dead' : 'unknown';
   if (isRunning(claim)) return 'alive';
-  // The process was not found, but it may run in another container. Declare it dead only on a system without /proc, which has no
-  // containers.
+  // The process was not found, but it may be running in another container. Declare it dead only on a system without /proc, because such a
+  // system has no containers.
   return own.boot === '' ? 'dead' : 'unknown';
 }
 

@@ -1,13 +1,14 @@
 /**
  * Locks a data folder, so that at most one member uses it. The lock works across threads, processes, containers and machines.
  *
- * A process first takes a kernel lock and writes its own lock file, called a claim (folder-claim.ts). It then checks all other claims. If
- * two processes start at the same time, at least the later one sees the other's claim, and gives up. Any process may remove the claim of
- * a process that has ended. File names are never reused, so this cannot remove a newer claim by mistake.
+ * A process first takes a kernel lock and writes its own lock file, called a claim (folder-claim.ts). The process then checks all other
+ * claims. If two processes start at the same time, at least the later one sees the other's claim and gives up.
  *
- * Kernel locks are visible to all processes and containers on one machine, but not to other machines that share the folder. The holder
- * therefore also renews its claim (replica/tenure/tenure.ts). Another machine may revoke the claim only after `stillMs` without a renewal
- * (replica/tenure/vigil.ts).
+ * Any process may remove the claim of a process that has ended. File names are never reused, so a newer claim cannot be removed by mistake.
+ *
+ * Kernel locks are visible to all processes and containers on one machine, but not to other machines that share the folder. To show those
+ * machines that it is alive, the holder regularly updates its claim's mtime (replica/tenure/tenure.ts). Another machine may revoke the
+ * claim only after `stillMs` without such a renewal (replica/tenure/vigil.ts).
  */
 import { randomInt } from 'node:crypto';
 import { type FSWatcher, realpathSync, utimes, watch, writeFileSync } from 'node:fs';
@@ -32,8 +33,8 @@ export interface LockOptions {
   /** Called once if another process takes over the folder. The caller must then stop using the folder. */
   readonly lost?: (error: DiskError) => void;
   /**
-   * If this process cannot tell whether the folder's owner is alive, it waits this many milliseconds. It takes over the folder unless
-   * the owner renews the lock file in that time. Default: 10 s.
+   * Milliseconds to wait when this process cannot tell whether the folder's owner is alive. If the owner does not renew its lock file in
+   * that time, this process takes over the folder. Default: 10 s.
    */
   readonly stillMs?: number;
 }
@@ -71,7 +72,10 @@ class ClaimedFolder implements FolderLock {
   readonly #lock: KernelLock | undefined;
   readonly #held: HeldFolder;
   readonly #watcher: FSWatcher | undefined;
-  /** The lock file's mtime in seconds. Each renewal adds one second, so the mtime changes even if the clock is set back. */
+  /**
+   * The lock file's mtime in seconds. Each renewal adds one second instead of reading the clock, so the mtime changes even if the clock is
+   * set back.
+   */
   #mark: number = Math.floor(Date.now() / 1000);
   #isReleased = false;
 
@@ -126,8 +130,8 @@ class ClaimedFolder implements FolderLock {
     try {
       removeClaim(this.#folder, this.#name);
     } catch {
-      // Ignore the error (a read-only file system, for example). The leftover lock file is harmless, because it counts as stale once
-      // the kernel lock is released.
+      // Ignore a failure to delete the lock file, for example on a read-only file system. The leftover file is harmless, because it counts
+      // as stale once the kernel lock is released.
     }
     this.#lock?.release();
   }
@@ -140,8 +144,8 @@ class ClaimedFolder implements FolderLock {
   }
 
   /**
-   * Removes stale lock files, and throws if another live process is using the folder. If a lock file's owner may be alive, waits up to
-   * `stillMs` to see whether the file is renewed.
+   * Removes stale lock files, and throws if another live process is using the folder. If it is unknown whether a lock file's owner is
+   * alive, waits up to `stillMs` to see whether the owner renews the file.
    */
   async refuseOthers(stillMs: number): Promise<void> {
     const others = claimsIn(this.#folder).filter((name) => name !== this.#name);
@@ -164,7 +168,7 @@ class ClaimedFolder implements FolderLock {
     });
   }
 
-  /** Revokes other processes' lock files if they are not renewed within `stillMs`. Throws as soon as any of them is renewed. */
+  /** Revokes the lock files of other processes, unless an owner renews its file within `stillMs`. Throws as soon as any file is renewed. */
   async #takeFrom(former: FormerHolders, names: readonly string[], stillMs: number): Promise<void> {
     const vigil = new Vigil(former, names, stillMs, performance.now());
     for (;;) {
@@ -187,8 +191,10 @@ class ClaimedFolder implements FolderLock {
 }
 
 /**
- * Calls `changed` as soon as the lock file is removed or renamed. A Quorate 0.1.0 process in another container may delete the file, and
- * otherwise only the next renewal would notice. This can happen only on Linux.
+ * Calls `changed` as soon as the lock file is removed or renamed. Without this watch, the loss would go unnoticed until the file's next
+ * renewal.
+ *
+ * The watch is needed only on Linux, where a Quorate 0.1.0 process in another container may delete the file.
  */
 function watchFor(folder: string, name: string, changed: () => void): FSWatcher | undefined {
   if (process.platform !== 'linux') return undefined;
@@ -196,7 +202,8 @@ function watchFor(folder: string, name: string, changed: () => void): FSWatcher 
     const watcher = watch(folder, { persistent: false }, (event, file) => {
       if (event === 'rename' && file === name) changed();
     });
-    // Ignore watch errors: the system may lack file watchers or have run out. The next renewal still detects a missing lock file.
+    // Ignore watch errors: the system may not support file watchers, or may have none left. If the lock file disappears, the next attempt
+    // to renew it still notices.
     return watcher.on('error', () => watcher.close());
   } catch {
     return undefined;

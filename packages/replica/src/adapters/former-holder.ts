@@ -23,8 +23,8 @@ export class FormerHolders implements ForeignClaims {
   }
 
   /**
-   * Returns a string that changes while the lock file's owner is active: the mtimes of the lock file and the log files. The log files are
-   * included because version 0.1.0 never renews its lock file.
+   * Returns the mtimes of the lock file and the log files as one string. The string keeps changing while the lock file's owner is active.
+   * The log files are included because Quorate 0.1.0 never renews its lock file.
    */
   signOf(claim: string): string | undefined {
     const renewed = modifiedMs(join(this.#folder, claim));
@@ -49,8 +49,8 @@ export class FormerHolders implements ForeignClaims {
   }
 
   /**
-   * Replaces the newest log files with copies, so that any late write by a former owner of the folder goes to an unlinked original. Also
-   * completes an earlier takeover that crashed after revoking the lock files.
+   * Replaces the newest log files with copies. A late write by the folder's former owner then goes to an unlinked original and does no
+   * harm. The call also completes an earlier takeover that crashed after revoking the lock files.
    *
    * Calls `confirm()` before each replacement. That callback must reject if this process no longer owns the folder, because a stale copy
    * could overwrite the next owner's log.
@@ -58,8 +58,10 @@ export class FormerHolders implements ForeignClaims {
   async shutOut(confirm: () => Promise<void>): Promise<void> {
     const taken = takenIn(this.#folder);
     if (taken.length === 0) return;
-    // Delete the revoked lock files now. So far they were only renamed, and an NFS client with a cached file handle could still renew its
-    // lock. In their place, leave a marker file that says that the log files still have to be replaced.
+    // Delete the revoked lock files. Revoking only renamed them, so a former owner on NFS could still renew one through a cached file
+    // handle.
+    //
+    // First create a marker file, which records that the log files still have to be replaced with copies.
     const mark = `${this.#ownClaim}${TAKEN_SUFFIX}`;
     writeFileSync(join(this.#folder, mark), '');
     for (const name of taken) removeClaim(this.#folder, name);

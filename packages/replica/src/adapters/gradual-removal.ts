@@ -16,7 +16,7 @@ const PIECE_BYTES: number = 4 * 1024 * 1024;
 const PAUSE_MS = 20;
 
 export class GradualRemoval {
-  /** Descriptors of unlinked files; the first is being truncated. */
+  /** Descriptors of unlinked files whose space is still to be freed. The first file is being truncated now. */
   readonly #nameless: number[] = [];
   #isHasty = false;
 
@@ -36,7 +36,10 @@ export class GradualRemoval {
     });
   }
 
-  /** Frees the remaining files at once rather than gradually. Waits for any truncation in flight, which still needs its descriptor. */
+  /**
+   * Frees the space of all remaining files at once rather than gradually. A file that is being truncated is closed only after that
+   * truncation, which still needs the descriptor.
+   */
   hasten(): void {
     this.#isHasty = true;
     for (const fd of this.#nameless.splice(1)) close(fd, () => {});

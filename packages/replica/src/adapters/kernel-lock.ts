@@ -23,7 +23,7 @@ const SOCKET_PATH_BYTES_MAX = 103;
 
 const hasSockets = process.platform === 'linux';
 
-/** Creates and locks a file. Undefined if the system or the file system has no locks. */
+/** Creates and locks a file. Returns undefined if the operating system or the file system does not support such locks. */
 export async function holdByKernel(folder: string, name: string): Promise<KernelLock | undefined> {
   return hasSockets ? await holdSocket(folder, name) : holdFile(join(folder, name));
 }
@@ -41,7 +41,7 @@ async function holdSocket(folder: string, name: string): Promise<KernelLock | un
     (path) =>
       new Promise<boolean>((resolve) => {
         server.once('error', () => resolve(false));
-        // Without `exclusive`, all workers of node:cluster would share one socket.
+        // Set `exclusive`, because otherwise all workers of node:cluster would share one socket and thus one lock.
         server.listen({ path, exclusive: true }, () => resolve(true));
       }),
   );
@@ -78,10 +78,7 @@ async function isSocketHeld(folder: string, name: string): Promise<boolean> {
 /** Connection errors meaning that the lock is free: nothing is listening, or the file is not a socket. */
 const FREE: ReadonlySet<string> = new Set(['ECONNREFUSED', 'EINVAL', 'ENOENT', 'ENOTSOCK', 'ENOTSUP', 'EOPNOTSUPP']);
 
-/**
- * Finds a path to the file that fits in a Unix socket address, and passes it to the callback. Returns undefined if no path is short
- * enough.
- */
+/** Calls `use` with a path to the file that is short enough for a Unix socket address. Returns undefined if there is no such path. */
 async function withShortPath<T>(
   folder: string,
   name: string,
@@ -129,7 +126,7 @@ function openToAll(path: string): void {
   try {
     chmodSync(path, 0o666);
   } catch {
-    // Safe to ignore: other users' processes will then assume that the lock is held.
+    // Ignore the error. Other users' processes then cannot connect to the socket, and safely assume that the lock is held.
   }
 }
 

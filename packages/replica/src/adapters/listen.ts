@@ -25,7 +25,10 @@ export interface Listening<AnyListener extends Listener> {
   readonly servers: readonly AnyListener[];
 }
 
-/** Errors that mean an address or its family is unavailable on this machine. A host name may resolve to such addresses. */
+/**
+ * Error codes meaning that an IP address, or its whole family (IPv4 or IPv6), is unavailable on this machine. A host name may resolve to
+ * such addresses.
+ */
 const NOT_HERE: ReadonlySet<string | undefined> = new Set(['EADDRNOTAVAIL', 'EAFNOSUPPORT', 'EINVAL']);
 /** Maximum number of attempts to find a port that is free on all of the host's addresses. */
 const PORTS_TRIED_MAX = 20;
@@ -73,7 +76,7 @@ async function addressesOf(name: string): Promise<readonly string[]> {
   return [...new Set(found.map(({ address }) => address))];
 }
 
-/** Appends each started server to `servers`, so that the caller can close them all after an error. */
+/** Starts a server on each address. Appends each started server to `servers`, so that the caller can close them all after an error. */
 async function listenAtAll<AnyListener extends Listener>(
   create: () => AnyListener,
   addresses: readonly string[],

@@ -106,7 +106,7 @@ function alternativeName(host: string): Buffer {
 
 function addressBytes(address: string): Buffer {
   if (isIPv4(address)) return Buffer.from(address.split('.').map(Number));
-  // The URL parser normalises embedded IPv4 notation to hex groups, so only `::` is left to expand.
+  // Normalise the IPv6 address with the URL parser, which converts an embedded IPv4 part to hex groups. Only `::` is then left to expand.
   const [head = '', tail] = new URL(`http://[${address.replace(/%.*$/, '')}]`).hostname.slice(1, -1).split('::');
   const [before, after] = [groupsOf(head), groupsOf(tail ?? '')];
   const zeros = Array.from({ length: 8 - before.length - after.length }, () => '0');
@@ -120,7 +120,7 @@ function groupsOf(part: string): readonly string[] {
 /** Extracts a CA's subject name and key id from its certificate, as raw bytes. */
 function signerOf({ raw }: X509Certificate): { readonly name: Buffer; readonly keyId: Buffer | undefined } {
   const signed = elementsOf(elementsOf(raw)[0]?.body ?? raw)[0]?.body ?? raw;
-  // The first field is the version, then come serial number, algorithm, issuer, dates and subject.
+  // The certificate's fields are, in order: version, serial number, algorithm, issuer, validity dates and subject.
   const fields = elementsOf(signed);
   const extensions = elementsOf(fields.find(({ tag }) => tag === 0xa3)?.body ?? Buffer.alloc(0))[0]?.body;
   const keyId = elementsOf(extensions ?? Buffer.alloc(0))

@@ -7,7 +7,7 @@
 import { mkdir, open, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
-/** Rejects with an error that names the path and the cause. */
+/** Creates the folder. On failure, rejects with an error that names the path and the cause. */
 export async function makeFolder(folder: string): Promise<void> {
   const missing = await missingFolders(folder, isFolder);
   for (const one of missing) await makeOne(one);

@@ -12,13 +12,13 @@ export function idsOf(token: string, members: readonly Omit<FoundingMember, 'id'
   const sorted = members
     .map((member) => ({ ...member, id: hash53(['member', token, ...member.peerUrls]) }))
     .toSorted((a, b) => a.id - b.id);
-  // Include the member names in the cluster id. The names appear in the first log entries, which must be identical on all members of a
-  // cluster.
+  // Include the member names in the cluster id, so that members configured with different names cannot form one cluster. The names appear
+  // in the first log entries, which must be identical on all members.
   const described = sorted.map(({ name, peerUrls }) => [name, ...peerUrls]);
   return { clusterId: hash53(['cluster', token, described]), members: sorted };
 }
 
-/** Identifies the snapshot being restored and the revision bump applied to it. */
+/** Identifies the snapshot being restored, and the amount by which the restore raises its revision. */
 export interface Restored {
   readonly clusterId: number;
   readonly memberId: number;
@@ -28,8 +28,10 @@ export interface Restored {
 }
 
 /**
- * Derives the cluster token for a restored cluster, so that its ids differ from those of the original cluster. The token depends on the
- * snapshot and the revision bump. Members restored to different states therefore get different cluster ids and cannot form one cluster.
+ * Derives the cluster token for a cluster restored from a snapshot, so that its cluster and member ids differ from the original ones.
+ *
+ * The token depends on the snapshot and on the amount added to its revision. Members restored to different states therefore get different
+ * cluster ids and cannot form one cluster.
  */
 export function restoredToken(token: string, restored: Restored): string {
   const { clusterId, memberId, term, index, bumpRevision } = restored;

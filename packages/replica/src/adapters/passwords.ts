@@ -40,8 +40,8 @@ let waiting = 0;
 let last: Promise<unknown> = Promise.resolve();
 
 /**
- * Queues a hashing job. The whole process shares one queue, as it shares one thread pool. When the job's turn comes, it is skipped if
- * isWanted() returns false.
+ * Queues a password hashing job. The whole process has one queue, because it has one thread pool. A job is skipped if isWanted() returns
+ * false when the job is about to start.
  */
 function inTurn<Value>(work: () => Promise<Value>, isWanted: () => boolean = () => true): Promise<Value> {
   if (waiting >= WAITING_MAX) {
@@ -69,8 +69,8 @@ export async function hashPassword(password: string): Promise<string> {
 const NO_HASH = `scrypt$${LOG2_N}$${R}$${P}$${Buffer.alloc(SALT_BYTES).toString('base64')}$${Buffer.alloc(HASH_BYTES).toString('base64')}`;
 
 /**
- * Verifies a password. `passwordHash` is undefined or empty for an unknown user or one without a password. Rejects without hashing if
- * `isWanted` reports that the caller has given up.
+ * Verifies a password. `passwordHash` is undefined or empty if the user is unknown or has no password. If `isWanted` returns false because
+ * the caller has given up, the call rejects without hashing.
  */
 export async function isPassword(
   password: string,

@@ -7,12 +7,13 @@ interface Operation {
   readonly followers: Operation[];
 }
 
-/** Maximum number of paths that stay cached while they have no pending operation. */
+/** Maximum number of file paths that keep their entry in the map while no operation on them is pending. */
 const PATHS_KEPT = 64;
 
 export class PathOrder {
   /**
-   * The last unfinished operation on each path. An entry stays after its operation ends, because the next log write will soon reuse it.
+   * The last unfinished operation on each path. A path's map entry is kept after its operation ends, because the next write to the log will
+   * soon need the same entry.
    */
   readonly #last = new Map<string, { operation: Operation | undefined }>();
   #unfinished = 0;
@@ -21,7 +22,7 @@ export class PathOrder {
     return this.#unfinished;
   }
 
-  /** Calls `start` once all earlier operations on these paths have finished; at once if there are none. */
+  /** Calls `start` once all earlier operations on these paths have finished. If none is pending, calls `start` immediately. */
   run(paths: readonly string[], start: (finished: () => void) => void): void {
     const operation: Operation = { paths, start, waitsFor: 0, followers: [] };
     this.#unfinished += 1;

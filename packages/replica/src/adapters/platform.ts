@@ -5,7 +5,7 @@ import type { Platform } from '../seams/index.js';
 /** Strings up to these lengths are encoded or decoded in a JavaScript loop. For longer strings, a native call is faster. */
 const LOOP_WRITE_CHARS_MAX = 48;
 const LOOP_READ_CHARS_MAX = 20;
-/** One reusable list of character codes for each length. */
+/** Reusable arrays of character codes for decoding short strings, one array for each string length. */
 const CODES = Array.from({ length: LOOP_READ_CHARS_MAX + 1 }, (_, length) => Array.from({ length }, () => 0));
 
 /** Buffer's latin1 conversion methods, which also work on plain Uint8Arrays. */
@@ -30,7 +30,7 @@ function writeLatin1(text: string, into: Uint8Array, offset: number): number {
 }
 
 /**
- * Matches characters that need more than one byte. The test is cheap, because V8 can skip the scan if it stores the string with one byte
+ * Matches characters that do not fit in one byte. This test is usually cheap: V8 can skip the scan for strings that it stores with one byte
  * per character.
  */
 const BEYOND_LATIN1 = /[^\0-\xff]/;
@@ -57,7 +57,7 @@ let blockUsed = 0;
 
 /** Allocates a plain Uint8Array rather than a Buffer, because Buffer's slice() does not copy. */
 function allocate(bytes: number): Uint8Array {
-  // A negative or fractional size would make later allocations overlap.
+  // Reject a negative or fractional size, which would make later allocations overlap.
   if (!Number.isSafeInteger(bytes) || bytes < 0) throw new RangeError(`${String(bytes)} is not a number of bytes`);
   if (bytes > SMALL_BYTES_MAX) return new Uint8Array(Buffer.allocUnsafeSlow(bytes).buffer);
   if (blockUsed + bytes > BLOCK_BYTES) {
@@ -71,7 +71,10 @@ function allocate(bytes: number): Uint8Array {
 
 /** Maximum number of bytes whose checksum is computed in a JavaScript loop. For more bytes a native call is faster. */
 const LOOP_CRC_BYTES_MAX = 32;
-/** The CRC-32 remainder of each byte value. zlib inverts the bits before and after, which the seed and `~` undo. */
+/**
+ * Lookup table with the CRC-32 remainder of each byte value. zlib inverts all bits before and after its computation. The all-ones seed
+ * cancels the first inversion, and `~` cancels the second.
+ */
 const REMAINDERS = Int32Array.from({ length: 256 }, (_, byte) => ~nativeCrc32(Buffer.of(byte), 0xffff_ffff));
 
 function crc32(bytes: Uint8Array, seed: number): number {
