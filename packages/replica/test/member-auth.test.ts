@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { type OpenOptions, open } from '../src/index.js';
+import { type OpenOptions, open, putOf } from '../src/index.js';
 import { waitUntil } from '../src/testing/conditions.js';
 
 test('the calls of the own process need no user, unless they are made as one', async (t) => {
@@ -120,7 +120,20 @@ test('names, and the size of all users and roles, are limited', async (t) => {
   await assert.rejects(async () => {
     for (let n = 0; n < 70; n += 1) await grant(n);
   }, /users and roles would take more than \d+ bytes/);
+  await auth.grantPermission('worker', 'write', { prefix: '0'.padEnd(500_000, 'k') });
   await auth.deleteRole('worker');
   await auth.addRole('worker');
-  await grant(0);
+  // Changes in flight count too, although all of these pass the check against the applied state.
+  await Promise.all(Array.from({ length: 30 }, (_, n) => grant(n)));
+  await Promise.allSettled(Array.from({ length: 60 }, (_, n) => grant(30 + n)));
+  assert.ok((await auth.permissionsOf('worker')).length <= 67);
+});
+
+test('a user gets the value that a put has computed', async (t) => {
+  const member = await open({ dir: folderFor(t), auth: AUTH });
+  t.after(() => member.close());
+  await member.ready();
+  const put = { ...putOf('n', Buffer.from('7')), update: { computation: 'increment', ttlMs: 0 } } as const;
+  const response = await member.auth.kvOf('root').execute({ operation: put, limits: undefined });
+  assert.equal(response.kind === 'put' && Buffer.from(response.value ?? []).toString(), '7');
 });

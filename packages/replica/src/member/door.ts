@@ -38,8 +38,9 @@ class PutAnswer implements CommandWaiter {
   }
 
   done(result: Result<Response>): void {
-    if (result.ok && result.value.kind === 'put' && result.value.previous === undefined) {
-      this.#waiter.put(result.value.revision);
+    const response = result.ok ? result.value : undefined;
+    if (response?.kind === 'put' && response.previous === undefined && response.value === undefined) {
+      this.#waiter.put(response.revision);
     } else {
       this.#waiter.done(result);
     }

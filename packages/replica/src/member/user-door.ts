@@ -96,7 +96,7 @@ export class UserDoor implements ServedDoor {
       this.#door.execute(command, done);
       return;
     }
-    // Encode now, because the caller may reuse the command's buffers after this call.
+    // Encode now, because the caller may reuse the command's buffers after this call. Later permission checks read no values.
     const encoded = encodeCommand(nodePlatform, command);
     this.#proposeIfPermitted(command.operation, encoded, {
       put: (revision) => done({ ok: true, value: { kind: 'put', revision, previous: undefined } }),

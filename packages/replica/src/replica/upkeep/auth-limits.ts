@@ -1,7 +1,8 @@
 /**
  * Limits the size of users and roles, which live on the heap but are not part of the store's quota.
  *
- * A member checks a change before submitting it. The state machine does not, because existing logs must replay with the same results.
+ * A member checks a change before submitting it, and the leader checks it again together with the changes in flight. The state machine
+ * checks nothing, because existing logs must replay with the same results.
  */
 import type { AuthChange, AuthState } from '../../store/index.js';
 import { type Failure, failure } from '../common/failure.js';
@@ -15,24 +16,49 @@ const HEAP_QUOTA_SHARE = 1 / 8;
 /** Approximate heap bytes for one user, role, permission or role grant, excluding its strings. */
 const ITEM_BYTES = 100;
 
-/** Refuses a change that would exceed a limit. Changes that add nothing are always allowed. */
-export function authRefusal(state: AuthState, change: AuthChange, options: QuotaOptions): Failure | undefined {
-  const name = change.change === 'add-user' ? change.user : change.change === 'add-role' ? change.role : '';
-  if (name.length > NAME_BYTES_MAX) {
-    return failure('invalid-argument', 'invalid', `the name has ${name.length} bytes; allowed: ${NAME_BYTES_MAX}`);
+export class AuthLimits {
+  readonly #bytesMax: number;
+  /** The changes that this member has proposed as leader, and that may not be applied yet. */
+  #proposed: { readonly index: number; readonly bytes: number }[] = [];
+
+  constructor({ heapQuotaBytes = Number.POSITIVE_INFINITY }: QuotaOptions) {
+    this.#bytesMax = Math.floor(Math.min(STATE_BYTES_MAX, heapQuotaBytes * HEAP_QUOTA_SHARE));
   }
-  const added = addedBytes(change);
-  const { heapQuotaBytes = Number.POSITIVE_INFINITY } = options;
-  const bytesMax = Math.floor(Math.min(STATE_BYTES_MAX, heapQuotaBytes * HEAP_QUOTA_SHARE));
-  if (added === 0 || stateBytes(state) + added <= bytesMax) return undefined;
-  const message = `users and roles would take more than ${bytesMax} bytes; delete some, or revoke permissions`;
-  return failure('configuration-refused', 'rejected', message);
+
+  /** Refuses a change that would exceed a limit. Changes that add nothing are always allowed. */
+  refusalOf(state: AuthState, change: AuthChange): Failure | undefined {
+    const name = change.change === 'add-user' ? change.user : change.change === 'add-role' ? change.role : '';
+    if (name.length > NAME_BYTES_MAX) {
+      return failure('invalid-argument', 'invalid', `the name has ${name.length} bytes; allowed: ${NAME_BYTES_MAX}`);
+    }
+    const added = addedBytes(state, change);
+    if (added === 0 || stateBytes(state) + added <= this.#bytesMax) return undefined;
+    const message = `users and roles would take more than ${this.#bytesMax} bytes; delete some, or revoke permissions`;
+    return failure('configuration-refused', 'rejected', message);
+  }
+
+  /** Reserves space for a change that the leader is about to propose at `index`. Returns false if concurrent changes have left no space. */
+  reserve(state: AuthState, change: AuthChange, index: number, appliedIndex: number): boolean {
+    const bytes = addedBytes(state, change);
+    if (bytes === 0) return true;
+    // A reservation at `index` or later belongs to a proposal that was refused or overwritten.
+    this.#proposed = this.#proposed.filter((one) => one.index > appliedIndex && one.index < index);
+    if (this.#proposed.reduce((sum, one) => sum + one.bytes, stateBytes(state) + bytes) > this.#bytesMax) return false;
+    this.#proposed.push({ index, bytes });
+    return true;
+  }
 }
 
-function addedBytes(change: AuthChange): number {
-  if (change.change === 'add-user') return itemBytes(change.user, change.passwordHash);
-  if (change.change === 'add-role' || change.change === 'grant-role') return itemBytes(change.role);
-  return change.change === 'grant-permission' ? itemBytes(change.key, change.rangeEnd) : 0;
+function addedBytes({ users, roles }: AuthState, change: AuthChange): number {
+  if (change.change === 'add-user') return users.has(change.user) ? 0 : itemBytes(change.user, change.passwordHash);
+  if (change.change === 'add-role') return roles.has(change.role) ? 0 : itemBytes(change.role);
+  if (change.change === 'grant-role') {
+    return users.get(change.user)?.roles.includes(change.role) === true ? 0 : itemBytes(change.role);
+  }
+  if (change.change !== 'grant-permission') return 0;
+  const { role, key, rangeEnd } = change;
+  const exists = roles.get(role)?.permissions.some((one) => one.key === key && one.rangeEnd === rangeEnd);
+  return exists === true ? 0 : itemBytes(key, rangeEnd);
 }
 
 function stateBytes({ users, roles }: AuthState): number {

@@ -20,7 +20,7 @@ import { type HistoryOptions, type QuotaOptions } from '../common/options.js';
 import type { AdminOperation } from '../requests/admin.js';
 import { type NeededRevisions } from '../requests/admin.js';
 import type { Requests } from '../requests/requests.js';
-import { authRefusal } from './auth-limits.js';
+import { AuthLimits } from './auth-limits.js';
 import type { ClusterTime } from './cluster-time.js';
 import { ClusterVersion, type ClusterVersionOptions } from './cluster-version.js';
 import { HistoryKeeper } from './history.js';
@@ -64,6 +64,7 @@ export class StoreDuties {
   readonly #history: HistoryKeeper;
   readonly #lessor: Lessor;
   readonly #quota: Quota;
+  readonly #authLimits: AuthLimits;
   readonly #version: ClusterVersion;
   /** Each peer's latest report of the revisions that its watchers need. */
   readonly #reports = new Map<MemberId, Report>();
@@ -80,6 +81,7 @@ export class StoreDuties {
     this.#owner = owner;
     this.#history = new HistoryKeeper(options);
     this.#quota = new Quota(owner.platform, options, owner.store());
+    this.#authLimits = new AuthLimits(options);
     this.#version = new ClusterVersion(options, owner);
     this.#lessor = new Lessor(options, {
       clock: owner.clock,
@@ -116,7 +118,7 @@ export class StoreDuties {
   refusalOf(data: Uint8Array): Failure | undefined {
     if (data.length > COMMAND_BYTES_MAX) return commandTooLarge(data.length, COMMAND_BYTES_MAX);
     const change = authChangeIn(this.#owner.platform, data);
-    return this.#version.refusalOf(data) ?? (change && authRefusal(this.#owner.store().auth, change, this.#options));
+    return this.#version.refusalOf(data) ?? (change && this.#authLimits.refusalOf(this.#owner.store().auth, change));
   }
 
   /** Returns a reason to stop if this release does not support the cluster's version. */
@@ -135,6 +137,11 @@ export class StoreDuties {
    */
   checkQuota(data: Uint8Array): ErrorResponse | undefined {
     const store = this.#owner.store();
+    const change = authChangeIn(this.#owner.platform, data);
+    if (change !== undefined) {
+      const { lastIndex, applied } = this.#owner.raft.core.log;
+      return this.#authLimits.reserve(store.auth, change, lastIndex + 1, applied) ? undefined : NO_SPACE;
+    }
     const verdict = this.#quota.check(store, data);
     if (verdict === 'refused') return NO_SPACE;
     if (verdict === 'full') this.#changeAlarm(store, 'activate', this.#options.memberId);
