@@ -98,10 +98,9 @@ try {
   const block = headerBlock(leader.origin, '/etcdserverpb.KV/Put');
   const value = new Uint8Array(256).fill(0x77);
   let i = 0;
-  // Step through the keys with a large stride, to write them in a scattered order. Every key is visited if the stride and the key count are
-  // coprime.
+  // Step through the keys with a large stride, to write them in a scattered order. The stride is a prime, so every key is visited.
   const next = (): { block: Buffer; framedMessage: Uint8Array } => {
-    i = (i + 618_033) % keys;
+    i = (i + 618_031) % keys;
     return { block, framedMessage: framed(PutRequest.encode({ key: spreadKey(i), value })) };
   };
   const durationMs = Number(values.minutes) * 60_000;
