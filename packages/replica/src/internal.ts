@@ -47,13 +47,8 @@ export { Arena } from './testing/arena.js';
 export { isAt } from './testing/chunks.js';
 export { type DiskOperation, MemoryDisk } from './testing/memory-disk.js';
 export { type ChannelFaults, MemoryEndpoint, MemoryNetwork } from './testing/memory-network.js';
-export {
-  comparable,
-  type ModelEvent,
-  StoreModel,
-  showEvent,
-  showModelEvent,
-} from './testing/store-model.js';
+export { comparable, type ModelEvent, showEvent, showModelEvent } from './testing/model-format.js';
+export { StoreModel } from './testing/store-model.js';
 export { type WaitingStep, walkBoot } from './testing/walk-boot.js';
 export { WalError } from './wal/errors.js';
 export type { Identity } from './wal/identity.js';

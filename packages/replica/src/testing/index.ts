@@ -13,9 +13,10 @@ export {
   type MemoryNetworkOptions,
   type MemoryNetworkStats,
 } from './memory-network.js';
+export { comparable, type ModelEvent, type ModelValue, showEvent, showModelEvent } from './model-format.js';
 export { type ContractCluster, type ContractMember, networkContract, type ReceivedFrame } from './network-contract.js';
 export * from './processes.js';
 export { randomContract } from './random-contract.js';
 export { rounds } from './rounds.js';
-export { comparable, type ModelEvent, type ModelValue, StoreModel, showEvent, showModelEvent } from './store-model.js';
+export { StoreModel } from './store-model.js';
 export { type Issued, TestCa } from './test-ca.js';

@@ -5,7 +5,7 @@ import * as fc from 'fast-check';
 import { type HistoryScan, historyScan, Store } from '../../src/store/index.js';
 import { CHANGE_BYTES, RevisionIndex } from '../../src/store/revision-index.js';
 import { NO_VERSION, type Version } from '../../src/store/versions.js';
-import { showEvent } from '../../src/testing/store-model.js';
+import { showEvent } from '../../src/testing/model-format.js';
 import { ALL, apply, del, load, platform, put, serialise, sweepAll, txn } from './support.js';
 
 const compact = (revision: number) => ({ kind: 'compact', revision }) as const;

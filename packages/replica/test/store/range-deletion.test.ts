@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { type Command, historyScan, type KeyRange, Store, type StoreEvent } from '../../src/store/index.js';
+import { comparable, showEvent } from '../../src/testing/model-format.js';
 import { rounds } from '../../src/testing/rounds.js';
-import { comparable, showEvent } from '../../src/testing/store-model.js';
 import { ALL, apply, bytes, del, hashOf, load, platform, put, range, serialise, sweepAll, txn } from './support.js';
 
 /** Enough keys for a three-level tree with many leaves. */

@@ -7,7 +7,8 @@ import { type Command, type FrozenStore, historyScan, type KeyRange, Store } fro
 import { SCATTERED_DELETIONS_MAX } from '../../src/store/scattered-deletion.js';
 import { NODE_ITEMS_MAX } from '../../src/store/tree.js';
 import { TXN_OPERATIONS_MAX } from '../../src/store/txn.js';
-import { comparable, StoreModel, showEvent, showModelEvent } from '../../src/testing/store-model.js';
+import { comparable, showEvent, showModelEvent } from '../../src/testing/model-format.js';
+import { StoreModel } from '../../src/testing/store-model.js';
 import { ALL, apply, del, load, platform, put, range, serialise, sweepAll, txn } from './support.js';
 
 type Operation = Command['operation'];

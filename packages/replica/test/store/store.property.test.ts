@@ -16,8 +16,9 @@ import {
   type StoreEvent,
 } from '../../src/store/index.js';
 import { CHANGE_BYTES } from '../../src/store/revision-index.js';
+import { comparable, type ModelEvent, showEvent, showModelEvent } from '../../src/testing/model-format.js';
 import { rounds } from '../../src/testing/rounds.js';
-import { comparable, type ModelEvent, StoreModel, showEvent, showModelEvent } from '../../src/testing/store-model.js';
+import { StoreModel } from '../../src/testing/store-model.js';
 import { anyCommand, anyRange, anyRangeOperation } from './arbitraries.js';
 import { ALL, hashOf, load, platform, range, serialise, sweepAll, text } from './support.js';
 

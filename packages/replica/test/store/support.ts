@@ -13,7 +13,7 @@ import type {
   WriteLimits,
 } from '../../src/store/index.js';
 import { type FrozenStore, putOf, rangeOf, Store, type StoreOptions } from '../../src/store/index.js';
-import { showKeyValue } from '../../src/testing/store-model.js';
+import { showKeyValue } from '../../src/testing/model-format.js';
 
 export const platform: Platform = {
   crc32: (bytes, seed) => crc32(bytes, seed),

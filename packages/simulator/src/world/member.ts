@@ -19,8 +19,6 @@ import {
   EscapedError,
   type HaltReason,
   type MemoryDisk,
-  type MemoryEndpoint,
-  type Network,
   type NetworkInput,
   type Replica,
   type Response,
@@ -32,6 +30,7 @@ import {
 import { require, Violation } from '../checks/violation.js';
 import { type Damage, type DamageKind, damageDisk } from './damage.js';
 import { GatedDisk } from './gated-disk.js';
+import { gatedNetwork } from './gated-network.js';
 import { Inbox } from './inbox.js';
 import { Life } from './life.js';
 import { MemberLoop } from './member-loop.js';
@@ -482,7 +481,7 @@ export class Member implements Resident {
     const place = { peerAddress: this.address, initialPeers: peers, isIdGiven: founding.lists(this), versions };
     life.driver = new Driver(
       replicaOptions(scenario, identity, place),
-      { ...seams, network: this.#gatedNetwork(life, endpoint) },
+      { ...seams, network: gatedNetwork(life, endpoint, () => this.#isCrashPoint(life, 'a send')) },
       recovered,
       {
         halted: (reason) => this.#halted(life, reason),
@@ -497,20 +496,6 @@ export class Member implements Resident {
     if (!this.#isStray) rules.watch(memberId, life.driver.replica);
     findMoved(this.#world, this, life);
     log.note('member', this.name, `is up as ${memberId} at ${recovered.state.appliedIndex}`);
-  }
-
-  #gatedNetwork(life: Life, endpoint: MemoryEndpoint): Network {
-    return {
-      setPeers: (all) => {
-        if (!life.over) endpoint.setPeers(all);
-      },
-      send: (to, channel, chunks) => {
-        if (!this.#isCrashPoint(life, 'a send')) endpoint.send(to, channel, chunks);
-      },
-      flush: () => {
-        if (!life.over) endpoint.flush();
-      },
-    };
   }
 
   #endRefused(error: FolderRefused): void {
