@@ -130,8 +130,8 @@ export class FrameParser {
   }
 
   /**
-   * Returns a buffer for a frame's payload. The same buffer may serve several frames, because a frame is valid only during the delivery
-   * callback.
+   * Returns a buffer for a frame's payload. The buffer may be reused for later frames, which is safe because receivers may read a frame
+   * only during the delivery callback.
    */
   #room(bytes: number): Uint8Array {
     if (bytes > REUSED_BYTES_MAX) return Buffer.allocUnsafe(bytes);

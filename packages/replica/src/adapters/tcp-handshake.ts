@@ -156,8 +156,8 @@ function readVersions(reader: ByteReader): Versions {
 }
 
 /**
- * Checks the end of a handshake message. Trailing bytes are an error if the sender supports only protocol version 1. Newer senders may
- * append fields that this member does not know.
+ * Rejects trailing bytes in a handshake message from a sender that supports only protocol version 1. Newer senders may append fields that
+ * this member does not know, so their trailing bytes are ignored.
  */
 function endOf(reader: ByteReader, { highest }: Versions): void {
   if (highest <= FIRST_VERSION.highest) reader.end();

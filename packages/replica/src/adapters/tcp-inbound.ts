@@ -123,7 +123,8 @@ export class TcpInbound {
     forget(this.#timer);
     if (complete.side === 'query') {
       const about = decodeQuery(complete.body);
-      // If the query's version is unsupported, send an empty response. Even an empty response carries the version that this member uses.
+      // If the query's version is unsupported, send a response without content. That response still tells the sender which query version
+      // this member uses.
       const view = about === undefined ? new Uint8Array(0) : this.#options.view(about);
       if (view.length >= VIEW_BYTES_MAX) throw new WireError(`a view of ${view.length} bytes cannot be sent`);
       this.#socket.write(encodeView(platform, view));

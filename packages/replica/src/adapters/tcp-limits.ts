@@ -10,8 +10,9 @@ export interface TcpLimits {
   /** Limits of each peer's send queue, by channel. A full queue drops its oldest frames. */
   readonly queues: Readonly<Record<Channel, QueueLimits>>;
   /**
-   * Maximum bytes to buffer in a socket. The socket's own high-water mark applies instead if that mark is higher. Further frames wait in
-   * the send queue, where they can still be dropped.
+   * Maximum bytes to buffer in a socket. Further frames wait in the send queue, where they can still be dropped.
+   *
+   * If the socket's high-water mark is higher than this value, the high-water mark is the limit.
    */
   readonly handoverBytes: number;
   /**

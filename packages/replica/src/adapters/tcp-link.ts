@@ -1,5 +1,5 @@
 /**
- * One outgoing connection: to one member, for one channel, used in one direction only. Its states are:
+ * One outgoing connection (a link): to one member, for one channel, used in one direction only. Its states are:
  *   resting --(something to send)--> dialling --(accepted)--> open --(lost)--> waiting --(pause over)--> dialling
  *
  * The channels `control` and `append` connect immediately and always reconnect. The channel `snapshot` dials when there is something to
@@ -9,16 +9,17 @@
  * in the queue. A failed dial drops all queued frames, because a command must not arrive minutes after its client gave up. Raft resends the
  * messages that it still needs.
  *
- * Writing does not reveal a dead peer, because the kernel may keep accepting small writes for hours. So the receiver acknowledges incoming
- * data with one byte (a receipt), at most once every keepaliveMs. The sender checks its link at the same interval, in sweep(). If the link
- * is idle, the sender writes a keepalive to get a receipt. After several checks without a receipt, the sender reconnects.
+ * Writing does not reveal a dead peer, because the kernel may keep accepting small writes for hours. Dead peers are detected as follows:
+ * - The receiver acknowledges incoming data with one byte (a receipt), at most once every keepaliveMs.
+ * - The sender checks the link every keepaliveMs, in sweep(). If the link is idle, the sender writes a keepalive to get a receipt.
+ * - After several checks without a receipt, the sender reconnects.
  *
- * The sender counts these checks instead of measuring elapsed time. A process that was paused therefore does not time out as soon as it
- * resumes, and can first read the receipts that arrived meanwhile.
+ * The sender counts these checks instead of measuring elapsed time. Otherwise a paused process would time out as soon as it resumed, before
+ * reading the receipts that arrived during the pause.
  *
- * A link dials at once when its peer connects to this member. After a refused handshake, the link dials again with the maximum backoff.
- * tcp-network.ts reports the refusal, unless a different member answered (`other-member`). In that case the intended peer merely counts as
- * unreachable.
+ * A link dials at once when its peer connects to this member. After a refused handshake, the link waits for the maximum backoff before it
+ * dials again, and tcp-network.ts reports the refusal. An answer from the wrong member (`other-member`) is not reported as a refusal: the
+ * intended peer just counts as unreachable.
  */
 import type { Socket } from 'node:net';
 import type { Channel, PeerAddress } from '../seams/network.js';
@@ -46,7 +47,7 @@ export interface TcpLinkOptions {
   readonly hello: (speaks: Versions) => Uint8Array;
   /** Called when a connection was lost or could not be made. */
   readonly onUnreachable: () => void;
-  /** Called when the peer refuses the connection. `why` has the details if the protocol versions are incompatible. */
+  /** Called when the peer refuses the connection. If the reason is incompatible protocol versions, `why` describes the mismatch. */
   readonly onRefused: (reason: RefusalReason, why: string | undefined) => void;
   readonly trace: Tracer;
 }
@@ -95,7 +96,10 @@ export class TcpLink {
     if (this.#state === 'resting') this.dial();
   }
 
-  /** Connects unless already connected or connecting. Skips any remaining backoff, for callers that know the peer is back. */
+  /**
+   * Connects now, unless the link is already connected or connecting. Any remaining backoff is skipped, which is useful when the peer is
+   * known to be back.
+   */
   dial(): void {
     if (this.#state !== 'resting' && this.#state !== 'waiting') return;
     this.#dial(this.#options.versions);
@@ -142,14 +146,14 @@ export class TcpLink {
     if (this.#state !== 'open' || socket === undefined) return;
     while (this.#queue.length > 0 && socket.writable) {
       const roomBytes = this.#options.limits.handoverBytes - socket.writableLength;
-      // Stop writing only if the socket will emit `drain`, because that event resumes the writing. A socket emits `drain` only after
-      // reaching its high-water mark, which may be higher than handoverBytes.
+      // A full buffer is not enough reason to stop: the socket must also be due to emit `drain`, or writing would never resume. A socket
+      // emits `drain` only after reaching its high-water mark, which may be higher than handoverBytes.
       if (roomBytes <= 0 && socket.writableNeedDrain) return;
       this.#handOver(socket, roomBytes);
     }
   }
 
-  /** Called every keepaliveMs. */
+  /** Sends keepalives and closes the connection if the peer has gone silent. Called every keepaliveMs. */
   sweep(): void {
     const { limits, channel } = this.#options;
     const socket = this.#socket;

@@ -41,10 +41,10 @@ export interface TcpNetworkOptions {
   readonly transport?: Transport | undefined;
   readonly clusterId: number;
   readonly memberId: number;
-  /** True for members that were removed from the cluster. Their connections are refused with that reason. */
+  /** Returns true for a member that was removed from the cluster. Connections from that member are refused with the reason `removed`. */
   readonly isRemoved: (id: number) => boolean;
   readonly platform: Platform;
-  /** Randomness for the jitter of the reconnect backoff. Only the stream named `network` is used. */
+  /** Source of random numbers for the jitter of the reconnect backoff. Only its random stream named `network` is used. */
   readonly random: Random;
   readonly trace?: Tracer | undefined;
   readonly limits?: Partial<TcpLimits> | undefined;
@@ -246,7 +246,7 @@ export class TcpNetwork implements Network {
       },
       onUnreachable: () => this.#input?.unreachable(id),
       onRefused: (reason, why) => {
-        // If a different member answered at this address, the intended peer is merely unreachable and has not refused anything.
+        // Do not report a refusal if a different member answered at this address. The intended peer is merely unreachable.
         if (reason !== 'other-member') this.#input?.refused(id, reason, why);
       },
       trace: this.#trace,
@@ -286,8 +286,8 @@ export class TcpNetwork implements Network {
    * Refuses members of other clusters, removed members, and connections meant for another member.
    *
    * A peer with an unknown member id is accepted, because this member's configuration may be out of date. For example, a recently added
-   * member may have become the leader, and must be able to send the entries that add it. Raft decides whether to accept that peer's
-   * messages.
+   * member may have become the leader. This member learns of the addition only from that leader's log entries. Raft decides whether to
+   * accept an unknown peer's messages.
    */
   #judge(hello: Hello): RefusalReason | undefined {
     if (hello.clusterId !== this.#options.clusterId) return 'other-cluster';
@@ -318,8 +318,9 @@ export class TcpNetwork implements Network {
   }
 
   /**
-   * Disconnects removed members, which learn of their removal when they reconnect. A removed member stays connected as long as it is in the
-   * peer list, so that it can receive outstanding replies.
+   * Disconnects members that were removed from the cluster. They learn of their removal when they try to reconnect.
+   *
+   * A removed member that is still in the peer list is not disconnected yet, so that outstanding replies can reach it.
    */
   #closeRemoved(): void {
     for (const inbound of this.#inbound) {

@@ -57,7 +57,7 @@ export function askPeer(
   });
 }
 
-/** A temporary listener that serves only membership queries until this process becomes a member. */
+/** A temporary listener, used until this process becomes a member. It answers membership queries and nothing else. */
 export class QueryListener {
   readonly #platform: Platform;
   readonly #view: () => Uint8Array;
@@ -67,8 +67,8 @@ export class QueryListener {
   readonly #sockets = new Set<Socket>();
 
   /**
-   * `onHello` is called when a peer starts the handshake used between members. That handshake shows that the peer already considers this
-   * process a member.
+   * `onHello` is called when a peer opens a regular member-to-member connection instead of sending a query. Such a connection shows that
+   * the peer already considers this process a member.
    */
   constructor(
     platform: Platform,

@@ -51,7 +51,7 @@ export function resetIfOwn(socket: Socket, address: string): void {
   const isOwn = socket.localPort === socket.remotePort && socket.localAddress === socket.remoteAddress;
   if (!isOwn) return;
   socket.emit('error', new Error(`no process listens on ${address}: the connection led to itself`));
-  // Node.js cannot reset a TLS connection.
+  // Close a TLS connection with destroy(), because Node.js can reset only plain TCP connections.
   if ('encrypted' in socket) socket.destroy();
   else socket.resetAndDestroy();
 }

@@ -34,7 +34,10 @@ export class TlsTransport implements Transport {
   readonly #acceptors: TlsAcceptor[] = [];
   /** Inbound connections that are still in the handshake. */
   readonly #greeting = new Set<Socket>();
-  /** Addresses whose TLS handshake has just failed. The next connection to such an address uses plain TCP. */
+  /**
+   * Addresses whose TLS handshake has just failed while plain TCP is allowed. The next connection to such an address falls back to plain
+   * TCP.
+   */
   readonly #plain = new Set<string>();
   readonly #reports = new RareReports(() => performance.now());
 

@@ -195,7 +195,10 @@ function judge(
   );
 }
 
-/** Whether the certificate may be used by a TLS server. When one CA signs for both members and clients, this property tells them apart. */
+/**
+ * Whether the certificate may be used by a TLS server. If one CA signs all certificates, this check tells a member's certificate from a
+ * client's.
+ */
 function mayServe(certificate: X509Certificate | undefined): boolean {
   // Node.js calls the extended key usage `keyUsage`. A certificate without that extension may be used for any purpose.
   const purposes = certificate?.keyUsage as readonly string[] | undefined;

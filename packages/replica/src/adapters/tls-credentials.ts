@@ -94,7 +94,7 @@ export class TlsCredentials {
     return this.#loaded.expiry;
   }
 
-  /** When the loaded revocation list is due to be replaced. */
+  /** Time at which the loaded certificate revocation list is due to be replaced by a newer one, in milliseconds since 1970. */
   get revocationsUntilMs(): number | undefined {
     return this.#loaded.revocations?.nextUpdateMs;
   }

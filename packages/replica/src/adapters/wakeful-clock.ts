@@ -3,8 +3,8 @@ import type { Clock } from '../seams/index.js';
 import { systemClock } from './system.js';
 
 /**
- * The machine counts as having been suspended if the wall clock gains more than this many milliseconds on the monotonic clock between two
- * readings. Smaller gains may be drift or clock adjustments.
+ * Threshold for detecting that the machine was suspended, in milliseconds. Between two readings, the wall clock must have advanced this
+ * much further than the monotonic clock. Smaller differences may be drift or clock adjustments.
  */
 const LEAP_MS = 1_000;
 const wallMs = Date.now.bind(Date);

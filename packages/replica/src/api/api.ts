@@ -65,14 +65,19 @@ type Field = 'prefix' | 'from' | 'to';
 /** The property names of a type, or `never` for `any` and for types with an index signature. */
 type Known<Given> = string extends keyof Given ? never : keyof Given;
 
-/** The range bounds (`prefix`, `from`, `to`) that are required properties of `Given`. Optional bounds are checked at run time. */
+/**
+ * The names among `prefix`, `from` and `to` that the type `Given` declares as required. Those that `Given` declares as optional can be
+ * checked only at run time.
+ */
 type Present<Given> = {
   [Name in Known<Given> & Field]-?: object extends Pick<Given, Name> ? never : Name;
 }[Known<Given> & Field];
 
 /**
- * Makes these mistakes in the options of range() compile errors: a bound that is undefined, `prefix` combined with `from` or `to`, and an
- * unknown option.
+ * The options of range(), typed so that the compiler rejects:
+ * - a bound that is undefined;
+ * - `prefix` combined with `from` or `to`;
+ * - an unknown option.
  */
 export type Selecting<Given> = RangeOptions & { readonly [Name in Present<Given>]: Bytes } & {
   readonly [Name in 'prefix' extends Present<Given> ? 'from' | 'to' : never]?: undefined;
@@ -158,8 +163,9 @@ export interface AddByUrls {
 
 export interface RemoveOptions {
   /**
-   * Applies etcd's safety checks before removing a voter. The removal fails with `not-enough-started` unless a quorum of the remaining
-   * voters has been started. Removing a live voter also fails, with `unhealthy`, unless such a quorum has been connected for five seconds.
+   * Applies etcd's safety checks before removing a voter. The removal fails with:
+   * - `not-enough-started` if too few of the remaining voters have been started to form a quorum;
+   * - `unhealthy` if the voter to remove is live, and no quorum of the remaining voters has been connected for five seconds.
    */
   readonly isStrict?: boolean;
 }
@@ -169,9 +175,10 @@ export interface JoinRequest {
   readonly peerAddress: string;
   readonly clientAddress?: string;
   /**
-   * Random id of the joining member's data folder. An existing member that joins again with a different `instance` has lost its data. The
-   * cluster then gives that member a new member id, in a single configuration change. Without `instance`, members are matched by name and
-   * address.
+   * Random id of the joining member's data folder, used to detect data loss. If an existing member joins again with a different `instance`,
+   * the cluster gives it a new member id in a single configuration change.
+   *
+   * If `instance` is omitted, an existing member is recognized by its name and address.
    */
   readonly instance?: string;
 }
@@ -309,14 +316,11 @@ export interface StateSnapshot {
   release(): void;
 }
 
-/** Callbacks for a caller that writes a key and needs only the resulting revision. Exactly one of the two is called per request. */
+/** Callbacks for a caller that writes a key and needs only the resulting revision. Each request calls either put() or done(), once. */
 export interface PutWaiter {
   /** The put was applied at this revision. */
   put(revision: number): void;
-  /**
-   * Receives any result that put() does not receive. The result is either a failure or the store's full response. A successful put can also
-   * be reported this way.
-   */
+  /** Receives a failure or the store's full response. A successful put may be reported here instead of through put(). */
   done(result: Result<StoreResponse>): void;
 }
 
@@ -329,8 +333,8 @@ export interface PutWaiter {
 export interface MemberDoor {
   readonly header: DoorHeader;
   /**
-   * Executes any command, including lease and alarm commands. A follower forwards the command to the leader. If the command has a
-   * timestamp, the leader sets it.
+   * Executes any command, including lease and alarm commands. A follower forwards the command to the leader. The leader fills in the
+   * command's timestamp field, if there is one.
    */
   execute(command: Command, done: (result: Result<StoreResponse>) => void): void;
   /** Like execute(), but takes a put command that is already encoded with encodeCommand(). */
@@ -343,11 +347,11 @@ export interface MemberDoor {
   /** The current state of this member. */
   store(): StoreReader;
   /**
-   * Returns the users, roles and permissions. `member.door` itself has full rights, so a server must use this data to check its clients'
-   * access.
+   * Returns the users, roles and permissions. Calls through `member.door` run with full rights, so a server must use this data to check its
+   * own clients' access.
    *
-   * Commands sent through directDoor() do not get full rights. While authentication is enabled, they must name an `author` who has
-   * permission.
+   * Commands sent through directDoor() are the exception. While authentication is enabled, each of them must name a permitted user as its
+   * `author`.
    */
   rights(): StoreRights;
   /**
@@ -417,7 +421,10 @@ export interface MemberMetrics {
   /** Compactions applied since the start, both manual and automatic. */
   readonly compactions: number;
   readonly leasesGranted: number;
-  /** Number of lease renewals that this member served without a log entry, plus the renewals that it committed to the log as the leader. */
+  /**
+   * Number of lease renewals. Counts those that this member served without a log entry, and those that it committed to the log as the
+   * leader.
+   */
   readonly leasesRenewed: number;
   readonly leasesRevoked: number;
   readonly leasesExpired: number;
@@ -474,7 +481,7 @@ export interface WorkMetrics {
   readonly sweepSeconds: HistogramSnapshot;
   /** Number of point-in-time views of the store that are open for snapshots, backups or hashing. */
   readonly openViews: number;
-  /** Number of revisions that a slow watcher has yet to receive, summed over all slow watchers. */
+  /** Total backlog of all slow watchers, in revisions that have yet to be delivered. */
   readonly watchRevisionsPending: number;
   /**
    * Seconds spent encoding a local snapshot. `snapshotSyncSeconds` measures the final disk sync, and `snapshotSeconds` the whole snapshot.

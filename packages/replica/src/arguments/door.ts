@@ -48,8 +48,8 @@ export class CheckedDoor implements MemberDoor {
   readonly #door: MemberDoor;
   readonly #store: StoreReader;
   /**
-   * The most recent array of watch events and its copy. Watchers of the same range receive the same array one after another, so they can
-   * share one copy.
+   * Cache of the last batch of watch events that was copied out of the store's memory. Watchers of the same range receive the same batch
+   * one after another, so one copy serves them all.
    */
   #copied: { readonly from: readonly WatchEvent[]; readonly events: readonly WatchEvent[] } | undefined;
 

@@ -170,8 +170,8 @@ export const bytesOnly: Check<Uint8Array> = (name, value) => {
 };
 
 /**
- * Checks for a usable Uint8Array. An array whose memory was transferred to another thread fails the check, because it would look like an
- * empty value.
+ * Checks for a Uint8Array that is not detached. An array becomes detached when its memory is transferred to another thread, and would then
+ * be mistaken for an empty value.
  */
 function isBytes(value: unknown): value is Uint8Array {
   return types.isUint8Array(value) && (value.length > 0 || !isDetached(value.buffer));

@@ -23,8 +23,8 @@ const HEAP_RESERVE_BYTES: number = 64 * MiB;
 const HEAP_BYTES_MIN: number = 8 * MiB;
 const HEAP_SHARE = 0.45;
 /**
- * If the store already exceeds the default quota, the quota may grow to this fraction of memory. This leaves less memory free, which is
- * rarely a problem: memory runs short only if a snapshot arrives while memory is badly fragmented.
+ * Fraction of memory up to which the default quota may be raised for a store that already exceeds it. The smaller safety margin is rarely a
+ * problem: memory runs short only if a snapshot arrives while memory is badly fragmented.
  */
 const GROWN_SHARE = 0.75;
 

@@ -49,7 +49,10 @@ export interface NewCluster {
 export interface Tuning {
   /** Member name, unique within the cluster and stored in the data folder. Default 'default'. */
   readonly name: string;
-  /** Maximum number of learners that may be added by URL. Only the leader's setting applies. Default 1. */
+  /**
+   * Limit on learners: adding a learner by its peer URLs fails if the cluster already has this many. Only the leader's setting applies.
+   * Default 1.
+   */
   readonly learnersMax: number;
   /** Milliseconds between the leader's heartbeats. Default 100. */
   readonly heartbeatMs: number;
@@ -71,21 +74,26 @@ export interface Tuning {
   /** Election priority, from 0 to 255. Default 100. A member with priority 0 never starts an election by itself. */
   readonly priority: number;
   /**
-   * Memory quota in bytes for keys, values and history. Once it is exceeded, writes that add data fail with `no-space` until 10% of the
-   * quota is free. Deletes, compactions, lease renewals and lease revocations are always allowed. Keys and leases have a second limit:
-   * about half of the JavaScript heap.
+   * Memory quota in bytes for keys, values and history.
    *
-   * A negative value disables both limits. The value 0 selects the default: (memory of the machine or container - 256 MiB) / 2, but at
-   * least 32 MiB and at most 2 GiB.
+   * Once the quota is exceeded, writes that add data fail with `no-space` until 10% of the quota is free. Deletes, compactions, lease
+   * renewals and lease revocations are always allowed.
+   *
+   * Keys and leases have a second limit: about half of the JavaScript heap.
+   *
+   * Special values:
+   * - A negative value disables both limits.
+   * - 0 selects the default: (memory of the machine or container - 256 MiB) / 2, but at least 32 MiB and at most 2 GiB.
    */
   readonly quotaBytes: number;
   /**
    * Mode of automatic compaction.
    * - `periodic` (default): keeps history for the time given in `historyRetentionMs`.
    * - `revision`: keeps the number of revisions given in `historyRetentionRevisions`.
-   * - `off`: keeps everything.
+   * - `off`: keeps history regardless of its age.
    *
-   * The memory limit `historyBytesMax` applies in every mode. The limit is quadrupled while a slow watch still needs the history.
+   * In every mode, including `off`, history is compacted when it exceeds the memory limit `historyBytesMax`. That limit is quadrupled while
+   * a slow watch still needs the history.
    */
   readonly historyMode: 'periodic' | 'revision' | 'off';
   /**
@@ -139,9 +147,11 @@ export interface OpenOptions extends Partial<Tuning> {
   /** URLs published to clients, such as `http://10.0.0.1:2379`; default: the URL of `clientAddress`. */
   readonly clientUrls?: readonly string[];
   /**
-   * The static cluster that this member belongs to. Requires `peer` and cannot be combined with `join`.
-   * With an empty data folder, open() resolves only after the member has created the cluster with the others, or has joined it.
+   * The fixed member list of this member's cluster. Requires `peer` and cannot be combined with `join`.
+   *
    * Other members connect to the peer URLs in this list, not to the addresses in `peer`.
+   *
+   * If the data folder is empty, open() waits until this member has either created the cluster with the others or joined the cluster.
    */
   readonly cluster?: StaticCluster;
   /**
@@ -152,14 +162,14 @@ export interface OpenOptions extends Partial<Tuning> {
   /** Cancels open() while it is waiting for other members. */
   readonly signal?: AbortSignal;
   /**
-   * Callback that finds a cluster when the data folder is empty. Without the callback, the member creates a new cluster.
-   * The callback returns one of these values:
+   * Callback that finds a cluster when the data folder is empty. Without the callback, the member creates a new cluster. The callback
+   * returns one of these values:
    * - The result of calling `cluster.join(request)` on an existing member.
    * - A NewCluster, to create that cluster. If its members cannot reach each other within ten seconds, the callback runs again.
    * - undefined, to create a cluster after a short wait.
    *
-   * A connection from an existing cluster during that short wait shows that the cluster has already added this member. open() then fails
-   * instead of creating a second cluster.
+   * The short wait guards against creating a second cluster. If an existing cluster connects during the wait, that cluster has already
+   * added this member, and open() fails.
    */
   readonly join?: (request: JoinRequest) => Promise<JoinResult | NewCluster | undefined>;
   /**

@@ -50,8 +50,8 @@ export interface RestoreOptions {
   /**
    * Amount to add to the snapshot's revision. Must be the same on all members. Default 0.
    *
-   * A nonzero amount also marks all earlier revisions as compacted. Choose it large enough to pass the old cluster's last revision. A
-   * client that resumes from a revision of the old cluster then gets an error instead of wrong data.
+   * A nonzero amount also marks all earlier revisions as compacted. Choose an amount that raises the revision above the old cluster's last
+   * revision. A client that resumes from a revision of the old cluster then gets an error instead of wrong data.
    */
   readonly bumpRevision?: number;
   readonly segmentBytes?: number;

@@ -14,7 +14,7 @@ export interface StaticMember {
 }
 
 export interface StaticCluster {
-  /** Distinguishes clusters with the same members. */
+  /** A string that gives different ids to clusters that have the same member list. */
   readonly token: string;
   /** All members, including this one under its own name. */
   readonly members: readonly StaticMember[];
@@ -25,7 +25,7 @@ export interface StaticCluster {
   readonly state: 'new' | 'existing';
 }
 
-/** Validators for the token and the member list. staticIds() makes additional checks on the peer URLs. */
+/** Validators for a static cluster's token and member list. staticIds() makes additional checks on the peer URLs. */
 const LISTED = {
   token: text,
   members: listOf(foreignRecord<StaticMember>({ name: memberName, peerUrls: urls }), 'a list of { name, peerUrls }'),

@@ -15,7 +15,10 @@ function isList(cluster: ClusterOptions['cluster']): cluster is readonly string[
   return Array.isArray(cluster);
 }
 
-/** Converts an address list to a StaticCluster. Each member is named after its address, because all names must be known in advance. */
+/**
+ * Converts an address list to a StaticCluster. A static cluster needs every member's name in advance, so each address also serves as the
+ * name.
+ */
 export function memberOptions(options: ClusterOptions): OpenOptions {
   const { cluster, ...others } = options ?? {};
   if (!isList(cluster)) return options as OpenOptions;

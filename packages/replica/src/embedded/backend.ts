@@ -93,7 +93,7 @@ export class MemberBackend implements Backend {
     return new MemberWatch(this.#door, range, settings);
   }
 
-  /** Resolves once local reads satisfy the requested consistency. */
+  /** Resolves once the local store is up to date enough for a read with the requested consistency. */
   read(consistency: Consistency, call: CallOptions): Promise<void> {
     return bounded(this.clock, call, 'rejected', () => settled((done) => this.#door.read(consistency, done)));
   }

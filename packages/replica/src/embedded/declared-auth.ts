@@ -17,8 +17,8 @@ const AUTH_VERSION = 3;
 const TRANSIENT: ReadonlySet<string> = new Set(['no-leader', 'not-leader', 'outcome-unknown', 'timeout', 'busy']);
 
 /**
- * Rejects a role that has two permissions for the same key range, even if the range is written differently. The second permission would
- * replace the first.
+ * Rejects a role that has two permissions for the same key range, because the second would replace the first. Ranges are compared by the
+ * keys that they cover, not by how they are written.
  */
 export function checkRanges({ roles = [] }: AuthOptions): void {
   for (const [at, { permissions }] of roles.entries()) {
@@ -46,8 +46,8 @@ export async function declareAuth(member: Member, options: AuthOptions, versionW
       if (!(error instanceof QuorateError)) throw error;
       if (error.code === 'configuration-refused') refusal = error;
       else if (!TRANSIENT.has(error.code)) throw error;
-      // Give up at the deadline if the cluster version is still too old for authentication, even if the last error was transient. The other
-      // members may already have given up and stopped, so this member could wait for a quorum forever.
+      // Give up once the deadline has passed and the cluster version is still too old for authentication. Do so even after a transient
+      // error such as `no-leader`: the other members may have given up and stopped, and then a quorum would never return.
       const lacksVersion = error === refusal || (member.cluster.status().clusterVersion ?? 0) < AUTH_VERSION;
       if (lacksVersion && performance.now() >= deadlineMs) throw refusal ?? error;
     }
@@ -79,8 +79,8 @@ async function apply(member: Member, { rootPassword, roles = [], users = [] }: A
     for (const role of user.roles ?? []) await auth.grantRole(user.name, role);
   }
   await auth.enable();
-  // status() is a linearizable read, so it waits until this member has applied the changes above. The member then enforces the permissions
-  // by the time open() resolves.
+  // Call status() only to wait: as a linearizable read, it returns after this member has applied the changes above. This ensures that the
+  // member enforces the permissions by the time open() resolves.
   await auth.status();
 }
 
@@ -106,8 +106,8 @@ async function updatePassword(member: Member, auth: MemberAuth, { name, password
 }
 
 /**
- * Returns the user's password hash, or undefined for an unknown user. Throws if the user was added without a password, because such a user
- * cannot be given one.
+ * Returns the hash of a password that may have to be changed, or undefined for an unknown user. Throws if the user was added without a
+ * password, because a password cannot be added later.
  */
 function changeableHashOf(member: Member, name: string): string | undefined {
   const hash = directDoor(member.door).rights().auth.users.get(toKey('name', name))?.passwordHash;

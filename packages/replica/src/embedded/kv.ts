@@ -1,6 +1,6 @@
 /**
- * The `kv` API of an in-process member. Calls with only basic options take a fast path: they go directly to the member and throw the
- * member's errors. All other calls go through the generic Kv class of @quorate/recipes.
+ * The `kv` API of an in-process member. A call that uses only basic options goes directly to the member, which is faster, and throws the
+ * member's own errors. A call with any other option, such as `sort` or `ttlMs`, goes through the generic Kv class of @quorate/recipes.
  */
 import {
   type Backend,
@@ -25,7 +25,10 @@ import type { Command, Response } from '../store/index.js';
 
 /** Options for put() on an in-process member. */
 export type MemberPutOptions = PutOptions & {
-  /** Limits for this write alone. Cannot be combined with `fence`, `once`, `ttlMs`, `lease`, `keepLease` or `previous`. */
+  /**
+   * Size and key count limits that apply to this write only. Cannot be combined with `fence`, `once`, `ttlMs`, `lease`, `keepLease` or
+   * `previous`.
+   */
   readonly limits?: Limits;
 };
 
@@ -54,8 +57,8 @@ export class MemberKv extends Kv {
     return this.#within(options, 'rejected', (given) => this.#calls.get(key, given) as Promise<KeyValue | undefined>);
   }
 
-  // The first overload repeats the signature of `Member.kv.range()`. TypeScript needs that to allow calling range() on a value that is
-  // either this class or a `Member.kv`.
+  // The first overload repeats the signature of `Member.kv.range()`. Without that overload, TypeScript would reject a call to range() on a
+  // union of this class and `Member.kv`.
   override range<Given extends MemberSelecting<Given>>(options?: Given): Promise<RangeResult>;
   override range<Given extends Selecting<Given, RangeOptions>>(options?: Given): Promise<RangeResult>;
   override range(options?: RangeOptions): Promise<RangeResult> {

@@ -6,7 +6,7 @@ interface Timer {
   readonly callback: () => void;
 }
 
-/** If a timer's delay is at most this many milliseconds, the clock advances automatically to fire the timer. */
+/** Longest delay, in milliseconds, of a timer that fires automatically. The clock advances by itself to fire such a timer. */
 const SHORT_MS = 100;
 /** The clock assumes that all pending work is done once the event loop has been idle for this many iterations in a row. */
 const QUIET_TURNS = 4;
@@ -21,8 +21,8 @@ export class TestClock implements Clock {
   #advancing: Promise<void>;
 
   /**
-   * The clock stands still until the `ready` promise resolves. The `expiry` callbacks let the clock find the next lease deadline and end
-   * overdue leases.
+   * The clock does not advance until the `ready` promise resolves. The clock calls `expiry.nextMs` to find the next lease deadline, and
+   * `expiry.expire` to end overdue leases.
    */
   constructor(
     startDateMs: number,
@@ -59,7 +59,7 @@ export class TestClock implements Clock {
   /** Advances the clock. Resolves after all timers and lease expiries due by then have run. */
   advance(byMs: number): Promise<void> {
     if (!(byMs >= 0)) throw new RangeError(`the clock moves by 0 ms or more, not by ${byMs}`);
-    // Run the calls of advance() one after another, even if the test does not await them.
+    // Queue this call behind earlier advance() calls, so that they never overlap, even if the test does not await them.
     this.#advancing = this.#advancing.then(() => this.#advance(this.#nowMs + byMs));
     return this.#advancing;
   }

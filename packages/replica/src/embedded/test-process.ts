@@ -50,7 +50,10 @@ export class TestProcess implements Backend {
   readonly #time: ProcessClock;
   readonly #backend: MemberBackend;
   readonly #network: Required<TestNetwork>;
-  /** Resolved while the process is running, pending while it is paused. Never resolves after a crash. */
+  /**
+   * A promise that holds back responses while the simulated process is paused. It is resolved while the process runs, and stays pending
+   * forever after a crash.
+   */
   #awake: Promise<void> = Promise.resolve();
   #wake: () => void = () => {};
   #isPaused = false;
@@ -147,7 +150,8 @@ export class TestProcess implements Backend {
     const travelling = async (): Promise<Result> => {
       await this.#travel();
       const result = isCarriedOut ? work() : undefined;
-      // Wait for the result, but do not return it yet: the simulated process may be paused or killed before the answer arrives.
+      // Let the work finish, but hold back its result. The simulated response still has to travel back, and the process may be paused or
+      // killed meanwhile.
       await Promise.allSettled([result]);
       await this.#travel();
       this.#time.noteActivity();

@@ -1,4 +1,7 @@
-/** A watch on an in-process member, as an async iterator. The watch pauses for a slow reader and then catches up from history. */
+/**
+ * A watch on an in-process member, as an async iterator. If the reader is too slow, the watch pauses, and later fetches the missed events
+ * from the store's history.
+ */
 import {
   type KeyRange,
   leaving,

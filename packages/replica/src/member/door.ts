@@ -137,8 +137,8 @@ export class ReplicaDoor implements MemberDoor {
 
   isCurrentLeader(): boolean {
     const { raft, state } = this.#replica;
-    // Also require an applied entry of the current term. Until a new leader commits such an entry, it does not know which earlier entries
-    // are committed.
+    // The leader must also have applied an entry of its current term. Until it commits such an entry, a new leader does not know which
+    // earlier entries are committed.
     const hasAll = state.appliedTerm === raft.term && state.appliedIndex === raft.commit;
     return !this.#hasStopped && raft.role === 'leader' && hasAll;
   }

@@ -43,7 +43,7 @@ export interface StoreOwner {
    * a QuorateError on other failures.
    */
   execute(command: Command): Promise<Response>;
-  /** Resolves once store() satisfies the requested consistency. */
+  /** Resolves once store() is up to date enough for a read with the requested consistency. */
   readable(consistency: Consistency): Promise<void>;
   store(): Store;
 }
@@ -119,7 +119,7 @@ export class StoreKv implements Kv {
   async compact(revision: number, options?: CallOptions): Promise<void> {
     const operation = { kind: 'compact', revision: revisionOf('revision', revision) } as const;
     const response = await this.#write(operation, callOptions(options));
-    // Succeed even if the revision is already compacted, because the leader's automatic compaction may have run first.
+    // Treat "already compacted" as success, because the leader's automatic compaction may have run first.
     if (response.kind !== 'error' || response.code !== 'compacted') expected(response, 'compact');
   }
 
@@ -168,8 +168,8 @@ export async function inSlices(store: Store, operation: RangeOperation, signal?:
 }
 
 /**
- * Builds a conditional put: the transaction writes the value only if the key's `target` revision (create or mod) equals `operand`. Both
- * revisions are 0 for a missing key.
+ * Builds a transaction that writes the value only if one of the key's revisions equals `operand`. `target` selects the create revision or
+ * the mod revision. A missing key has 0 for both.
  */
 function putIf(key: Bytes, target: 'create' | 'mod', operand: number, value: Bytes): TxnOperation {
   const at = toKey('key', key);

@@ -1,6 +1,6 @@
 /**
- * Builds the `kv` API on top of a MemberDoor, the callback interface of a member. Servers use this to restrict the API to one user's
- * permissions.
+ * Builds the `kv` API on top of a member's callback interface (MemberDoor). A server can pass an interface that enforces one user's
+ * permissions, and so get a `kv` API for that user.
  */
 import type { Kv, MemberDoor } from '../api/api.js';
 import { settler } from '../api/member-errors.js';

@@ -13,7 +13,7 @@ export interface MetricsSources {
   readonly disk: FileDisk;
   readonly times: MemberTimes;
   readonly roundTrips: RoundTrips;
-  /** Undefined if the member opens no port. */
+  /** Network statistics, or undefined if the member opens no port. */
   readonly network: TcpNetworkStats | undefined;
   /** Number of reads made through `member.kv`. */
   readonly ranges: number;

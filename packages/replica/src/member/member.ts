@@ -61,8 +61,10 @@ async function openIn(
   const alsoListen = peer?.alsoListen ?? [];
   const peerAddress = peer?.advertise ?? listen ?? '';
   const isSecure = settings.tls !== undefined && settings.tls.plain !== 'allowed';
-  // Choose the scheme of this member's peer URL. It is https if TLS is required. Otherwise it comes from the static member list, or is
-  // http if there is no such list.
+  // The scheme of this member's peer URL:
+  // - https (true) if TLS is required;
+  // - otherwise, in a static cluster, the scheme given in the member list (undefined);
+  // - otherwise http (false).
   const isPeerSecure = isSecure || (cluster === undefined ? false : undefined);
   const times = new MemberTimes();
   const booting = boot(

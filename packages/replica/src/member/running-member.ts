@@ -27,10 +27,10 @@ import { RoundTrips } from './round-trips.js';
 /** Minimum milliseconds that shutdown waits for a disk that hangs. */
 export const DISK_GRACE_MS = 2_000;
 /**
- * The member counts as busy if it has served more than this many serializable reads since the last log write. A busy member must not block
+ * Maximum number of serializable reads since the last log write for which the member still counts as idle. A busier member must not block
  * the main thread on a log write.
  *
- * The replica's main loop measures all other load. Serializable reads bypass that loop, so they are counted separately.
+ * Serializable reads need their own limit because they bypass the replica's main loop, which measures all other load.
  */
 const READS_BESIDE_WRITE_MAX = 4;
 
@@ -40,7 +40,7 @@ export interface RunningOptions extends MemberSettings {
   /** Initial peer addresses, used until the log provides the member list. */
   readonly peers: readonly PeerAddress[];
   readonly peerAddress: string;
-  /** See ReplicaOptions. */
+  /** Whether peers must use TLS. See `ReplicaOptions.isPeerSecure`. */
   readonly isPeerSecure: boolean | undefined;
   readonly clientAddress: string;
   /** The address to listen on for peers. Undefined for a single-member cluster, which opens no port. */
@@ -144,8 +144,8 @@ export class RunningMember implements Member, StoreOwner {
       const execute = (isRepeated: boolean): void => {
         const authored = bySystem(this.store().auth, command);
         this.#driver.replica.execute(encoded(authored), (result) => {
-          // Authentication may have been enabled while the command was in flight. The store then rejects the command for having no author,
-          // so retry it once.
+          // Retry once if the store rejected the command for having no user name. That happens if authentication was enabled while the
+          // command was in flight.
           const isUnsigned = result.ok && result.value.kind === 'error' && result.value.code === 'user-empty';
           if (isUnsigned && authored.author === undefined && !isRepeated) execute(true);
           else settler(resolve, reject)(result);

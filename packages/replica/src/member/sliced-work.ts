@@ -8,11 +8,14 @@ import { systemClock } from '../adapters/system.js';
 import { soon } from '../adapters/timers.js';
 
 /**
- * Milliseconds that long-running tasks may use per event loop iteration. The budget is small because it delays other requests: a client's
- * write takes about three iterations, so it can be delayed by three times this budget.
+ * Milliseconds that long-running tasks may use per event loop iteration. The budget is small because other requests wait while these tasks
+ * run. A client's write takes about three iterations, so it can be delayed by three times this budget.
  */
 const PASS_MS = 0.5;
-/** Maximum number of requests per event loop iteration that may run their first time slice of work at once, without queueing. */
+/**
+ * Maximum number of requests that may start their work immediately in one event loop iteration. Each of them runs one time slice without
+ * queueing.
+ */
 const FIRST_SLICES_MAX = 4;
 
 /** The client id under which all in-process calls are scheduled. */
@@ -33,8 +36,9 @@ export class SlicedWork {
   }
 
   /**
-   * Returns true if a request may run its first time slice at once; most requests need only one slice. Returns false during a burst of
-   * requests. The caller should then do only a little work and queue the rest.
+   * Counts a new request, and returns true if the request may run a full time slice right away. One slice is enough for most requests.
+   *
+   * During a burst of requests, the result is false. The caller should then do only a little work and queue the rest.
    */
   mayBegin(): boolean {
     this.#firstSlices++;

@@ -28,7 +28,7 @@ import { StoreKv, type StoreOwner } from './key-value.js';
 export interface StandaloneOptions {
   readonly name?: string;
   readonly clientAddress?: string;
-  /** See OpenOptions. */
+  /** Receives errors thrown by callbacks, like `OpenOptions.onFault`. */
   readonly onFault?: (error: unknown) => void;
 }
 

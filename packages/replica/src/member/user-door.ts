@@ -1,9 +1,8 @@
 /**
- * Wraps a member's callback interface (MemberDoor) to enforce one user's permissions. Every command carries the user's name. Every read
- * checks the user's permissions in the same store state from which it reads the data.
+ * Wraps a member's callback interface (MemberDoor) to enforce one user's permissions, so that a service cannot forget to check them. Every
+ * command carries the user's name. Every read takes the permissions and the data from the same state of the store.
  *
- * A service that uses only this wrapper cannot forget those checks. While authentication is disabled, the wrapper costs one comparison
- * per call.
+ * While authentication is disabled, the wrapper costs one comparison per call.
  */
 import { nodePlatform } from '../adapters/platform.js';
 import { type MemberDoor, type PutWaiter, QuorateError, type StoreReader, type StoreRights } from '../api/api.js';
@@ -25,7 +24,10 @@ import {
 export interface Caller {
   /** The user name in the store's encoding: one char per byte. */
   readonly user: string;
-  /** Auth revision at which the caller's JSON Web Token was issued. Undefined for other callers, which use the current revision. */
+  /**
+   * Revision of the users and roles at the time when the caller's JSON Web Token was issued. Undefined for a caller without such a token,
+   * for whom the current revision applies.
+   */
   readonly revision: number | undefined;
   /** Revision of the password that the caller logged in with. If set, the caller loses all permissions when the password changes. */
   readonly passwordRevision?: number | undefined;
@@ -67,8 +69,8 @@ export class UserDoor implements ServedDoor {
   }
 
   /**
-   * Whether the caller logged in before the user's last password change. Administrative calls need this extra check: as in etcd, their
-   * regular permission check accepts tokens issued before the change.
+   * Whether the caller logged in before the user's last password change. This check closes a gap for administrative calls. As in etcd, the
+   * regular permission check of those calls accepts tokens issued before the change.
    */
   get #predatesPassword(): boolean {
     const caller = this.#caller;
@@ -96,7 +98,8 @@ export class UserDoor implements ServedDoor {
       this.#door.execute(command, done);
       return;
     }
-    // Encode now, because the caller may reuse the command's buffers after this call. Later permission checks read no values.
+    // Encode now, because the caller may reuse the command's buffers after this call returns. The permission check may still run later on
+    // the original command, which is safe because the check does not read the command's values.
     const encoded = encodeCommand(nodePlatform, command);
     this.#proposeIfPermitted(command.operation, encoded, {
       put: (revision) => done({ ok: true, value: { kind: 'put', revision, previous: undefined } }),
@@ -115,8 +118,8 @@ export class UserDoor implements ServedDoor {
   }
 
   /**
-   * Checks permissions before proposing, to keep denied commands out of the log. If the check fails, does a linearizable read and checks
-   * again, because this member may not have applied a recently granted permission yet.
+   * Checks permissions before proposing, to keep denied commands out of the log. A denial may be out of date, because this member may not
+   * have applied a recent grant yet. So after a denial, this method catches up with a linearizable read and checks again.
    */
   #proposeIfPermitted(demand: Demand, command: Uint8Array, waiter: PutWaiter): void {
     if (this.refusalOf(demand) === undefined) {
@@ -138,7 +141,10 @@ export class UserDoor implements ServedDoor {
       done: (result) => {
         const isOld = result.ok && result.value.kind === 'error' && result.value.code === 'auth-old';
         // The store answers `auth-old` if users or roles changed while the command was in flight. The command was not applied, so a retry
-        // is safe. Do not retry for a caller with a JSON Web Token: the token carries the old auth revision, so the retry would fail too.
+        // is safe.
+        //
+        // A retry is pointless for a caller with a JSON Web Token. The token was issued before the change, so the store would reject it
+        // again.
         const mayRepeat = this.#caller?.revision === undefined && proposals < PROPOSALS_MAX;
         if (isOld && mayRepeat) this.#propose(command, waiter, proposals + 1);
         else waiter.done(result);
