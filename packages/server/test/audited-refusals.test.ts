@@ -1,4 +1,4 @@
-/** Callers who are refused before they reach an API must also appear in the audit log. */
+/** Tests that the audit log also records callers who are refused before they reach an API. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';

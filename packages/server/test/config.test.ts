@@ -357,7 +357,8 @@ test('the nearest name is suggested only if it is near', () => {
 });
 
 /**
- * Functions that each add text which `docker run --env-file` leaves in a value but a shell would strip: quotes, whitespace or a comment.
+ * Functions that each add quotes, whitespace or a comment to a value. A shell would strip these additions, but `docker run --env-file`
+ * keeps them.
  */
 const KEPT: readonly ((value: string) => string)[] = [
   (value) => `"${value}"`,

@@ -1,4 +1,4 @@
-/** Credentials are not leaked, overwritten or accepted beyond their scope. */
+/** Tests that credentials are not leaked, overwritten or accepted beyond their scope. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -10,7 +10,8 @@ const OPTIONS = {
   callsMax: Number.POSITIVE_INFINITY,
   secondsMax: IS_LONG ? 60 : 5,
   callsAtATime: 800,
-  // In a short run, start the members without source maps and without V8's optimizing compiler. Both would dominate the run time.
+  // In a short run, start the members without source maps and without V8's optimizing compiler. Either one would take up most of the run
+  // time.
   ...(!IS_LONG && { nodeFlags: ['--no-opt'] }),
 };
 const SEED = Number(process.env['QUORATE_CALLS_SEED'] ?? Date.now() % 1_000_000_000);

@@ -16,7 +16,9 @@ const HEAD_BYTES_MAX = 4096;
 const HEAD_END = Buffer.from('\r\n\r\n', 'latin1');
 const REQUEST_LINE = /^(GET|POST|PUT|DELETE) (\/key[!-~]*) HTTP\/1\.1\r\n/;
 /**
- * Matches a header that the fast parser accepts. The key API gets no headers on this path, so list only headers that it does not need.
+ * Matches a header that the fast parser accepts. The fast parser passes no headers to the /key handler, so the pattern must list only
+ * headers that the handler does not need.
+ *
  * The pattern skips at most one space before the value. Skipping more could cause quadratic backtracking.
  */
 const FIELD =

@@ -1,6 +1,6 @@
 /**
- * Builds HTTP API responses and maps member errors to them. The key API returns errors as newline-terminated text, like Go's http.Error.
- * All other routes return `{"error": code, "message": text}`.
+ * Builds HTTP API responses and maps member errors to them. Routes under /key return errors as newline-terminated text, like Go's
+ * http.Error. All other routes return `{"error": code, "message": text}`.
  */
 
 import { type ErrorCode, QuorateError } from '@quorate/replica';
@@ -152,7 +152,7 @@ const STATUS_BY_CODE = {
   removed: 503,
 } as const satisfies Record<ErrorCode, number>;
 
-/** For these error codes, the key API sends a fixed response instead of the error's own message. */
+/** For these error codes, the HTTP API at /key sends a fixed response instead of the error's own message. */
 const TEXT_BY_CODE: Partial<Record<ErrorCode, HttpResponse>> = {
   'no-leader': NO_LEADER,
   'outcome-unknown': OUTCOME_UNKNOWN,

@@ -43,7 +43,10 @@ export interface HttpServerOptions {
   /** Maximum number of concurrent key requests. */
   readonly requestsMax: number;
   readonly connectionsMax: number;
-  /** Milliseconds until an idle connection is closed. The default is 75 s, so that a proxy, which usually waits 60 s, closes first. */
+  /**
+   * Milliseconds until an idle connection is closed. Default: 75 s. That is longer than the usual 60 s of a proxy, so that the proxy closes
+   * the connection first.
+   */
   readonly keepAliveMs?: number;
   /** Serves an HTTP/2 connection. `head` is the data read so far. If this option is unset, HTTP/2 is rejected as a malformed request. */
   readonly http2?: (socket: Socket, head: Buffer) => void;
@@ -66,14 +69,15 @@ export interface HttpServerOptions {
 
 const KEEP_ALIVE_MS = 75_000;
 /**
- * An idle connection stays open this much longer than the advertised timeout, so that a last-moment request is still served. Keep the
- * margin under one second. The Keep-Alive header is rounded down to whole seconds, so a larger margin would raise the advertised timeout
- * too.
+ * An idle connection stays open this much longer than the Keep-Alive header announces, so that a last-moment request is still served.
+ *
+ * Keep the margin under one second. node:http computes the header from the timeout plus this margin, rounded down to whole seconds. A
+ * larger margin would therefore show up in the header.
  */
 const KEEP_ALIVE_MARGIN_MS = 900;
 /** Idle time before TCP keepalive probes start. */
 const TCP_KEEP_ALIVE_MS = 30_000;
-/** Connections to the health and metrics listeners are still accepted when the server is at its connection limit, up to this many more. */
+/** Number of extra connections that the health and metrics listeners may accept once the server has reached its connection limit. */
 const OPERATORS_CONNECTIONS_MAX = 100;
 /** TLS handshake timeout, as in etcd. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
@@ -190,9 +194,10 @@ export class HttpServer implements ConnectionsOwner {
   }
 
   /**
-   * Stops listening, and resolves when every request is answered and every connection is closed. Idle connections stay open for up to
-   * `lingerMs`, and responses carry `connection: close` so that the clients close first. If the server closed first, a client might be
-   * sending a request at that moment and would never learn its outcome.
+   * Stops listening, and resolves when every request is answered and every connection is closed.
+   *
+   * The server lets clients close first: responses carry `connection: close`, and idle connections stay open for up to `lingerMs`. If the
+   * server closed first, a client that was just sending a request would never learn the outcome.
    */
   async drain(lingerMs = 0): Promise<void> {
     this.closing = true;

@@ -11,7 +11,10 @@ export interface MemberReading {
   readonly status: MemberStatus;
 }
 
-/** The table of member metrics. Each metric has the same type as in etcd, even where etcd declares a counter as a gauge. */
+/**
+ * The table of member metrics. Each metric has the type that etcd gives it. This holds even for values that only count up but that etcd
+ * declares as gauges.
+ */
 export const MEMBER_ROWS: readonly MetricRow<MemberReading>[] = [
   ['etcd_server_has_leader', 'gauge', 'Whether a leader is known.', ({ status: s }) => Number(s.leaderId !== 0)],
   ['etcd_server_is_leader', 'gauge', 'Whether this member leads.', ({ status: s }) => Number(s.role === 'leader')],

@@ -1,7 +1,8 @@
 /**
- * Metrics computed at scrape time from existing counters, so they cost nothing between scrapes. Each metric is a row in a table. A scrape
- * has thousands of lines, so the formatted text of each label object is cached. The cache is keyed by object identity, so a row should
- * return the same label objects on every scrape.
+ * Metrics computed at scrape time from existing counters, so they cost nothing between scrapes. Each metric is defined by a row in a table.
+ *
+ * A scrape has thousands of lines, so the formatted text of each label object is cached. The cache is keyed by object identity. To benefit
+ * from the cache, a row should return the same label objects on every scrape.
  */
 import type { HistogramSnapshot } from '@quorate/replica';
 

@@ -26,8 +26,8 @@ export interface Change {
   /** The revision of this change in the source cluster. */
   readonly revision: number;
   /**
-   * Whether this change must keep its position in the revision order, as changes to leased keys must. Two ordered changes share a batch
-   * only if they have the same source revision.
+   * Whether the order of this change relative to other revisions must be preserved. True for puts of leased keys. Two such changes share a
+   * batch only if they have the same source revision.
    */
   readonly isOrdered: boolean;
 }

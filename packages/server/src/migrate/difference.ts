@@ -2,8 +2,11 @@
  * Computes which keys must be deleted or written to turn the target into a copy of the source.
  *
  * The oldest leased key under a prefix wins a lock or election, so the target must create leased keys in the same order as the source did.
- * A leased key can be missing from the target because its lease was lost, or be out of order because the source recreated the key. To
- * restore the order, the migration recreates that key and all newer leased keys.
+ * Two things can break that order:
+ * - The target has lost a lease, and with it the lease's keys.
+ * - The source has deleted and recreated a key.
+ *
+ * To restore the order, the migration recreates the first affected key and all newer leased keys.
  */
 export interface SourceKey {
   /** Key in latin1. */
@@ -54,8 +57,8 @@ export class Difference {
       const found = this.#target.get(key.name);
       isInOrder &&= found !== undefined && follows(key, found, last);
       if (!isInOrder || found === undefined) {
-        // Do not remove this key from the #target map. Keys left in the map get deleted from the target cluster, which lets the caller
-        // recreate this key in the right order.
+        // This key is missing from the target cluster or out of order, so it must be recreated. Leave it in the #target map: the caller
+        // first deletes all keys left in that map from the target cluster.
         leased.push(key);
         continue;
       }
@@ -73,8 +76,8 @@ export class Difference {
 }
 
 /**
- * Whether the target created `key` after the preceding leased key, whose creation revisions are in `last`. Equal creation revisions in the
- * target are accepted only if they are also equal in the source.
+ * Whether `key` is in the right order in the target, that is, created after the preceding leased key. `last` holds the preceding key's
+ * creation revision in each cluster. The two keys may share a creation revision in the target only if they also share one in the source.
  */
 function follows(
   key: SourceKey,

@@ -39,7 +39,10 @@ export class LeaseMirror {
     return this.#leases.size;
   }
 
-  /** Returns whether the target has lost a lease since the last call. If so, the caller must compare the keys again. */
+  /**
+   * Returns whether the target has lost a lease since the last call, and clears that flag. After a loss, the caller must compare the
+   * source's and the target's keys again.
+   */
   takeLoss(): boolean {
     const hasLost = this.#hasLost;
     this.#hasLost = false;
@@ -47,7 +50,8 @@ export class LeaseMirror {
   }
 
   /**
-   * Returns the lease id to use for a copied key. Returns 0 if the lease has expired, in which case the source is about to delete the key.
+   * Returns the lease id that a copied key gets in the target. Returns 0 (no lease) if the lease has expired in the source. The source is
+   * then about to delete the key anyway.
    */
   async leaseFor(id: bigint): Promise<bigint> {
     if (id === 0n || this.#leases.has(id)) return id;
@@ -55,8 +59,8 @@ export class LeaseMirror {
   }
 
   /**
-   * Returns the lease of each leased key in the source. The map's keys are latin1 strings. This takes one query per lease, because a
-   * keys-only range does not report leases in etcd 3.7 and later.
+   * Returns a map from each leased key in the source (as a latin1 string) to its lease id. This takes one query per lease. A single
+   * keys-only range would not do, because etcd 3.7 and later omit the leases from its response.
    */
   async attachments(): Promise<ReadonlyMap<string, bigint>> {
     const ids = await persistently(() => this.#source.leases.list());
@@ -75,7 +79,10 @@ export class LeaseMirror {
     this.#leases.clear();
   }
 
-  /** Copies new leases, including those without keys. Polls the leases that are due and mirrors their renewals. */
+  /**
+   * Copies the source's new leases to the target, including leases without keys. Also checks each known lease whose polling interval has
+   * passed, and repeats its renewals in the target.
+   */
   async look(): Promise<void> {
     const ids = await persistently(() => this.#source.leases.list());
     const nowMs = performance.now();
@@ -108,7 +115,8 @@ export class LeaseMirror {
     } catch (error) {
       if (!(error instanceof ClientError) || error.etcdName !== 'LeaseExists') throw error;
     }
-    // The lease already exists in the target. An earlier migration run created it, or an earlier attempt did but its response was lost.
+    // The lease already exists in the target, so renew it instead. Either an earlier migration run created the lease, or this run did and
+    // the response was lost.
     const ttlSeconds = await persistently(() => this.#target.leases.keepAliveOnce(id));
     return ttlSeconds > 0 ? { ttlSeconds, renewedMs } : this.#grant(id, ttl);
   }

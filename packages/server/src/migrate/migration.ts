@@ -38,8 +38,11 @@ export interface MigrationOptions {
   readonly source: Client;
   readonly target: Client;
   /**
-   * Allows migrating into a non-empty target. The migration then deletes the target's keys that do not exist in the source. A number sets
-   * the maximum number of keys to delete; `true` sets that maximum to the source's key count. An empty source is always rejected.
+   * Allows migrating into a non-empty target. The migration then deletes the keys that exist only in the target, up to a limit:
+   * - a number: at most this many keys;
+   * - `true`: at most as many keys as the source has.
+   *
+   * An empty source may never replace the target's keys.
    */
   readonly replaceTarget: boolean | number;
   /** Called before any key of the target is deleted. */
@@ -54,8 +57,9 @@ export interface MigrationOptions {
   readonly keysPerSecond: number;
   readonly onProgress: (progress: Progress) => void;
   /**
-   * Raises the target's revision to more than `above`, and marks all earlier history as compacted. A client that resumes a watch from the
-   * source on the target then gets a compaction error, instead of silently missing changes.
+   * Raises the target's revision to more than `above`, and marks all earlier history as compacted. This protects clients that move from the
+   * source to the target. If such a client resumes a watch at a source revision, it gets a compaction error instead of silently missing
+   * changes.
    */
   readonly raiseRevision?: (above: number) => Promise<void>;
 }
@@ -71,8 +75,8 @@ export interface MigrationResult extends Contents {
 const VALUES_AT_ONCE = 100;
 const LOOK_MS = 500;
 /**
- * The target's revision must exceed the source's last known revision by this margin. The margin is needed because clients may have seen
- * slightly newer revisions of the source than the migration has.
+ * Number of revisions by which the target must be ahead of the source's last known revision. The margin is needed because clients may have
+ * seen slightly newer source revisions than the migration has.
  */
 const REVISION_MARGIN = 1_000;
 /**
@@ -126,7 +130,8 @@ export class Migration {
       } catch (error) {
         if (!(error instanceof ClientError) || !isRestart(error)) throw error;
       }
-      // The source compacted unread revisions, or the target lost a lease. Start over by comparing the two clusters.
+      // This point is reached if the source compacted revisions that were not copied yet, or if the target lost a lease. Start over by
+      // comparing the two clusters.
       restarts = this.#target.revision > before ? 0 : restarts + 1;
       if (restarts > RESTARTS_MAX) {
         throw new MigrationFailure(
@@ -157,8 +162,8 @@ export class Migration {
     }
     for (const part of parts(others)) {
       await this.#copyPart(batch, part, revision);
-      // Keys are copied in groups (`part`), and the keys of one revision can span two groups. So do not mark this group's last revision as
-      // complete yet.
+      // Mark the copy as complete only up to the revision before this group's last one. The next group (`part`) may hold more keys of that
+      // last revision.
       batch.complete((part.at(-1)?.modRevision ?? 1) - 1);
       await batch.flush();
       await this.#paced(pace, part.length);

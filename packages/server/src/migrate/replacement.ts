@@ -3,7 +3,7 @@ import type { Client } from '@quorate/client';
 import { MigrationFailure } from './failure.js';
 
 export interface Replacement {
-  /** Keys that only the target has. */
+  /** Number of keys that exist only in the target and would be deleted. */
   readonly deleted: number;
   readonly targetKeys: number;
   readonly sourceKeys: number;

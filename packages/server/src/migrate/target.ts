@@ -25,8 +25,8 @@ export class Target {
   readonly client: Client;
   readonly sourceClusterId: string;
   /**
-   * Whether the target already had keys when this run started: its own data, or keys that an earlier run copied. Those keys must be
-   * compared with the source.
+   * Whether the target already had keys when this run started. The keys may be the target's own data or copies from an earlier run. In both
+   * cases they must be compared with the source.
    */
   readonly isFilled: boolean;
   #revision: number;
@@ -80,7 +80,8 @@ export class Target {
    * source has been copied up to `revision`.
    */
   async apply(operations: readonly Operation[], revision: number): Promise<void> {
-    // Make the marker unique, so that a retry can distinguish its own earlier attempt from another writer.
+    // Give each transaction a different progress marker. A retry can then tell whether the stored marker comes from its own earlier attempt
+    // or from another writer.
     this.#step += 1;
     const text = JSON.stringify({ sourceClusterId: this.sourceClusterId, revision, run: this.#run, step: this.#step });
     await persistently(async () => {
@@ -105,9 +106,11 @@ export class Target {
   }
 
   /**
-   * Writes a value that is too large to share a transaction with the progress marker. The marker is written before and after the value, to
-   * detect a concurrent migration. The value's own write is unguarded, so a delayed attempt could overwrite newer data. The final
-   * comparison of source and target would detect that.
+   * Writes a value that is too large to share a transaction with the progress marker. The marker is updated before and after the write, to
+   * detect a concurrent migration.
+   *
+   * The write itself does not check the marker, so a delayed attempt could overwrite newer data. The final comparison of source and target
+   * would detect such an overwrite.
    */
   async applyAlone(put: MessageInit<PutRequest>): Promise<void> {
     await this.apply([], this.#revision);

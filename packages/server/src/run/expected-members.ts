@@ -33,7 +33,7 @@ export interface FounderAnswer {
   readonly kind: Answer;
   /** Identity of the member at this address. Set only if `kind` is `empty`, that is, if the member has no cluster yet. */
   readonly founder?: Founder | undefined;
-  /** The members that created the responding member's cluster. The responding member reports them only while it has no leader. */
+  /** The founders of the cluster that the responding member belongs to. Reported only while that member has no leader. */
   readonly founders?: readonly Founder[] | undefined;
   /** True if the responding member belongs to a cluster that currently has no leader. */
   readonly isMember?: boolean;
@@ -57,8 +57,8 @@ export class ExpectedMembers {
   learn(answers: readonly FounderAnswer[]): readonly Founder[] | undefined {
     const { instance } = this.#self;
     const written = answers.find(({ founders }) => founders?.some((founder) => founder.instance === instance));
-    // If a peer reports a founder list that includes this member, use that list. The matching instance id proves that this member still has
-    // the same data folder. That folder holds no log, so the member has never voted and can safely start with an empty log.
+    // If a peer reports a founder list that contains this member's instance id, use that list. This is safe: the matching id proves that
+    // this member has not lost its data folder. The folder holds no log, so the member has never voted and may start with an empty log.
     if (written !== undefined) return written.founders;
     for (const [position, { kind, founder }] of answers.entries()) {
       if (kind === 'self') this.#known.set(position, this.#self);
@@ -68,8 +68,8 @@ export class ExpectedMembers {
     const others = answers.length - (isListed ? 1 : 0);
     const isWholeList = others < this.#expected;
     const positions = answers.map((_, position) => position).slice(0, isWholeList ? undefined : this.#expected);
-    // Do not create a cluster if a member at one of the later join addresses (not a founder) already belongs to a cluster. That cluster is
-    // only waiting for its founders to return. Creating another would split the members between two clusters.
+    // Do not create a cluster if a non-founder (a member at one of the later join addresses) already belongs to one. That existing cluster
+    // is waiting for its founders to return. A second cluster would split the members into two groups.
     if (answers.slice(positions.length).some(({ isMember }) => isMember === true)) return undefined;
     const listed = positions.map((position) => this.#known.get(position));
     const founders = isWholeList && !isListed ? [this.#self, ...listed] : listed;

@@ -1,6 +1,6 @@
 /**
- * Stores the list of founding members in a file next to the log. Another founder whose bootstrap was interrupted can later fetch the list
- * from this member. The file is written before the first log entry.
+ * Stores the list of the members that created the cluster (the founders) in a file next to the log. The file is written before the first
+ * log entry. If another founder's bootstrap is interrupted, that founder can later fetch the list from this member.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';

@@ -2,8 +2,8 @@
  * Decides whether this member may create a cluster, based on one round of responses from the join addresses.
  *
  * A member with an empty data folder cannot tell whether it is new or has lost its data, and unreachable peers may belong to an existing
- * cluster. An existing cluster would have stored its acknowledged writes on a majority of the members. If more than half of the members
- * have empty folders, no majority holds any writes, so creating a cluster is safe.
+ * cluster. However, an existing cluster would have stored its acknowledged writes on a majority of the members. So creating a cluster is
+ * safe if more than half of the members have empty folders: the remaining members are too few to be that majority.
  *
  *     3 members, this one and node2 are empty, node3 is down     create the cluster
  *     3 members, this one is empty, node2 and node3 are down     unknown: node2 and node3 may belong to a cluster
@@ -21,10 +21,10 @@ export type Answer =
   | 'unclear';
 
 /**
- * The decision whether to create a cluster.
- * - `found`: create (found) the cluster, because more than half of the members have no cluster.
- * - `unknown`: too few members responded to decide.
- * - `wait`: ask again, because some member may already belong to a cluster.
+ * The decision on creating a cluster.
+ * - `found`: create the cluster ("found" as in "founder"), because more than half of the members belong to no cluster.
+ * - `unknown`: too many addresses refused the connection to tell whether a cluster exists.
+ * - `wait`: ask again, because some member gave no clear answer and may already belong to a cluster.
  */
 export type FounderVerdict = 'found' | 'unknown' | 'wait';
 

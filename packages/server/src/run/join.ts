@@ -31,7 +31,7 @@ export interface JoinOptions {
   readonly founding?: (founders: readonly Founder[]) => void;
   /** Milliseconds to wait for unreachable members before creating a single-member cluster. */
   readonly waitForOthersMs?: number;
-  /** Overall timeout for joining, in milliseconds. Ignored if `expect` is above 1. */
+  /** Overall timeout for joining, in milliseconds. If `expect` is above 1, the member waits indefinitely instead. */
   readonly timeoutMs: number;
   readonly log: Log;
   readonly signal?: AbortSignal;
@@ -110,8 +110,8 @@ export async function joinCluster(request: JoinRequest, options: JoinOptions): P
 }
 
 /**
- * Either the cluster to create, or a string that says why this member must keep waiting. `isDoubtful` is set if unreachable members might
- * already form a cluster.
+ * Either the cluster to create, or a string that says why this member must keep waiting. `isDoubtful` marks a cluster that is created
+ * although the unreachable members might already form another one.
  */
 type Verdict = (NewCluster & { readonly isDoubtful?: boolean }) | string;
 
@@ -170,8 +170,10 @@ async function ask(address: string, request: JoinRequest, options: JoinOptions, 
 }
 
 /**
- * Error codes after which the join is not retried. `member-exists` is not listed, because it can be temporary. A member that has lost its
- * data folder gets that error until the cluster has not heard from its previous process for an election timeout.
+ * Error codes after which the join is not retried.
+ *
+ * `member-exists` is left out because it can be temporary. A member that restarts with an empty data folder gets this error while the
+ * cluster still considers the member's old process alive. That ends after one election timeout of silence.
  */
 const FINAL_CODES: ReadonlySet<string> = new Set(['invalid-argument', 'join-refused']);
 

@@ -31,7 +31,7 @@ export class LineOutput {
   #isBusy = false;
   /** Whether a part of the first waiting line has been written. */
   #isPartlyWritten = false;
-  /** Whether the last line was cut off. The next line then needs a line break before it. */
+  /** Whether the last line was written only in part. If so, a line break must be written before the next line. */
   #isCutOff = false;
   #linesLost = 0;
   #linesReported = 0;
@@ -64,7 +64,7 @@ export class LineOutput {
   /** Writes the waiting lines before the process ends. Gives up after LAST_LINES_MS. */
   writeLast(): void {
     const deadlineMs = performance.now() + LAST_LINES_MS;
-    // A write is still running on the thread pool. Wait briefly, so that the lines stay in order in the file.
+    // If a write is still running on the thread pool, give it a moment to finish, so that the lines stay in order in the file.
     if (this.#isBusy && this.#target.blocks) {
       pause();
       this.#takeResult(null, this.#next().length);

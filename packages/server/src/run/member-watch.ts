@@ -23,8 +23,8 @@ const COPIED = `nothing to do if it has moved. ${COPY}`;
 const MORE_MEMORY = 'raise QUORATE_QUOTA_BYTES (--quota-backend-bytes of quorate-etcd)';
 const MORE_HEAP = 'give keys and leases more room in the JavaScript heap (NODE_OPTIONS=--max-old-space-size=MEGABYTES)';
 /**
- * Fraction of the quota that tells two causes of the no-space alarm apart. If the store uses less than this when the alarm fires, the cause
- * is a full JavaScript heap and not the quota.
+ * Fraction of the quota used to guess why the no-space alarm fired. If the store uses less than this fraction, the cause must be a full
+ * JavaScript heap and not the quota.
  */
 const HEAP_SIGN = 0.8;
 const LOST_MAJORITY =
@@ -97,8 +97,8 @@ export class MemberWatch {
     const sizes = { storeBytes, quotaBytes };
     if (!isFull) this.#log.info(sizes, 'the store has room again');
     else {
-      // A store that is full while well below its quota has run out of JavaScript heap. Keys and leases live on that heap, which has its
-      // own limit.
+      // If the store refuses writes although it is well below its quota, the JavaScript heap is full. Keys and leases live on that heap,
+      // which has its own limit.
       const more = storeBytes < HEAP_SIGN * quotaBytes ? MORE_HEAP : MORE_MEMORY;
       const advice = `delete keys or compact, or ${more}`;
       this.#log.warn({ ...sizes, advice }, 'the store has reached its quota: writes that need more memory are refused');
@@ -148,8 +148,8 @@ export class MemberWatch {
       this.#logLeftOut(status, led);
       return;
     }
-    // During an election, every reachable member sends messages. So count a member as reachable only if bytes have arrived from it since
-    // the last check.
+    // Count a member as reachable only if bytes have arrived from it since the last check. This test works without a leader, because every
+    // reachable member sends messages during an election.
     const answering = status.members.filter(({ id }) => sight.received[id] !== previous?.[id]).map(named);
     const syncMs = meanMs(since.syncs, sight.syncs);
     const { electionMs } = this.#options;
@@ -164,7 +164,7 @@ export class MemberWatch {
     this.#log.warn({ ...seen, advice }, 'no leader: nothing can be written');
   }
 
-  /** The other members report a leader, but this member has none. Logs the likely reason. */
+  /** Logs the likely reason why this member knows no leader although the other members report one. */
   #logLeftOut({ id: own }: MemberStatus, { members, leaderId }: MemberStatus): void {
     const { peerAddress } = this.#options;
     const leader = memberIdText(leaderId);

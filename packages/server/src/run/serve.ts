@@ -52,8 +52,8 @@ export interface OpenMemberOptions
   readonly join: ((request: JoinRequest) => Promise<JoinResult | NewCluster>) | undefined;
   readonly log: Log;
   /**
-   * @deprecated Repeats the quota and the options that come from etcd's flags. This field exists only for callers that still merge it into
-   * their own options.
+   * @deprecated A duplicate of the quota and of the options derived from etcd's flags. Kept only for callers that still merge this field
+   * into their own options.
    */
   readonly place?: Partial<OpenOptions>;
 }

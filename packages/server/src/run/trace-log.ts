@@ -5,7 +5,7 @@
 import type { TraceEventName } from '@quorate/replica/internal';
 import type { Log } from './log.js';
 
-/** Has the same shape as the replica's Trace. */
+/** Receives a member's trace events. Has the same shape as the Trace type of @quorate/replica. */
 export interface TraceSink {
   event(name: string, data: Readonly<Record<string, unknown>>): void;
 }

@@ -5,8 +5,8 @@ import { readFileSync } from 'node:fs';
 const KEPT_HANDLES = 256;
 
 /**
- * Returns the connection limit to use: `wanted`, lowered if necessary to leave KEPT_HANDLES file descriptors free. The reserve never takes
- * more than half of `handlesMax`.
+ * Returns the connection limit: `wanted`, lowered if necessary to keep a reserve of file descriptors free. The reserve is KEPT_HANDLES or
+ * half of `handlesMax`, whichever is smaller.
  */
 export function connectionsWithin(wanted: number, handlesMax: number): number {
   return Math.min(wanted, Math.max(Math.floor(handlesMax / 2), handlesMax - KEPT_HANDLES));

@@ -11,7 +11,7 @@ import { Pods } from './pods.js';
 import { DEPLOY, ROOT, toolFor } from './tools.js';
 
 const CHART = path.join(DEPLOY, 'helm', 'quorate');
-/** Removes absent members after two seconds. The chart's setting, ten minutes, is too long for a test. */
+/** Makes the cluster remove absent members after two seconds. The chart's setting, ten minutes, is too long for a test. */
 const SOONER = { QUORATE_REMOVE_ABSENT_AFTER: '2s' };
 const RENDERED = path.join(DEPLOY, 'kubernetes.yaml');
 
@@ -54,12 +54,12 @@ describe('the pods', { skip: process.platform !== 'linux' && 'each needs a loopb
       await pods.settle();
       for (const name of pods.names) pods.kill(name, { losesVolume: name === 'quorate-1' });
       await pods.settle();
-      // Kill the pod before scaling down, so that it stays a cluster member. In a normal shutdown, its preStop hook would remove the
-      // member.
+      // Kill the pod before scaling down, so that its member stays in the cluster. In a normal shutdown, the pod's preStop hook would
+      // remove the member.
       pods.kill('quorate-3', { losesVolume: false });
       await pods.scale(3);
       await pods.settle();
-      // The fourth pod returns with its old volume.
+      // Scale up again, so that the pod that was just killed returns with its old volume.
       await pods.scale(4);
       await pods.settle();
     });

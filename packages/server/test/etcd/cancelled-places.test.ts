@@ -116,7 +116,7 @@ test('a Lock whose place in the queue was given up and taken again does not repo
   await until(() => watchers(server) === 1);
   const second = begin(server, Lock, { name: NAME, lease: 3n });
   await until(() => watchers(server) === 2);
-  // Make the session with lease 2 leave the queue and rejoin it. It then waits behind the session with lease 3.
+  // Make the session with lease 2 leave the lock's queue and rejoin it. That session then waits behind the session with lease 3.
   await call(server, Unlock, { key: bytes('name/2') });
   const last = begin(server, Lock, { name: NAME, lease: 2n });
   await until(() => watchers(server) === 3);

@@ -83,8 +83,8 @@ export async function startWithPasswords(t: TestContext, command: readonly strin
 /** Starts etcd or `quorate-etcd`. Returns test clients that authenticate with client certificates or JSON Web Tokens. */
 export async function startWithCertificates(t: TestContext, command: readonly string[]): Promise<GuardedProcess> {
   const ca = new TestCa(t);
-  // Name the server's certificate "root" to catch one possible bug: the JSON gateway authenticating with that certificate. With that bug,
-  // every caller would become root.
+  // Give the server's certificate the name "root". If the JSON gateway wrongly authenticated with that certificate, every caller would
+  // become root, and the tests would notice.
   const server = ca.issue('root', 'server');
   const secret = 'the secret that signs the tokens';
   const [plain = '', secure = ''] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);

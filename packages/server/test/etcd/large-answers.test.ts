@@ -40,7 +40,8 @@ test('as JSON, an answer may be longer than all that may wait', async (t) => {
     assert.equal(status, 200);
     assert.ok(Buffer.from(valueOf(body), 'base64').equals(value), path);
   }
-  // Use many small values, so that the buffered response is mostly JSON text. Large values would only be referenced, not buffered.
+  // Also test a response with many small values, which consists mostly of JSON text. The server has to buffer that text, whereas it keeps
+  // only references to large values.
   for (let count = 0; count < 3000; count += 1) await server.member.kv.put(`many/${count}`, 'v'.repeat(100));
   const { body } = await postJson(server, '/v3/kv/range', { key: base64('many/'), range_end: base64('many0') });
   assert.equal(body.kvs.length, 3000);
@@ -69,7 +70,8 @@ test('as JSON, clients that do not read delay nobody, and lose their answers in 
   const all = JSON.stringify({ key: base64('all/'), range_end: base64('all0') });
   const unread = [];
   for (let count = 0; count < 3; count += 1) unread.push(await askWithoutReading(server, '/v3/kv/range', all));
-  // Also leave a watch unread. The server must not close this stream, because an unread watch needs little memory.
+  // Also leave a watch stream unread. The server closes the unread range responses but must keep the watch open, because an unread watch
+  // needs little memory.
   const watch = await askWithoutReading(
     server,
     '/v3/watch',

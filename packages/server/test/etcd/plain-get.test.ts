@@ -8,7 +8,7 @@ import { Headers } from '../../src/etcd/header.js';
 import { answerPlainGet, plainGet } from '../../src/etcd/plain-get.js';
 import { rangeMessage, rangeOperation } from '../../src/etcd/translate.js';
 
-/** Whether the request takes the fast path. If so, checks that both paths parse it identically. */
+/** Returns whether the request takes the fast path. If it does, also asserts that the fast and ordinary paths parse it identically. */
 function isPlain(bytes: Uint8Array): boolean {
   const get = plainGet(bytes);
   if (get === undefined) return false;

@@ -25,7 +25,7 @@ function ordinaryCommand(request: Uint8Array): Uint8Array | undefined {
   }
 }
 
-/** Whether the request takes the fast path. If so, checks that the fast and ordinary paths build the same command. */
+/** Returns whether the request takes the fast path. If it does, also asserts that the fast and ordinary paths build the same command. */
 function check(request: Uint8Array): boolean {
   const command = plainPutCommand(request);
   if (command !== undefined) assert.deepEqual(Buffer.from(command), Buffer.from(ordinaryCommand(request) ?? []));

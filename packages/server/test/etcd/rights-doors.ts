@@ -1,4 +1,6 @@
-/** Sends a request from rights-table.ts over gRPC, the JSON gateway or the key API. For a stream, returns only the first message. */
+/**
+ * Sends a request from rights-table.ts over gRPC, the JSON gateway or the HTTP API at /key. For a stream, returns only the first message.
+ */
 import { type IncomingMessage, request as requestPlainly } from 'node:http';
 import { request as requestSecurely } from 'node:https';
 import { createInterface } from 'node:readline';

@@ -10,6 +10,7 @@ import { type AnyMethod, type MessageInit, type Method, SERVICES } from '@quorat
  * - `nobody` sends no token.
  * - `stranger` sends a made-up token.
  * - `former` sends the token of a deleted user.
+ * - `outsider` is a valid user without access to the test's keys.
  * - `reader` may read the key `mine` and the keys with the prefix `shared`.
  * - `writer` may write the key `mine`, and may read and write the keys with the prefix `shared`.
  */
@@ -26,7 +27,7 @@ export interface Row {
   /** Callers who have permission to make this call. */
   readonly may: readonly CallerName[];
   readonly name?: string;
-  /** Set if real etcd lacks this method or fails to check its permissions. */
+  /** Set if the row cannot be tested against a real etcd, because etcd lacks the method or does not check its permissions. */
   readonly isOurs?: true;
   /** HTTP requests under `/key` and `/cluster` that need the same permission as this method. */
   readonly http?: readonly HttpCall[];
@@ -45,7 +46,9 @@ const MINE = bytes('mine');
 const OTHER = bytes('other');
 /** The lease that the key `mine` is attached to. */
 export const LEASE = 77n;
-/** All locks and election campaigns share this lease, so that no caller waits for another. */
+/**
+ * The lease for all lock and election requests. Requests with the same lease count as the same owner, so no caller has to wait for another.
+ */
 export const LOCK_LEASE = 78n;
 
 function row<Request, Response>(
@@ -73,7 +76,7 @@ const putOther = { requestPut: { key: OTHER, value: bytes('1') } };
 
 /** The requests to test. No request changes state that later requests depend on. */
 export const ROWS: readonly Row[] = [
-  // The lease requests must come first, because later requests detach the key `mine` from its lease.
+  // The lease requests must come first. They need the key `mine` to be attached to its lease, and later requests detach the key.
   row(KV.Put, { key: MINE, value: bytes('1'), lease: LEASE }, WRITER, { name: 'Put, with a lease' }),
   row(LEASES.LeaseGrant, { TTL: 100 }, USERS),
   row(LEASES.LeaseTimeToLive, { ID: LEASE }, USERS),
@@ -176,7 +179,7 @@ export const ROWS: readonly Row[] = [
   row(AUTH.AuthDisable, {}, ADMIN),
 ];
 
-/** Returns etcd's error message and the key API's HTTP status for a caller without permission. */
+/** Returns how a caller without permission is refused: the error message in etcd's API, and the status code in the HTTP API at /key. */
 export function refusalOf(caller: CallerName): readonly [text: string, status: number] {
   if (caller === 'nobody') return ['user name is empty', 401];
   if (caller === 'old JWT of root') return ['revision of auth store is old', 401];

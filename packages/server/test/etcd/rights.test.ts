@@ -1,4 +1,4 @@
-/** Checks the permissions in rights-table.ts for every call and caller, over gRPC, the JSON gateway and the key API. */
+/** Checks the permissions in rights-table.ts for every call and caller, over gRPC, the JSON gateway and the HTTP API at /key. */
 import assert from 'node:assert/strict';
 import { describe, it, test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
@@ -27,8 +27,8 @@ test('GHSA-q8m4-xhhv-38mg: every method has a row in the table of rights, and no
 
 const REFUSAL = /etcdserver: (user name is empty|permission denied|invalid auth token|revision of auth store is old)$/u;
 /**
- * Responses that match these patterns show that the caller passed the permission check. Some of them are errors, because many of the
- * test's requests refer to things that do not exist.
+ * Responses that show that the caller passed the permission check. The list includes errors, because many of the test's permitted requests
+ * fail afterwards, for example on a missing lease or user.
  */
 const ADMITTED: readonly RegExp[] = [
   /^ok$/u,
@@ -55,7 +55,8 @@ async function wrongAnswers(callers: DoorsByCaller): Promise<readonly string[]> 
       };
       check('gRPC', verdictOf(await doors.grpc(row)), text);
       if (method.httpPaths.length > 0) check('JSON', verdictOf(await doors.gateway(row)), text);
-      // The key API refuses an outdated JWT even for admin calls, where etcd's API accepts one.
+      // The HTTP API at /key and /cluster refuses an outdated JWT for every call. etcd's API differs: it accepts an outdated JWT for admin
+      // calls.
       const httpStatus = caller === 'old JWT of root' ? 401 : status;
       for (const one of http) check(`${one[0]} ${one[1]}`, httpVerdictOf(await doors.keyApi(one)), httpStatus);
     }

@@ -259,7 +259,7 @@ test('Lease: a stream reads no more renewals than it may have in progress, and a
   assert.equal(underWay.length, 1024);
   while (underWay.length > 0) {
     assert.ok(underWay.length <= 1024);
-    // Complete the newest renewal first. The server must hold back its response until the earlier renewals are answered.
+    // Complete the renewals in reverse order. The server must still send the responses in the order of the requests.
     underWay.pop()?.();
   }
   assert.deepEqual(

@@ -20,7 +20,10 @@ interface Live {
   readonly at: number;
   /** Whether the object belongs to the cluster under test, whose contents the test compares with a model of the store. */
   readonly isCluster: boolean;
-  /** The top-level object that this object came from, or the object itself. Closing that root object also closes this one. */
+  /**
+   * The top-level object from which this object was obtained. For a top-level object, the root is the object itself. Closing the root also
+   * closes this object.
+   */
   readonly root: object;
 }
 
@@ -86,8 +89,8 @@ const FOR_OTHERS = /Error$|^raft\.(?:describe|check|snapshotState)/;
 /** Types that the fuzzer skips: internal types that the public API happens to expose, and the server's per-request permission checks. */
 const MACHINERY = /^(?:raft\.Core$|client\.ClientStore$|replica\.StoreRights$|recipes\.)/;
 /**
- * Makes the fuzzer treat a MemberStore as a plain Member, and so call only Member's own functions. The additional functions of MemberStore
- * are tested in packages/recipes.
+ * Types that the fuzzer treats as a simpler type. A MemberStore counts as a plain Member, so only Member's functions are called. The
+ * additional functions of MemberStore are tested in packages/recipes.
  */
 const CALLED_AS: Readonly<Record<string, string>> = { 'replica.MemberStore': 'replica.Member' };
 
@@ -152,7 +155,10 @@ export class Caller {
     else if (mayWrite) await this.#write(one, signature, values, fit);
   }
 
-  /** Picks a random function. All function names are equally likely, even if some are provided by more objects than others. */
+  /**
+   * Picks a random function in two steps: first a name, then one of the objects that have a function of that name. All names are therefore
+   * equally likely, however many objects provide them.
+   */
   #choose(isToWrite: boolean): PublicFunction {
     const { random } = this.#options;
     this.#choices ??= this.#sorted();
@@ -191,8 +197,8 @@ export class Caller {
   }
 
   /**
-   * Whether the call would break the test itself. A call does so if it closes an object that the test needs, or if it removes or updates
-   * one of the test's member processes.
+   * Whether the call would break the test itself. Two kinds of call would: closing an object that the test needs, and removing or updating
+   * a cluster member that the test runs.
    */
   #isHarmful(name: string, owner: Live, [first]: readonly unknown[]): boolean {
     if (this.#kept.has(owner.value)) return name.endsWith('.close');
@@ -327,7 +333,8 @@ export class Caller {
       this.#choices = undefined;
       known.push({ value, at: shape.at, isCluster, root });
       this.#live.set(shape.at, known);
-      // Evict a random object if there are too many of this type. Never evict the first one, which belongs to the cluster under test.
+      // Evict a random object if there are too many of this type. Never evict the object at index 0, which belongs to the cluster under
+      // test.
       const surplus = known.length > LIVE_MAX ? known[1 + random.integer(known.length - 2)] : undefined;
       if (surplus !== undefined) {
         this.#forget(surplus);
@@ -381,7 +388,7 @@ function fitOf(surface: Surface, { parameters, hasRest }: Signature, values: rea
   return found.includes('no') ? 'no' : found.includes('perhaps') ? 'perhaps' : 'yes';
 }
 
-/** The outcome of a call that ended with a documented error; undefined for any other error. */
+/** Returns the outcome of a failed call if the error is a documented one. Returns undefined for any other error. */
 function outcomeOf(name: string, error: unknown, fit: Fit): replica.Outcome | undefined {
   if (isOwnFailure(error)) return 'invalid';
   if (name.startsWith('replica.')) return error instanceof replica.QuorateError ? error.outcome : undefined;
@@ -393,8 +400,8 @@ function outcomeOf(name: string, error: unknown, fit: Fit): replica.Outcome | un
     error instanceof raft.ConfigChangeDecodeError
   )
     return 'invalid';
-  // Accept an assertion failure unless the arguments had the wrong types. The Raft core may reject a well-typed argument in its current
-  // state.
+  // A failed assertion is an acceptable error if the arguments had the right types. The Raft core asserts that a call is allowed in its
+  // current state, and the fuzzer's calls may not be.
   const isMisuse = error instanceof Error && error.message.startsWith('assertion failed');
   return isMisuse && fit !== 'no' ? 'invalid' : undefined;
 }

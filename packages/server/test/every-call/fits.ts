@@ -3,8 +3,8 @@ import { types } from 'node:util';
 import type { Shape, Surface } from './public-types.js';
 
 /**
- * Whether a value matches a type. `perhaps` means that the compiler could not tell either, or could tell only if the value were written as
- * a literal.
+ * Whether a value matches a type. `perhaps` covers the cases that the compiler could not decide either, and those that it would reject only
+ * in a literal, such as an extra field.
  */
 export type Fit = 'yes' | 'no' | 'perhaps';
 
@@ -60,7 +60,8 @@ function fitsObject(
   const found = fields.map(({ name, isOptional, shape }): Fit => {
     const { [name]: one } = value as Readonly<Record<string, unknown>>;
     if (one === undefined && isOptional) return 'yes';
-    // A missing boolean field counts as `perhaps`, because the called function may treat it as false.
+    // A missing boolean field is not a definite mismatch (the result is `perhaps`), because the called function may treat the field as
+    // false.
     return one === undefined && shape.kind === 'simple' && shape.name === 'boolean' ? 'perhaps' : within(shape, one);
   });
   const names = new Set(fields.map(({ name }) => name));

@@ -124,8 +124,8 @@ async function takeOrders(member: Member, { seed, surface, endpoints }: Orders):
   server.listen(socketFile);
 }
 
-// A member that has no `onFault` option rethrows errors from user callbacks as uncaught exceptions. Ignore the errors that the fuzzer's own
-// test values throw.
+// Ignore uncaught exceptions that come from the fuzzer's own test values. They are expected, because a member without an `onFault` option
+// rethrows errors from user callbacks.
 process.on('uncaughtException', (error) => {
   if (isOwnFailure(error)) return;
   process.stderr.write(`uncaught: ${detailsOf(error)}\n`);

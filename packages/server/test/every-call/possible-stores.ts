@@ -80,7 +80,10 @@ export class PossibleStores {
   }
 }
 
-/** Returns the given store state, plus every state that results from applying any of its unanswered writes in any order. */
+/**
+ * Returns all store states that can follow from the given one. These are the state itself, and the results of applying any subset of its
+ * unanswered writes in any order.
+ */
 function later({ model, open }: Possible): Possible[] {
   const all: Possible[] = [{ model, open }];
   for (const [index, write] of open.entries()) {
@@ -124,7 +127,7 @@ function distinct(all: readonly Possible[]): Possible[] {
 /** Whether the cluster's response (`told`) agrees with the model's response. */
 function isTold(response: unknown, told: Told): boolean {
   if ('response' in told) return isDeepStrictEqual(response, told['response']);
-  // Accept both results, because the embedded API's compaction reports success even if the revision was already compacted.
+  // The model may report either a successful compaction or "already compacted". The embedded API reports both cases as success.
   if ('isCompacted' in told) return ['compact', 'compacted'].includes(codeOf(response));
   const { previous, responses } = response as {
     previous?: unknown;

@@ -244,8 +244,10 @@ export class RightValues {
 }
 
 /**
- * Converts a generated value to the parameter's type, or returns undefined if that is impossible. The conversion is needed because values
- * are generated from the parameter's name, and parameters with the same name can have different types.
+ * Converts a generated value to the parameter's type, or returns undefined if that is impossible.
+ *
+ * The generator picks a value by the parameter's name alone. The type may not match, because parameters with the same name can have
+ * different types.
  */
 function adapted(shape: Shape, value: unknown): unknown {
   const kinds = shape.kind === 'union' ? shape.of : [shape];

@@ -137,8 +137,8 @@ class Run {
   }
 
   /**
-   * Kills members and restarts them immediately, because the cluster may have no quorum without them. The fuzzer's calls may have added
-   * members, which raises the quorum size.
+   * Kills members and restarts them immediately. The restart cannot wait, because the cluster may have no quorum without these members: the
+   * fuzzer's calls may have added members and so raised the quorum size.
    */
   async #kill(victims: readonly ProcessMember[], afterMs: number, writer: ProcessMember): Promise<void> {
     if (victims.length === 0) return;

@@ -97,13 +97,13 @@ function deletion(keys: unknown): Operation {
 }
 
 /**
- * Sets a command's timestamp to 0, so that its result can be compared with the model's. Returns undefined if the command should be
- * skipped, for example because it grants a short lease.
+ * Prepares a command for the fuzzer's model by setting its timestamp to 0, which makes the results comparable. Returns undefined if the
+ * command should be skipped, for example because it grants a short lease.
  */
 function given(command: Command): Command | undefined {
   const { operation, limits } = command;
   if (operation.kind === 'lease-grant' && !(operation.ttlSeconds >= TTL_SECONDS_MIN)) return undefined;
-  // An active alarm would make most later writes fail.
+  // Skip commands that raise an alarm, because an active alarm would make most later writes fail.
   if (operation.kind === 'alarm' && operation.action === 'activate') return undefined;
   return { operation: 'timeMs' in operation ? { ...operation, timeMs: 0 } : operation, limits };
 }
@@ -244,7 +244,7 @@ export function writeOf(name: string, call: Call): Write | undefined {
   try {
     const write = WRITES[name]?.(call);
     if (hasTimeToLive([call.values, write?.command])) return undefined;
-    // If structuredClone() throws, the call is skipped. The test's journal of writes could not store such a command either.
+    // Skip the call if structuredClone() throws, because the test's journal could not store a command that cannot be cloned.
     return write && { ...write, command: structuredClone(write.command) };
   } catch {
     return undefined;
@@ -263,7 +263,7 @@ const PARTS: Readonly<Record<string, 'compare' | 'success' | 'failure'>> = {
   'client.Txn.otherwise': 'failure',
 };
 
-/** Records the arguments of a successful call that adds to a transaction. */
+/** Records the comparisons or operations that a successful call has added to a client's transaction builder. */
 export function remember(name: string, { self, values }: Call): void {
   const { [name]: part } = PARTS;
   if (part === undefined || self === undefined) return;
