@@ -21,7 +21,7 @@ import { type SemaphoreOptions, semaphore } from './recipes/semaphore.js';
 import { BytesValue, type Initial, type Value, valueOf } from './recipes/value.js';
 import { BasicStore } from './store/basic-store.js';
 
-/** Makes close() release a lock that the application must otherwise release itself. */
+/** Registers a lock with the store, so that close() releases the lock if the application has not done so. */
 function kept(store: BasicStore, held: Lock): Lock {
   const forget = store.hold(() => held.release());
   const release = async (): Promise<void> => {
@@ -35,10 +35,7 @@ function workOf<Result>(name: string, value: unknown): LockedWork<Result> {
   return callback<LockedWork<Result>>()(name, value);
 }
 
-/**
- * Throws if options are passed after the callback. The mistake is easy to make, because another Store method, lead(), takes its options
- * last.
- */
+/** Throws if options are passed after the callback. The mistake is easy to make, because Store.lead() does take its options last. */
 function checkOrder(owner: string, given: readonly unknown[]): void {
   const workAt = given.findIndex((argument) => typeof argument === 'function');
   if (workAt !== -1 && given.slice(workAt + 1).some((argument) => argument !== undefined)) {
@@ -109,10 +106,10 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   }
 
   /**
-   * Resolves when `count` processes have reached the barrier. To leave, call release() on the result.
+   * Resolves when `count` processes have reached the barrier. To leave the barrier, call release() on the result.
    *
-   * In a loop, use a new name for each iteration. A barrier stays open for latecomers, so a fast process could pass the same barrier again
-   * without waiting.
+   * In a loop, use a new name for each iteration. A barrier stays open after the processes have passed, so a fast process could pass the
+   * same barrier again without waiting.
    */
   async barrier(name: string, options: BarrierOptions): Promise<Lock> {
     return kept(this, await barrier(this, name, options));

@@ -222,8 +222,7 @@ for (const kind of STORES) {
       stop.abort();
       assert.equal((await next).done, true);
       const { revision } = await store.kv.put('x', '1');
-      // Compact twice. The second call must succeed although the revision is already compacted, as it could be after an automatic
-      // compaction.
+      // Compacting the same revision twice must succeed, because in real use an automatic compaction may get there first.
       for (const _ of [1, 2]) await store.kv.compact(revision);
       const late = store.watch({ key: 'x', startRevision: 1 }).batches();
       await assert.rejects(

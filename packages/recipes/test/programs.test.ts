@@ -16,8 +16,8 @@ function logIn(store: Store): ReturnType<Store['rateLimit']> {
   return store.rateLimit('login/1', { count: 5, perMs: 60_000 });
 }
 
-// Do not run these programs against etcd or the browser client. The programs use only the common store interface, which other tests already
-// check for both.
+// Skip etcd and the browser client. These test programs use only the common store interface, and other tests already check that interface
+// on those two stores.
 for (const kind of STORES.filter(({ name }) => !/etcd|browser/.test(name))) {
   describe(`programs on ${kind.name}`, { skip: kind.skip }, () => {
     let opened: Opened;

@@ -13,7 +13,7 @@ async function after(store: TestStore, delayMs: number, call: Promise<unknown>):
   return await Promise.race([outcome, Promise.resolve('pending')]);
 }
 
-/** Returns another client of the store. That client's requests take far longer than any deadline. */
+/** Returns a second client of the store, whose requests are delayed so long that they miss every deadline. */
 function cutOff(store: TestStore): TestStore {
   return store.another({ delayMs: 1e9 });
 }

@@ -7,7 +7,10 @@ import { fileURLToPath } from 'node:url';
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 const PROGRAMS = path.join(ROOT, 'packages', 'server', 'dist', 'programs');
 
-/** Returns the path of a new folder. `packages` lists extra dependencies to take from this repository, such as express. */
+/**
+ * Creates a temporary folder in which `quorate` is installed, and returns its path. `packages` lists further dependencies to take from this
+ * repository, such as express.
+ */
 export function userFolder(packages: readonly string[] = []): string {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-user-'));
   const modules = path.join(folder, 'node_modules');

@@ -9,7 +9,7 @@ const INVALID = { kind: 'invalid' };
 const seconds = z.number().transform((count) => count * 1000);
 const n = z.number();
 
-/** Returns the stored JSON after one update. */
+/** Stores a value, updates it once through the schema, and returns the JSON that is then stored. */
 async function updated<Output>(
   schema: Schema<unknown, Output>,
   stored: unknown,

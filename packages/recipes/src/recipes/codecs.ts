@@ -13,8 +13,8 @@ export interface Codec<Input, Output> {
   /** Validates an already decoded value, and rejects if decode() could never return that value. Only some codecs have this method. */
   checkOutput?(value: unknown): Promise<void>;
   /**
-   * Checks an update, given the decoded old value and the encoded new value. Rejects if the new value copies a field that the schema has
-   * already transformed. Otherwise the next read would transform that field twice.
+   * Rejects an update whose new value copies an already transformed field from the old value. The next read would transform that field a
+   * second time. `old` is the decoded old value, and `next` is the encoded new value.
    */
   checkUpdate?(old: unknown, next: Bytes): Promise<void>;
 }
@@ -56,10 +56,11 @@ export function asJson<Type>(): Codec<Type, Type> {
 }
 
 /**
- * A JSON codec that validates with a schema. It stores the schema's input and applies the transforms on each read, so that no value is
- * transformed twice.
+ * A JSON codec that validates with a schema. The codec stores values untransformed and applies the schema's transforms on each read, so
+ * that no value is transformed twice.
  *
- * Serialization can change a value: a Date becomes a string. So a write validates the value after a round trip through JSON.
+ * A write validates the value after a round trip through JSON, because serialization can change a value. For example, a Date becomes a
+ * string.
  */
 export function checkedBy<Input, Output>(schema: Schema<Input, Output>): Codec<Input, Output> {
   if (typeof (schema as Partial<Schema> | null)?.['~standard']?.validate !== 'function') {
@@ -111,7 +112,8 @@ function acceptsItsOutput(schema: Schema<unknown, unknown>): boolean {
     const options = { target: 'draft-2020-12' };
     return JSON.stringify(jsonSchema.input(options), widened) === JSON.stringify(jsonSchema.output(options), widened);
   } catch {
-    // Conversion to JSON Schema throws if the schema has a transform, so treat the input and output types as different.
+    // The conversion to JSON Schema throws for a schema with a transform. A transform may change the type, so report the input and output
+    // types as different.
     return false;
   }
 }

@@ -8,8 +8,8 @@
 type Path = readonly string[];
 
 /**
- * Returns the path of a field that the schema would transform twice, or undefined if there is none. Such a field was copied unchanged from
- * the old value, although the schema changes the field on every parse.
+ * Returns the path of a field that the schema would transform twice, or undefined if there is none. This happens when an update copies an
+ * already transformed field from the old value into the new JSON.
  */
 export async function transformedTwice(
   old: unknown,
@@ -26,8 +26,8 @@ export async function transformedTwice(
     const [again, further] = [await parse(json), await parse(JSON.stringify(output))];
     return suspects.find((path) => at(again, path) === at(output, path) && at(further, path) !== at(output, path));
   } catch {
-    // The schema rejects its own output as input. A field copied from the output then fails ordinary validation, so nothing needs reporting
-    // here.
+    // The schema rejects its own output as input, so there is nothing to report. Ordinary validation already catches a field that is copied
+    // from the output.
     return undefined;
   }
 }

@@ -22,7 +22,8 @@ export interface Change {
   /** Revision up to which the state is complete. */
   readonly revision: number;
   /**
-   * The watch events since the previous result. Undefined if all keys were read instead, which happens at the start and after a compaction.
+   * The watch events since the previous result. Undefined if this result comes from a full read of the keys, as happens at the start and
+   * after a compaction.
    */
   readonly events: readonly WatchEvent[] | undefined;
 }
@@ -77,7 +78,7 @@ export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
       }
     }
   } finally {
-    // Abort the signal, so that a read that missed its deadline stops retrying.
+    // Abort the signal to stop any read that is still retrying after its deadline.
     ends.abort();
     ends.end();
   }

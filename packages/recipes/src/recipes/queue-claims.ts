@@ -72,15 +72,15 @@ export class Claims {
       ends.end();
     }
     const [held, found] = [firstOf(results[1]), firstOf(results[2])];
-    // This worker owns the job if the claim key has this worker's lease. Do not rely on the transaction's `succeeded` flag: a retry reports
-    // false if the first attempt already claimed the job.
+    // This worker owns the job if the job's claim key is attached to this worker's lease. Do not rely on the transaction's `succeeded`
+    // flag: the flag is false on a retry whose first attempt already claimed the job.
     if (found === undefined || held?.lease !== lease.id) return undefined;
     return { id, job: JSON.parse(textOf(found.value)) as StoredJob, key: claim, revision: held.createRevision };
   }
 
   /**
-   * Records the attempt as failed before the job runs, so that a job that crashes the process still uses up its attempts. Returns the
-   * revision of this write, or undefined if the job must not run.
+   * Counts the attempt as failed in advance, before the job runs. This way the attempt still counts if the job crashes the process. Returns
+   * the revision of this write, or undefined if the job must not run.
    */
   async begin(claim: Claim): Promise<number | undefined> {
     const { id, job, revision } = claim;
@@ -99,8 +99,8 @@ export class Claims {
   }
 
   /**
-   * Deletes a completed job and records its id for deduplication. This works even if the worker's claim has expired, provided that no other
-   * worker has started the job since. `begun` is the revision that begin() returned.
+   * Deletes a completed job and records its id for deduplication. If this worker's claim on the job has expired, the call still succeeds
+   * unless another worker has started the job. `begun` is the revision that begin() returned.
    */
   async done({ id, revision }: Claim, begun: number): Promise<void> {
     const [claimed, at] = [this.#key('claims', id), this.#key('jobs', id)];

@@ -63,8 +63,8 @@ export async function work<Type>(
 }
 
 /**
- * Maximum number of ready jobs that a worker skips. A worker skips ahead in the queue after other workers have claimed the jobs that it
- * tried.
+ * Upper limit for the number of ready jobs that a worker skips when it picks a job. To avoid contention, a worker skips more jobs each time
+ * that it loses a job to another worker.
  */
 const SKIPPED_MAX = 64;
 
@@ -89,8 +89,8 @@ class Worker<Type> {
   /** Leases that the store has reported as not found. Such a report can arrive before the lease's own signal is aborted. */
   readonly #lost = new WeakSet<Lease>();
   /**
-   * Maximum number of ready jobs that this worker skips when it picks the next job. Skipping keeps workers from all competing for the same
-   * job.
+   * This worker picks its next job by skipping a random number of ready jobs, at most this many. Skipping keeps workers from all competing
+   * for the first job.
    */
   #skipped = 0;
   #problem: { readonly error: unknown } | undefined;
@@ -150,8 +150,8 @@ class Worker<Type> {
       this.#state.get(idOf(octets(`${this.#queue.name}/${kind}/${id}`)));
     const [job, claim] = [find('jobs'), find('claims')];
     if (job === undefined) this.#claimed.delete(id);
-    // A request to claim a job may time out at this worker but succeed in the store. This worker then owns a job that it has not started.
-    // Treat that job as ready, because no other worker can run it.
+    // Also treat a job as ready if this worker owns it without having started it, because no other worker can run that job. This happens
+    // when a request to claim the job times out at the worker but succeeds in the store.
     const isFree =
       claim === undefined || (claim.lease === this.#leaseId && claim.createRevision > (this.#claimed.get(id) ?? 0));
     if (job !== undefined && isFree && find('delays') === undefined) this.#waiting.add(id);
@@ -196,7 +196,8 @@ class Worker<Type> {
     this.#leaseId = lease.id;
     const claim = await this.#claims.take(id, lease);
     if (claim === 'lost') {
-      // The lease is gone, so put the job back in the ready list. The next claim attempt requests a new lease.
+      // The store no longer has this worker's lease, so the job could not be claimed. Put the job back in the ready list; the next attempt
+      // requests a new lease.
       this.#lost.add(lease);
       this.#waiting.add(id);
       return;

@@ -40,8 +40,8 @@ export interface QueueOptions<Type> {
 
 export interface NewJobOptions extends CallOptions {
   /**
-   * An id for deduplication: adding another job with the same id has no effect. After the job is done, the id stays blocked for between
-   * `rememberMs` and twice that time. Default: a random UUID.
+   * An id for deduplication: adding another job with the same id has no effect. After the job is done, the id is remembered for at least
+   * `rememberMs` and at most twice as long. Default: a random UUID.
    */
   readonly id?: string;
   /** Delay in milliseconds before the job may start. On etcd, the delay is rounded up to whole seconds. */

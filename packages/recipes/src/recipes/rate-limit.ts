@@ -31,13 +31,13 @@ export interface RateLimitResult {
 /** Key prefix, so that a rate limit does not collide with a lock of the same name. */
 const PREFIX = 'quorate/limits/';
 /**
- * Maximum number of occupied slots that a rate limit check fetches at first; the other slots are only counted. The check fetches all slots
- * only if necessary.
+ * Maximum number of occupied slots (one key per recent call) that a rate limit check fetches in its first read. Further slots are only
+ * counted, unless the check turns out to need them all.
  */
 const LISTED_MAX = 64;
 /**
- * Occupancy threshold, as a fraction of all slots. Up to this fraction, trying a random slot is cheaper than fetching all slots to find a
- * free one.
+ * While at most this fraction of a rate limit's slots is occupied, a check just tries a random slot. That is cheaper than fetching all
+ * slots to find a free one.
  */
 const SPARSE = 0.75;
 
@@ -80,8 +80,9 @@ async function untilFree(store: BasicStore, taken: readonly KeyValue[], call: Ca
   // Add a second, because the store rounds the remaining TTL down.
   const roundedMs = (Math.max(0, remainingSeconds) + 1) * 1000;
   const ttlMs = Number(textOf(oldest.value));
-  // The wait is at most the slot's exact TTL, which is stored as the key's value. Skip this cap if the value is empty, as older releases
-  // leave it, or if etcd granted a longer lease than requested.
+  // Cap the rounded wait at the slot's exact TTL, which is stored as the key's value. The cap does not apply in two cases:
+  // - The value is empty, because an older release wrote the key.
+  // - etcd granted a longer lease than requested.
   const isTtlKnown = ttlMs > 0 && grantedSeconds <= Math.ceil(ttlMs / 1000);
   return isTtlKnown ? Math.min(roundedMs, ttlMs) : roundedMs;
 }

@@ -92,9 +92,7 @@ function turnOf(
   return { name, key, revision, signal, release, [Symbol.asyncDispose]: release };
 }
 
-/**
- * Releases a lock, or a place in a lock's queue of waiters, that is no longer needed. Waits at most ABANDON_MS for the release to complete.
- */
+/** Releases a lock that is no longer needed, or leaves the lock's queue of waiters. Waits at most ABANDON_MS for this to complete. */
 export async function abandon(store: BasicStore, turn: Turn): Promise<void> {
   const done = new AbortController();
   const released = turn.release().finally(() => done.abort());
@@ -146,7 +144,7 @@ export async function takeTurn(
 /**
  * Runs `work` until it finishes, the caller aborts, or the time runs out (`waitMs` or `deadlineMs`).
  *
- * `work` receives a callback with which it can describe what it is waiting for. If the time then runs out, the error is a `conflict` that
+ * `work` can call `waits(description)` to say what it is waiting for. If the time runs out after that call, the error is a `conflict` that
  * includes the description.
  */
 export async function patiently<Result>(
@@ -226,8 +224,8 @@ interface Waiting {
 }
 
 /**
- * Waits until this process is among the first `places` waiters in the queue. Returns false if its lease ends first. On failure, the process
- * leaves the queue.
+ * Waits until this process is among the first `places` waiters in the queue. Returns false if the process's lease ends first. If the wait
+ * fails, the process leaves the queue.
  */
 async function hasItsTurn(
   store: BasicStore,

@@ -26,9 +26,9 @@ import { warn } from './retry.js';
 
 export interface Initial<Output> {
   /**
-   * Value to use when the key does not exist. Each read returns a deep copy, except that class instances inside the value are shared.
+   * Value to use when the key does not exist. Each read returns a deep copy of this value; only class instances inside it are not copied.
    *
-   * This value is validated only if the schema supports Standard JSON Schema and has no transforms. If validation fails, the read rejects.
+   * The value is validated if the schema supports Standard JSON Schema and has no transforms. An invalid value makes the read reject.
    */
   readonly initial: Output;
 }
@@ -82,14 +82,16 @@ export class Value<Input, Output = Input, Absent = undefined> {
   }
 
   /**
-   * Atomically replaces the value with the result of `change(old)`, and returns the written value. After a conflicting write, the callback
-   * is called again. Rejects if the key does not exist and has no initial value.
+   * Atomically replaces the value with the result of `change(old)`, and returns the written value. If another client writes the key in
+   * between, `change` is called again. Rejects if the key does not exist and has no initial value.
    *
-   * With a schema, the callback receives the schema's output type but must return the schema's input type. It must therefore undo any
-   * transforms. The result replaces the whole value, so any fields that the schema strips are lost. Use `z.looseObject()` to keep them.
+   * With a schema:
+   * - `change` receives the schema's output type but must return its input type, so `change` must undo any transforms.
+   * - Fields that the schema strips are lost, because the result replaces the whole value. Use `z.looseObject()` to keep them.
    *
-   * With the `once` option, update() returns the key's current value instead of the written value. If an update with the same `once` id
-   * has already succeeded, the callback is not called.
+   * With the `once` option:
+   * - update() returns the key's current value instead of the written value.
+   * - `change` is not called if an update with the same `once` id has already succeeded.
    */
   async update(change: (old: Output) => Input | PromiseLike<Input>, options: PutOptions = {}): Promise<Output> {
     const make = callback<typeof change>()('change', change);
@@ -99,8 +101,9 @@ export class Value<Input, Output = Input, Absent = undefined> {
     const markerKey = taken.once === undefined ? undefined : markerOf(taken.once, [op.put(this.#key, '')]);
     for (let attempts = 1; ; attempts += 1) {
       const found = await this.#store.kv.get(this.#key, left());
-      // A marker key exists if an update with this `once` id was already applied. Read the marker after the value. In the other order, an
-      // earlier attempt could commit between the two reads, and the update would be computed from its own result.
+      // Check for the marker key, which exists if an update with this `once` id was already applied.
+      // Read the marker after the value. Otherwise a delayed earlier attempt could commit between the two reads, and the callback would be
+      // run on a value that is already updated.
       const marker = markerKey === undefined ? undefined : await this.#store.kv.get(markerKey, left());
       if (marker !== undefined) return await this.#repeated(marker.createRevision, left);
       const old = await this.#read(found);
@@ -121,8 +124,8 @@ export class Value<Input, Output = Input, Absent = undefined> {
       if (succeeded) {
         const written = await this.#codec.decode(octets(next));
         if (taken.once === undefined) return written;
-        // Read the key again, because the stored value may differ from the one just sent. The store skips a write if an earlier write had
-        // the same `once` id.
+        // The store may have skipped this write, because an earlier write had the same `once` id. Read the key again to return the value
+        // that is really stored.
         return (await this.#read(await this.#store.kv.get(this.#key, left()))) ?? written;
       }
       await pause(this.#store.clock, this.#store.random() * Math.min(PAUSE_MS_MAX, 2 ** attempts), taken.signal);
@@ -163,8 +166,8 @@ export class Value<Input, Output = Input, Absent = undefined> {
   }
 
   /**
-   * Returns the result of a repeated update, one whose `once` id was already used. The result is the key's current value. If the key has
-   * since been deleted, the result is the value that the original update wrote at `revision`.
+   * Returns the result for an update whose `once` id was already used: the key's current value. If the key has since been deleted, returns
+   * the value that the original update wrote at `revision`.
    */
   async #repeated(revision: number, left: () => Bounds): Promise<Output> {
     const current = await this.#read(await this.#store.kv.get(this.#key, left()));

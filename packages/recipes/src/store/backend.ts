@@ -135,7 +135,7 @@ export interface Backend {
   readonly clock: Clock;
   /** Name that identifies this process to other processes. */
   readonly name: string;
-  /** Aborted when no more calls are possible. */
+  /** A signal that is aborted once the backend accepts no more calls. */
   readonly closed: AbortSignal;
   readonly leases: LeaseBackend;
   /** Returns a random number in [0, 1). */

@@ -45,7 +45,7 @@ export class BasicStore {
     return this.#closing.signal;
   }
 
-  /** Aborted when no more calls are possible. */
+  /** A signal that is aborted once the store accepts no more calls. */
   get closed(): AbortSignal {
     return this.#backend.closed;
   }

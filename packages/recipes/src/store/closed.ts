@@ -4,8 +4,8 @@ import { STORE_CLOSED, StoreError } from '../common/errors.js';
 import type { Backend } from './backend.js';
 
 /**
- * Wraps a backend so that a call interrupted by close() fails with the code `stopped`. The code `cancelled` is reserved for calls that the
- * caller aborted.
+ * Wraps a backend to change one error code: a call that close() interrupts fails with `stopped` instead of `cancelled`. The code
+ * `cancelled` then always means that the caller aborted the call.
  */
 export function withClosedErrors(backend: Backend): Backend {
   const { clock, name, closed, leases } = backend;

@@ -72,7 +72,7 @@ export interface DeleteOptions extends CallOptions, Guards {
 
 export interface DeleteResult {
   readonly revision: number;
-  /** Number of keys deleted. Always 0 if the call repeats an earlier range deletion with the same `once` id. */
+  /** Number of keys deleted. A range deletion reports 0 if it is skipped because its `once` id was already used. */
   readonly deleted: number;
   /** The deleted key-value pairs. Empty unless the `previous` option was set. */
   readonly previous?: readonly KeyValue[];

@@ -45,8 +45,8 @@ const FIRST_PAGE_KEYS = 32;
 /** Intended size of a page in bytes. */
 const PAGE_BYTES = 1024 * 1024;
 /**
- * Texts that record whether an idempotent write (the `once` option) created or deleted a key. The write saves the text with its `once` id,
- * so that a retry can report the original outcome.
+ * A write with the `once` option saves one of these texts if it creates or deletes its key. A retry with the same `once` id reads the text
+ * to report the original outcome.
  */
 const CREATED = 'created';
 const DELETED = 'deleted';

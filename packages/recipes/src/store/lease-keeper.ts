@@ -13,7 +13,10 @@ import type { GrantedLease } from './backend.js';
 /** A lease is renewed 3 times per TTL. A failed renewal is retried after 1/20 of the TTL. */
 const RENEWALS_PER_TTL = 3;
 const REPEATS_PER_TTL = 20;
-/** Fraction of the TTL for which a lease is trusted locally. The margin covers clock drift between this process and the leader. */
+/**
+ * This process treats a lease as valid for only this fraction of its TTL. The rest is a margin for clock drift between this process and the
+ * leader.
+ */
 const COUNTED = 0.99;
 
 export interface LeaseTimes {

@@ -71,8 +71,8 @@ export class Leases {
   }
 
   /**
-   * Like grant(), but an error with the outcome `unknown` is reported as `rejected` (nothing changed). This is safe because a lease that
-   * was granted anyway has no keys and simply expires.
+   * Like grant(), but reports an error whose outcome is `unknown` as `rejected` (nothing changed). This is safe: even if the lease was
+   * granted, it has no keys and simply expires.
    *
    * Call this method only before your operation's first write. After a write, `rejected` would wrongly tell the application that nothing
    * changed.

@@ -28,8 +28,7 @@ export class Memory {
    */
   async use<Result>(left: () => Bounds, write: (lease: bigint) => Promise<Result>): Promise<Result> {
     const period = this.#present();
-    // All callers share one request for the lease. A caller's timeout or abort therefore ends only its own wait, and does not cancel that
-    // request.
+    // Apply the caller's timeout and abort signal only to this wait. The request for the lease must go on, because other callers share it.
     const lease = await bounded(this.#clock, left(), 'rejected', () => period.lease);
     try {
       return await write(lease);

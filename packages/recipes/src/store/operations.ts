@@ -80,8 +80,8 @@ export interface PutSettings {
 export const PUT: Table<PutSettings> = { lease: leaseId, keepLease: flag, previous: flag, ttlMs: storedTime(1) };
 
 /**
- * Turns unknown or conflicting put options into a compile error. If the conflicting fields are declared optional, the conflict is caught
- * only at run time.
+ * Turns unknown or conflicting put options into a compile error. A conflict between fields that the caller's type declares as optional is
+ * caught only at run time.
  */
 type Putting<Given> = [Given] extends [
   | { readonly lease: bigint; readonly keepLease: true }
@@ -168,8 +168,8 @@ export function putOf(
 }
 
 /**
- * A combination of fields that etcd rejects in a put request. The client adds it to puts that use Quorate's `ttlMs` or `change`
- * extension. A server without these extensions then rejects the put, instead of silently ignoring the extension.
+ * A combination of put fields that etcd rejects. The client deliberately adds these fields to puts that use Quorate's `ttlMs` or `change`
+ * extension. A server without the extensions then rejects the put, instead of silently ignoring the extension.
  */
 const REFUSED_ELSEWHERE = { lease: 1n, ignoreLease: true } as const;
 

@@ -47,8 +47,8 @@ export class Txn {
   }
 
   /**
-   * Sends the transaction. If a transaction with the same `once` id has already run, the result has `repeated: true` and an empty
-   * `results` list. Its `succeeded` and `revision` fields describe the original transaction.
+   * Sends the transaction. It is skipped if a transaction with the same `once` id has already run. The result then has `repeated: true`, an
+   * empty `results` list, and the original transaction's `succeeded` and `revision`.
    */
   async commit(options?: CommitOptions): Promise<TxnResult> {
     const taken = optionsOf('commit', options, COMMIT);

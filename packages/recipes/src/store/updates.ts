@@ -26,8 +26,8 @@ const COMPUTATIONS: Readonly<Record<string, Computation>> = {
 };
 
 /**
- * Matches the errors that a server returns if it lacks Quorate's extensions to `put`. That applies to etcd, etcd's gateway, and a Quorate
- * cluster in the middle of an upgrade.
+ * Matches the errors of servers that lack Quorate's extensions to `put`. These servers are etcd, etcd's gateway, and a Quorate cluster in
+ * the middle of an upgrade.
  */
 const UNKNOWN_TO_SERVER = /lease is provided|unknown field|needs cluster version/;
 /**
@@ -39,9 +39,9 @@ const ASK_AGAIN_MS = 60_000;
 const PAUSE_MS_MAX = 50;
 
 /**
- * Asks a transaction to also save a computed value, such as the result of an increment, under another key.
+ * Asks a transaction to save a copy of a computed value, such as the result of an increment, under a second key.
  * - `of`: the operation that computes the value.
- * - `in`: the `put` operation that saves the copy. The copy is appended to that operation's value.
+ * - `in`: the `put` operation that writes the second key. The copy is appended to the value of this `put`.
  */
 export interface Note {
   readonly in: Operation;
@@ -73,8 +73,9 @@ interface Plain {
 }
 
 /**
- * Computes the new value for an increment, append or merge. Invalid input throws even if the operation is in a transaction branch that
- * would not run. The client cannot know in advance which branch will run.
+ * Computes the new value for an increment, append or merge.
+ *
+ * Invalid input throws even in a transaction branch that would not run, because the client cannot know in advance which branch will run.
  */
 function computed(put: Put, present: KeyValue | undefined): Uint8Array | undefined {
   const computation = COMPUTATIONS[put.change ?? 'SET'];
@@ -106,8 +107,8 @@ function replaced(
 }
 
 /**
- * Returns a transaction's results, with the client-computed values of increments, appends and merges filled in. Also adds each executed
- * operation to the `ran` set.
+ * Adds the values that the client computed for increments, appends and merges to a transaction's results, and returns those results. Also
+ * records each executed operation in the `ran` set.
  */
 function completed(
   operations: readonly Operation[],
@@ -138,8 +139,9 @@ export class Updates {
   }
 
   /**
-   * Like Backend.txn(), but emulates Quorate's extensions to `put` on the client if the server lacks them. Passing `note` forces the
-   * emulation: a note copies a computed value to another key, which no server can do.
+   * Like Backend.txn(), but emulates Quorate's extensions to `put` on the client if the server lacks them.
+   *
+   * `note` asks for a computed value to be copied to a second key. No server can do that, so a call with `note` is always emulated.
    */
   async txn(request: MessageInit<TxnRequest>, call: CallOptions, note?: Note): Promise<TxnResult> {
     if (!hasExtensions(request)) return await this.#backend.txn(request, call);
@@ -151,8 +153,9 @@ export class Updates {
         const isUnknown =
           error instanceof StoreError && error.outcome !== 'unknown' && UNKNOWN_TO_SERVER.test(error.message);
         if (!isUnknown) throw error;
-        // The server lacks the extensions to `put`, so stop sending them for ASK_AGAIN_MS. Do not pause if only the cluster version is too
-        // low: a new cluster raises its version quickly, and another rejection is harmless.
+        // The server lacks Quorate's extensions to `put`, so stop sending them for ASK_AGAIN_MS.
+        // The exception is an error that says the cluster version is too low. A new cluster raises its version quickly, so try the
+        // extensions again on the next call; another rejection is harmless.
         if (!error.message.includes('cluster version')) this.#askAgainMs = this.#backend.clock.nowMs() + ASK_AGAIN_MS;
       }
     }
@@ -209,8 +212,8 @@ export class Updates {
     const own = { requestTxn: replaced(request, plain) };
     const { revision, results } = await this.#backend.txn({ compare, success: [own], failure: [] }, left());
     const [inner] = completed([{ requestTxn: request }], results, plain, ran);
-    // An increment, append or merge of an existing key keeps the key's old lease. The lease granted for that operation is then unused, so
-    // remove the operation from `ran` to have the lease revoked.
+    // An increment, append or merge of an existing key keeps the key's old lease, so the new lease granted for the operation is unused.
+    // Remove the operation from `ran`: the caller revokes the lease of every operation that is not in that set.
     for (const [operation, { put }] of plain) if (put.ignoreLease === true) ran.delete(operation);
     return inner?.kind === 'txn' ? { revision, succeeded: inner.succeeded, results: inner.results } : undefined;
   }

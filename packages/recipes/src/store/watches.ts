@@ -41,8 +41,8 @@ const STORE_WATCH: Table<StoreWatchOptions> = { ...WATCH, ...CALL };
 type Batches = AsyncGenerator<WatchBatch, void, undefined>;
 
 /**
- * The events of `store.watch()`. They can be iterated only once. The watch ends when you leave the loop or call close(). It also supports
- * `await using`.
+ * The events of `store.watch()`, which can be iterated only once. The watch ends when you leave the loop, call close(), or leave the scope
+ * of an `await using` declaration.
  */
 export class StoreWatch implements Watch, AsyncDisposable {
   readonly #watch: Watch;
@@ -104,8 +104,8 @@ export class StoreWatch implements Watch, AsyncDisposable {
       }
     } finally {
       const closed = this.close();
-      // Wait for close() only if the watch was established. If it was not, the backend may still be connecting, and waiting for that would
-      // delay the caller's timeout error.
+      // Wait for close() only if the watch was established. Otherwise the backend may still be connecting, and the wait would delay the
+      // caller's timeout error.
       if (next !== undefined) await closed;
     }
   }

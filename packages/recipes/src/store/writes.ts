@@ -23,8 +23,8 @@ export interface Fence {
 
 export interface Guards {
   /**
-   * A lock (or leadership) that must still be held; otherwise the store rejects the write with `lock-lost`. Passing `undefined` is the
-   * same as omitting the option: the write is not fenced.
+   * A lock or leadership that the write depends on. If it is no longer held, the store rejects the write with `lock-lost`.
+   * Passing `undefined` disables this check, just like omitting the option.
    */
   readonly fence?: Fence;
   /**
@@ -53,7 +53,8 @@ export interface Transaction {
   readonly success: readonly Operation[];
   readonly failure: readonly Operation[];
   /**
-   * A result to save for retries of this write. The result is stored in the marker key that records the write's `once` id.
+   * A result to save, so that a retry of this write can return the same result. It is stored in the marker key, which records that the
+   * write's `once` id was used.
    * - `text`: the string to save, or an operation that computes the value to save.
    * - `when`: an optional condition. If the condition is false, no result is saved.
    */
@@ -63,9 +64,9 @@ export interface Transaction {
 /** The saved result of an earlier write, returned when a write with the same `once` id is repeated. */
 export interface FirstWrite {
   readonly revision: number;
-  /** The text that the original write saved (see `Transaction.note`). Empty if the condition for saving the text was false. */
+  /** The text that the original write saved for its retries (`Transaction.note`). Empty if the condition `note.when` was false. */
   readonly note: string;
-  /** The original write's saved result as bytes. Used for increment, append and merge. */
+  /** The result that the original write saved for its retries, as bytes. Used for increment, append and merge. */
   readonly value: Buffer;
 }
 
@@ -114,8 +115,8 @@ export class Writes {
       const put = (text: string): Operation => op.put(mark, text, { lease });
       const noted = put(`${TRUE}${typeof note?.text === 'string' ? note.text : ''}`);
       const kept = note?.when === undefined ? noted : op.txn([note.when], [noted], [put(TRUE)]);
-      // If the transaction's conditions fail, record the `once` id only if the failure branch modifies keys. A branch that only reads is
-      // safe to repeat.
+      // Record the `once` id in the transaction's failure branch only if that branch modifies keys. A branch that only reads is safe to
+      // repeat.
       const otherwise = failure.some(isWrite) ? [put(FALSE), ...failure] : failure;
       const guarded = this.#updates.txn(
         {
@@ -128,8 +129,8 @@ export class Writes {
       );
       const { revision: now, results } = await guarded.catch(async (error: unknown) => {
         if (!(error instanceof StoreError) || error.kind !== 'invalid') throw error;
-        // An earlier write with the same `once` id may have succeeded and made this retry invalid. Look for that write's marker key before
-        // reporting the error.
+        // This may be a retry that is invalid only because the first attempt succeeded. Before reporting the error, look for the marker key
+        // that a successful attempt leaves for its `once` id.
         const look = await this.#backend.txn({ success: [op.get(mark)] }, left());
         if (look.results.some((result) => result.kind === 'range' && result.count > 0)) return look;
         throw error;
@@ -139,8 +140,8 @@ export class Writes {
         const isMarked = inner.succeeded || otherwise !== failure;
         return isMarked ? { ...inner, results: inner.results.slice(1) } : inner;
       }
-      // Either this write already ran with the same `once` id, or its fencing lock is lost. Check for the earlier write's marker key first:
-      // a retry of a successful write may arrive after the lock was released.
+      // The write was skipped for one of two reasons: its `once` id was already used, or the lock in its `fence` option is lost.
+      // Check the `once` id first. A retry of a write that succeeded must not fail just because the lock has since been released.
       const [look] = results;
       const [seen] = look?.kind === 'range' ? look.keyValues : [];
       if (seen === undefined) return lockLost();

@@ -1,18 +1,19 @@
 /**
- * Makes a socket cheaper to read from. With one small message per chunk, Node's default path costs as much as the message.
+ * Makes a socket cheaper to read from. When each chunk holds one small message, Node's own work per chunk costs as much as handling the
+ * message. This module avoids two parts of that work.
  *
- * For each chunk, a Node.js stream updates its buffer state and schedules a process.nextTick() to ask for more data. A flowing socket needs
- * neither, because it reads on until push() returns false. So this module emits the chunk at once.
+ * First, for each chunk a Node.js stream updates its buffer state and schedules a process.nextTick() to ask for more data. A flowing socket
+ * needs neither step, because it keeps reading until push() returns false. So this module emits the chunk at once.
  *
- * For each chunk, Node.js also allocates 64 KiB, shrinks that memory, and later frees it in the garbage collector. The `onread` option
- * reads into a given buffer instead, but net.Server does not offer that option for accepted sockets. This module sets the option's
- * internal fields. If a release of Node.js lacks these fields, the socket keeps allocating its chunks.
+ * Second, for each chunk Node.js allocates 64 KiB, shrinks that memory, and later frees it in the garbage collector. The `onread` option
+ * reads into a given buffer instead. net.Server does not offer that option for accepted sockets, so this module sets the option's internal
+ * fields. If a release of Node.js lacks these fields, the socket keeps allocating its chunks.
  */
 import { Readable } from 'node:stream';
 
 /**
- * The part of a socket that readDirectly() changes. This interface is used instead of Node's Socket type, because packages without Node's
- * type definitions also import the declaration.
+ * The part of a socket that readDirectly() changes. Node's Socket type cannot be used here, because some packages that import this
+ * declaration lack Node's type definitions.
  */
 export interface Pushable {
   push(chunk: unknown): boolean;
@@ -25,13 +26,16 @@ interface Internals extends Pushable {
 }
 
 /**
- * Maximum bytes per socket read. Client connections use `small`, so that clients take turns. Connections between members use `large`, so
- * that one read can hold a whole frame.
+ * Maximum bytes per socket read. Client connections use `small`, so that one busy client cannot hold up the others. Connections between
+ * members use `large`, so that one read can hold a whole frame.
  */
 const CHUNK_BYTES_MAX = { small: 64 * 1024, large: 512 * 1024 };
 /** All sockets share this buffer, because each read is handled before the next one begins. */
 const shared = Buffer.allocUnsafeSlow(CHUNK_BYTES_MAX.large);
-/** Node's internal symbols for the socket fields that hold the `onread` option's buffer and callback. All sockets use the same symbols. */
+/**
+ * Node's internal symbols for two socket fields: the buffer and the callback of the `onread` option. The symbols are the same for all
+ * sockets.
+ */
 let fields: readonly (symbol | undefined)[] | undefined;
 
 /**

@@ -1,11 +1,12 @@
 /**
- * Tracks the average duration of recent writes, to decide whether the main thread may block on the disk (docs/decisions/0004).
+ * Tracks the exponentially weighted average duration of writes, to decide whether the main thread may block on the disk
+ * (docs/decisions/0004).
  *
- * The average is exponentially weighted. A failing disk usually becomes slow before it hangs. The rising average then moves writes off the
- * main thread, before a hang can block that thread.
+ * A failing disk usually becomes slow before it hangs. The rising average then moves writes off the main thread, before a hang can block
+ * that thread.
  */
 
-/** A disk is quick if its average write takes less than this, in milliseconds. */
+/** The disk counts as quick if its average write takes fewer milliseconds than this. Only a quick disk may block the main thread. */
 const QUICK_WRITE_MS = 0.4;
 
 /** Assumed write duration in milliseconds, until the first write has been measured. */

@@ -218,7 +218,7 @@ export class FileDisk implements Disk {
 
   syncDirectory(directory: string, done: DiskDone): void {
     this.#run('sync directory', [directory], done, (finished) => {
-      // Windows cannot open folders; its file systems make such changes durable by themselves.
+      // Skip the sync on Windows, which cannot open folders. Windows file systems make directory changes durable without a sync.
       if (process.platform === 'win32') {
         soon(finished, null);
         return;

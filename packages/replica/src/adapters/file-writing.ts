@@ -9,19 +9,19 @@ export type FileCallback = (error?: Error | null) => void;
 const CHUNKS_MAX = 1024;
 /**
  * Chunk size for filling a file with zeros. Each chunk is synced separately, so that a concurrent sync of the log waits for at most one
- * chunk. After each chunk, the writer pauses for as long as the sync took.
+ * chunk. After each chunk, the filling pauses for as long as that chunk's sync took.
  */
 const ZEROS_BYTES: number = 1024 * 1024;
 /**
- * Minimum size of a write that fills a log file with zeros.
+ * Minimum size of one write when a log file is filled with zeros.
  *
- * Linux caches a file in units (folios) as large as the write that created them. Each later synced write to the log processes the whole
- * unit that it falls in. With units of 64 KiB instead of 1 MiB, such a write needs a third less processor time.
+ * The size is small because Linux caches a file in units (folios) as large as the write that created them. A later synced write to the log
+ * must process the whole unit that it touches. That write needs a third less processor time with 64 KiB units than with 1 MiB units.
  */
 const PIECE_BYTES: number = 64 * 1024;
 /**
- * Expected milliseconds for one write of zeros. If a write takes n times as long, the next write has n times the minimum size
- * (PIECE_BYTES).
+ * Expected milliseconds for one write of zeros. After a slower write, the next write is larger in proportion. Example: after a write that
+ * took three times this long, the next one has 3 * PIECE_BYTES.
  */
 const PIECE_MS = 0.75;
 
@@ -62,8 +62,8 @@ function dropBytes(chunks: readonly Uint8Array[], count: number): readonly Uint8
 /**
  * Writes zeros one piece at a time, so that writes to the log always find a free thread in Node's pool.
  *
- * Each piece takes at least one event loop turn, so a busy event loop slows this function down. The pieces then grow, so that the next log
- * file is ready before the current one is full.
+ * Each piece takes at least one event loop turn, so a busy event loop slows this function down. To compensate, the function then writes
+ * larger pieces: the next log file must be ready before the current one is full.
  */
 function writeZeros(fd: number, offset: number, end: number, pieceBytes: number, finished: FileCallback): void {
   zeros ??= new Uint8Array(ZEROS_BYTES);

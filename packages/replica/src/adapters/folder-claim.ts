@@ -79,10 +79,11 @@ export function readClaim(folder: string, name: string, own: Claim): Claim {
 }
 
 /**
- * State of the process or thread that created a lock file.
- * - `alive`: it uses the folder or is about to;
- * - `dead`: it has ended;
- * - `unknown`: it may run on another machine or in another container. Only renewals of the lock file show that it is alive.
+ * State of the process or thread that created a lock file:
+ * - `alive`: the process uses the folder or is about to.
+ * - `dead`: the process has ended.
+ * - `unknown`: the process may be running on another machine or in another container. If so, its only sign of life is that it renews the
+ *   lock file.
  */
 export type ClaimState = 'alive' | 'dead' | 'unknown';
 
@@ -96,8 +97,8 @@ export async function stateOf(folder: string, name: string, own: Claim): Promise
 }
 
 /**
- * Returns `dead` if a lock file's owner has certainly ended, and `unknown` if the owner may be running elsewhere. The caller has already
- * checked that no process on this machine holds the file's kernel lock.
+ * Classifies the owner of a lock file whose kernel lock is not held on this machine. Returns `dead` if the owner has certainly ended, and
+ * `unknown` if the owner may be running elsewhere.
  */
 function stateByLock(claim: Claim, own: Claim): ClaimState {
   const isSameKernel = claim.boot === own.boot && (own.boot !== '' || claim.host === own.host);
@@ -109,8 +110,8 @@ function stateByLock(claim: Claim, own: Claim): ClaimState {
 function stateByProcess(claim: Claim, own: Claim): ClaimState {
   if (claim.boot !== '' && claim.boot !== own.boot) return own.isLocal === true ? 'dead' : 'unknown';
   if (isRunning(claim)) return 'alive';
-  // The process was not found, but it may be running in another container. Declare it dead only on a system without /proc, because such a
-  // system has no containers.
+  // No process has this id here, but the lock file's owner may be running in another container. Containers exist only on systems with
+  // /proc, so on any other system the owner is dead.
   return own.boot === '' ? 'dead' : 'unknown';
 }
 

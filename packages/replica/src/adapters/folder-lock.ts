@@ -42,8 +42,8 @@ export interface LockOptions {
 const STILL_MS = 10_000;
 const LOOK_MS = 250;
 /**
- * Number of attempts to lock the folder. If two processes start together, both attempts can fail. Each process therefore retries after
- * a random pause.
+ * Number of attempts to lock the folder, with a random pause between attempts. Retries are needed because two processes that start together
+ * can both fail to get the lock.
  */
 const ATTEMPTS = 3;
 const PAUSE_MS_MAX = 150;
@@ -168,7 +168,10 @@ class ClaimedFolder implements FolderLock {
     });
   }
 
-  /** Revokes the lock files of other processes, unless an owner renews its file within `stillMs`. Throws as soon as any file is renewed. */
+  /**
+   * Watches other processes' lock files for `stillMs`, then revokes the files. Throws as soon as one of the files is renewed, which shows
+   * that its owner is alive.
+   */
   async #takeFrom(former: FormerHolders, names: readonly string[], stillMs: number): Promise<void> {
     const vigil = new Vigil(former, names, stillMs, performance.now());
     for (;;) {
@@ -191,8 +194,8 @@ class ClaimedFolder implements FolderLock {
 }
 
 /**
- * Calls `changed` as soon as the lock file is removed or renamed. Without this watch, the loss would go unnoticed until the file's next
- * renewal.
+ * Calls `changed` as soon as the lock file is removed or renamed. Without this watch, the process would notice only when it next renews the
+ * file.
  *
  * The watch is needed only on Linux, where a Quorate 0.1.0 process in another container may delete the file.
  */

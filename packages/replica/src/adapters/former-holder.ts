@@ -1,6 +1,8 @@
 /**
- * Takes over a data folder when kernel locks cannot show whether its previous owner is alive. That is the case if the owner ran on
- * another machine, or ran Quorate 0.1.0 in another container. The owner may be merely paused, with a disk write still in flight.
+ * Takes over a data folder from a previous owner that may still be alive. That owner may be merely paused, with a disk write still in
+ * flight.
+ *
+ * Kernel locks cannot show whether an owner is alive if it ran on another machine, or ran Quorate 0.1.0 in another container.
  */
 import { constants, readdirSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { copyFile, open, rename, rm } from 'node:fs/promises';
@@ -49,26 +51,28 @@ export class FormerHolders implements ForeignClaims {
   }
 
   /**
-   * Replaces the newest log files with copies. A late write by the folder's former owner then goes to an unlinked original and does no
-   * harm. The call also completes an earlier takeover that crashed after revoking the lock files.
+   * Protects the log from late writes by the folder's former owner. The newest log files are replaced with copies, so a late write reaches
+   * only an unlinked original. If an earlier takeover of the folder crashed halfway, this call completes that takeover.
    *
-   * Calls `confirm()` before each replacement. That callback must reject if this process no longer owns the folder, because a stale copy
+   * `confirm()` is called before each file is replaced, and must reject if this process no longer owns the folder. Otherwise a stale copy
    * could overwrite the next owner's log.
    */
   async shutOut(confirm: () => Promise<void>): Promise<void> {
     const taken = takenIn(this.#folder);
     if (taken.length === 0) return;
-    // Delete the revoked lock files. Revoking only renamed them, so a former owner on NFS could still renew one through a cached file
-    // handle.
+    // Delete the revoked lock files, which so far have only been renamed. On NFS, a former owner could still renew a renamed file through a
+    // cached file handle.
     //
-    // First create a marker file, which records that the log files still have to be replaced with copies.
+    // Before the deletion, create a marker file. After a crash, the marker tells the next owner that the log files must still be replaced
+    // with copies.
     const mark = `${this.#ownClaim}${TAKEN_SUFFIX}`;
     writeFileSync(join(this.#folder, mark), '');
     for (const name of taken) removeClaim(this.#folder, name);
     const log = join(this.#folder, LOG_FOLDER);
     for (const path of logFiles(this.#folder).slice(-FILES_IN_USE)) {
       const copy = `${path}.copy`;
-      // Never reuse a leftover copy: the process that made it may only be paused, and could still write to it.
+      // Delete any copy left by an earlier takeover instead of reusing it. The process that made that copy may only be paused, and could
+      // still write to it.
       await rm(copy, { force: true });
       await copyFile(path, copy, constants.COPYFILE_FICLONE | constants.COPYFILE_EXCL);
       await sync(copy, 'r+');

@@ -3,7 +3,7 @@
  * and lost messages are resent. The simulated network uses this queue too.
  */
 
-/** Limits of one queue. The newest frame stays even if it alone exceeds `bytes`. */
+/** Size limits of one queue. The newest frame is never dropped, even if that frame alone exceeds `bytes`. */
 export interface QueueLimits {
   readonly bytes: number;
   readonly frames: number;

@@ -37,8 +37,8 @@ export class GradualRemoval {
   }
 
   /**
-   * Frees the space of all remaining files at once rather than gradually. A file that is being truncated is closed only after that
-   * truncation, which still needs the descriptor.
+   * Frees the space of all remaining files at once rather than gradually, by closing them. If a file is being truncated right now, it is
+   * closed when that truncation has finished.
    */
   hasten(): void {
     this.#isHasty = true;

@@ -14,8 +14,9 @@ export interface KernelLock {
 }
 
 /**
- * Flags that make open() lock the file: O_EXLOCK and O_NONBLOCK on macOS and the BSDs. Windows uses UV_FS_O_EXLOCK, which stops all others
- * from opening the file.
+ * Flags that make open() lock the file:
+ * - macOS and the BSDs: O_EXLOCK and O_NONBLOCK.
+ * - Windows: UV_FS_O_EXLOCK, which prevents any other open() of the file.
  */
 const LOCK_FLAGS = process.platform === 'win32' ? 0x1000_0000 : 0x20 | 0x4;
 /** Maximum length of a Unix socket path. Longer paths are silently truncated. */

@@ -1,8 +1,9 @@
 /**
  * Makes a folder and its missing parents, durably.
  *
- * Node's recursive mkdir can hang where a folder cannot be made although its parent exists, as in /proc. It also reports a read-only file
- * system as a missing file.
+ * This module avoids Node's recursive mkdir, which has two problems:
+ * - It can hang if the parent exists but the folder cannot be made there, as in /proc.
+ * - It reports a read-only file system as a missing file.
  */
 import { mkdir, open, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -34,7 +35,7 @@ async function makeOne(folder: string): Promise<void> {
   try {
     await mkdir(folder);
   } catch (error) {
-    // Another process made the folder meanwhile, or the path ends in `..`.
+    // An existing folder is not an error. Another process may have made the folder meanwhile, or the path may end in `..`.
     if (codeOf(error) === 'EEXIST' && (await isFolder(folder))) return;
     throw error;
   }

@@ -40,8 +40,8 @@ let waiting = 0;
 let last: Promise<unknown> = Promise.resolve();
 
 /**
- * Queues a password hashing job. The whole process has one queue, because it has one thread pool. A job is skipped if isWanted() returns
- * false when the job is about to start.
+ * Queues a password hashing job. All jobs in the process share one queue, because they share one thread pool. A job is skipped if
+ * isWanted() returns false when the job is about to start.
  */
 function inTurn<Value>(work: () => Promise<Value>, isWanted: () => boolean = () => true): Promise<Value> {
   if (waiting >= WAITING_MAX) {
@@ -69,8 +69,9 @@ export async function hashPassword(password: string): Promise<string> {
 const NO_HASH = `scrypt$${LOG2_N}$${R}$${P}$${Buffer.alloc(SALT_BYTES).toString('base64')}$${Buffer.alloc(HASH_BYTES).toString('base64')}`;
 
 /**
- * Verifies a password. `passwordHash` is undefined or empty if the user is unknown or has no password. If `isWanted` returns false because
- * the caller has given up, the call rejects without hashing.
+ * Verifies a password. `passwordHash` is undefined or empty if the user is unknown or has no password.
+ *
+ * `isWanted` should return false once the caller has given up. The call then rejects without computing a hash.
  */
 export async function isPassword(
   password: string,

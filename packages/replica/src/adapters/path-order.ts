@@ -12,8 +12,8 @@ const PATHS_KEPT = 64;
 
 export class PathOrder {
   /**
-   * The last unfinished operation on each path. A path's map entry is kept after its operation ends, because the next write to the log will
-   * soon need the same entry.
+   * The last unfinished operation on each path. An entry stays in the map after its operation ends, so that the frequent writes to the log
+   * file can reuse the entry.
    */
   readonly #last = new Map<string, { operation: Operation | undefined }>();
   #unfinished = 0;

@@ -72,8 +72,8 @@ function allocate(bytes: number): Uint8Array {
 /** Maximum number of bytes whose checksum is computed in a JavaScript loop. For more bytes a native call is faster. */
 const LOOP_CRC_BYTES_MAX = 32;
 /**
- * Lookup table with the CRC-32 remainder of each byte value. zlib inverts all bits before and after its computation. The all-ones seed
- * cancels the first inversion, and `~` cancels the second.
+ * Lookup table with the CRC-32 remainder of each byte value, computed with zlib. zlib inverts all bits before and after its computation,
+ * but the table needs the raw remainders. The all-ones seed undoes the first inversion, and `~` undoes the second.
  */
 const REMAINDERS = Int32Array.from({ length: 256 }, (_, byte) => ~nativeCrc32(Buffer.of(byte), 0xffff_ffff));
 
