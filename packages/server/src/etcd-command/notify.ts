@@ -1,7 +1,8 @@
 /**
- * Reports to systemd that the member is ready, for units with `Type=notify`. Node.js lacks the Unix datagram sockets that this needs, so
- * the `systemd-notify` program sends the message. Because that is a separate process, systemd accepts the message only if the unit has
- * `NotifyAccess=all` or the sender runs as root.
+ * Reports to systemd that the member is ready, for units with `Type=notify`. The message is sent by running the `systemd-notify` program,
+ * because Node.js lacks Unix datagram sockets.
+ *
+ * systemd accepts a message from such a child process only if the unit has `NotifyAccess=all` or the sender runs as root.
  */
 import { execFile } from 'node:child_process';
 

@@ -177,8 +177,9 @@ function isSame(kind: string, value: string, normal: string): boolean {
 }
 
 /**
- * Rejects names and paths that contain quotes, comments or carriage returns, which `docker run --env-file` leaves in values. Skips the
- * check if the member already has data, so that an existing member with such a name or path can still start.
+ * Rejects names and paths that contain quotes, comments or carriage returns. `docker run --env-file` does not strip these from values.
+ *
+ * A member that already has data is not checked, so that it can still start with such a name or path.
  */
 function requireMeaning(reader: Reader, hasData: boolean): void {
   if (hasData) return;
@@ -296,7 +297,7 @@ function readRetention(reader: Reader): Retention {
     reader.errors.push(`unknown auto-compaction-mode ${JSON.stringify(mode)}`);
     return {};
   }
-  // Unlike etcd, Quorate compacts automatically by default. Only an explicit retention of 0 disables compaction.
+  // If no retention is given, Quorate still compacts automatically, unlike etcd. Only an explicit retention of 0 disables compaction.
   if (retention === '') return { historyMode: mode };
   const count = /^\d{1,12}$/.test(retention) ? Number(retention) : undefined;
   const amount = mode === 'revision' ? count : count === undefined ? parseDurationMs(retention) : count * HOUR_MS;
@@ -311,7 +312,8 @@ function readRetention(reader: Reader): Retention {
 }
 
 /**
- * Parses --cors. By default, no origin is allowed. With etcd's default of `*`, any web page in a user's browser could write to the store.
+ * Parses --cors. By default, no origin is allowed. This differs from etcd, whose default of `*` would let any web page in a user's browser
+ * write to the store.
  */
 function readOrigins(reader: Reader): readonly string[] {
   const list = reader.given('cors') ?? '';
@@ -341,7 +343,7 @@ function readLimits(reader: Reader): EtcdOptions['settings'] {
   };
 }
 
-/** Defaults for the settings that have no etcd flag. The key API's limits are raised to fit etcd's keys and values. */
+/** Defaults for the settings that have no etcd flag. The limits of the HTTP API at /key are raised to fit etcd's keys and values. */
 function keyApiDefaults(): Config {
   const defaults = Object.fromEntries(Object.entries(settings).map(([key, setting]) => [key, setting.default]));
   return {

@@ -47,8 +47,7 @@ export function readTls(reader: Reader, { clients, metrics, peers }: SecureUrls)
       ...common,
       allowedHosts: listOf(reader, 'client-cert-allowed-hostname'),
       namesUsers: reader.boolean('client-cert-auth'),
-      // This is only a default. Each listen address can override it with the `offers` setting, which says whether that address accepts
-      // plaintext.
+      // Refuse plaintext connections by default. Each listen address can override this default with the `offers` setting.
       plain: 'refused',
     },
     members: forPeers && {

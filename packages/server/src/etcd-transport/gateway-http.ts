@@ -30,7 +30,8 @@ export class HttpCall implements CallContext {
   #isOver = false;
 
   /**
-   * When the request's `Grpc-Timeout` elapses, this class calls `expired`, which must send the error response. The call is then cancelled.
+   * Starts a timer for the request's `Grpc-Timeout`. When the timer fires, it calls `expired`, which must send the error response, and then
+   * cancels the call.
    */
   constructor(incoming: IncomingMessage, outgoing: ServerResponse, expired: (failure: RpcFailure) => void) {
     this.#incoming = incoming;
@@ -85,7 +86,9 @@ export class HttpCall implements CallContext {
 
   /**
    * Called when the client closes its sending side of the connection. The client may still be waiting for the response, so most calls
-   * continue. A call is cancelled only if its handler has registered onCancel(). Every handler that can block indefinitely registers it.
+   * continue.
+   *
+   * Calls that can block indefinitely are cancelled. They are recognized by their handler, which has registered an onCancel() listener.
    */
   #halfClosed(socket: Socket): void {
     this.#isHalfClosed = true;

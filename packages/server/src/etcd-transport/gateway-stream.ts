@@ -68,8 +68,8 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     outgoing.once('close', () => {
       if (!this.#isEnded) options.count.end(GRPC_CODES.CANCELED, begunMs);
     });
-    // Duplex streams, such as watches, have no timeout for slow readers. A stalled watch costs little memory, because the server keeps
-    // only its position in the history.
+    // Do not drop slow readers of duplex streams, such as watches. A stalled watch costs little memory, because the server keeps only the
+    // watch's position in the history.
     this.#sender = new JsonSender(outgoing, options.unread, method.kind !== 'duplex');
     this.#sender.onDrain(() => this.#run(this.#drained));
   }

@@ -203,8 +203,8 @@ export class Gateway {
       }
       const message = decoded(codec, body, reply);
       if (message === undefined) return;
-      // The size limits apply to the request's protobuf encoding, which is never longer than its JSON. So a JSON body within the limit
-      // needs no further check. A longer body must be encoded as protobuf and measured.
+      // The size limits apply to the request's protobuf encoding. That encoding is never longer than the JSON, so encode and measure the
+      // request only if the JSON exceeds the limit.
       const isLong = body.length > this.#options.requestBytesMax;
       call.requestBytes = isLong ? codec.encode(message).length : body.length;
       if (call.requestBytes > this.#options.messageBytesMax) {

@@ -101,7 +101,10 @@ class GrpcContext implements CallContext {
     this.#call.onCancel(() => this.#cancelled());
   }
 
-  /** Registers the transport's own callback for a cancelled stream, in addition to the handler's onCancel(). */
+  /**
+   * Registers a callback with which the transport learns that the stream was cancelled. The handler's own onCancel() listener is called
+   * too.
+   */
   onEnd(listener: () => void): void {
     this.#onEnd = listener;
     this.#call.onCancel(() => this.#cancelled());
@@ -115,8 +118,8 @@ class GrpcContext implements CallContext {
   }
 
   /**
-   * Tells the handler that a malformed message has ended the stream, by calling its onCancel() listener. gRPC itself reports no
-   * cancellation in this case.
+   * Calls the handler's onCancel() listener after a malformed message has ended the stream. gRPC itself reports no cancellation in this
+   * case.
    */
   refused(): void {
     this.#isRefused = true;
@@ -131,8 +134,8 @@ function endOf({ cancelReason }: UnaryCall | StreamCall): GrpcStatus | undefined
 }
 
 /**
- * All replies are encoded in one shared buffer, which is safe because gRPC copies each reply. If a large reply grows the buffer beyond
- * this size, the buffer is replaced with a new one.
+ * Maximum size at which the shared buffer for encoding replies is kept. If a large reply grows the buffer beyond this size, the buffer is
+ * replaced. Sharing one buffer is safe, because gRPC copies each reply.
  */
 const WRITER_BYTES_KEPT = 1024 * 1024;
 const newWriter = (): Writer => new Writer(undefined, REFERENCED_BYTES_MIN);

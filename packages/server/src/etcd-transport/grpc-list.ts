@@ -23,8 +23,8 @@ import { keyValueBytes, keyValueBytesMax, writeKeyValue } from './key-value-writ
 
 const PART_BYTES = 64 * 1024;
 /**
- * Maximum size of a response that is encoded in a single pass. All such responses are encoded in one buffer, `shared`. So each response
- * must be passed to reply(), which copies it, before the encoding of the next response starts.
+ * Maximum size of a response that is encoded in a single pass, in the reusable buffer `shared`. Pass each such response to reply(), which
+ * copies it, before encoding the next one.
  */
 const SHORT_BYTES_MAX = 256 * 1024;
 const shared = nodePlatform.allocate(SHORT_BYTES_MAX);
@@ -62,7 +62,7 @@ export class GrpcList {
     slicedWork.add(this.#measure, this.#call.peer);
   }
 
-  /** Tries to encode and send the whole response in one slice. Returns whether it succeeded. */
+  /** Tries to encode and send the whole response in one step, without yielding to the event loop. Returns whether the response was sent. */
   #replyAtOnce(head: Uint8Array, walk: RangeWalk): boolean {
     shared.set(head);
     let at = head.length;

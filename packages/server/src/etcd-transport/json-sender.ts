@@ -1,7 +1,8 @@
 /**
- * Sends JSON responses with backpressure. A queued response refers to large values in the store instead of copying them (see JsonPart). A
- * response that the client does not read is dropped after a timeout. Otherwise it would keep those values in memory and count as a call in
- * flight forever.
+ * Sends JSON responses with backpressure. A queued response refers to large values in the store instead of copying them (see JsonPart).
+ *
+ * A response that the client does not read is dropped after a timeout. Otherwise the response would keep those values in memory forever,
+ * and its call would never end.
  */
 import type { ServerResponse } from 'node:http';
 import type { JsonPart } from '@quorate/proto';

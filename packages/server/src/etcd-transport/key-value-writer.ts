@@ -28,7 +28,7 @@ export function keyValueBytesMax({ key, record, operation }: RangeWalk): number 
 function bodyBytes({ key, record, operation }: RangeWalk): number {
   const valueBytes = operation.keysOnly ? 0 : record.valueLength;
   let bytes = 1 + varintBytes(key.length) + key.length;
-  // These three fields are always present: protobuf omits only zeros, and revisions and versions are never 0.
+  // The two revisions and the version are always encoded: protobuf omits only zeros, and these fields are never 0.
   bytes += 3 + varintBytes(record.createRevision) + varintBytes(record.modRevision) + varintBytes(record.version);
   if (valueBytes > 0) bytes += 1 + varintBytes(valueBytes) + valueBytes;
   return record.hasLease ? bytes + 1 + int64Bytes(record.lease) : bytes;

@@ -30,7 +30,7 @@ const READS: ReadonlySet<string> = new Set([
 const DENIED: ReadonlySet<number> = new Set([GRPC_CODES.PERMISSION_DENIED, GRPC_CODES.UNAUTHENTICATED]);
 
 /**
- * Messages of further errors that count as denied access. Their gRPC codes cannot identify them, because other errors use the same codes.
+ * Errors with these messages also count as denied access. They are matched by message, because unrelated errors use the same gRPC codes.
  */
 const DENIED_TEXTS: ReadonlySet<string> = new Set([
   'etcdserver: user name is empty',
@@ -51,8 +51,8 @@ export function audited(served: readonly Served[], callers: Callers, audit: Audi
     const { name } = one.method;
     const recorder = (call: CallContext): Recorder => {
       const credentials = { authorization: authorizationOf(call), certificateName: call.certificateName };
-      // Identify the caller before the call runs, because the call may invalidate the caller's token. A caller whose password is not
-      // verified yet is identified after the call.
+      // Identify the caller before the call runs, because the call may invalidate the caller's token. If that fails, for example because
+      // the password is not verified yet, try again after the call.
       const before = callers.identify(credentials);
       return (outcome, about, result) => {
         const caller = typeof before === 'object' ? before : callers.identify(credentials);
@@ -118,8 +118,8 @@ function changes({ success, failure }: TxnRequest): boolean {
 
 /** Wraps a stream so that permission errors, rejected watches and the start of a backup are written to the audit log. */
 function watched(duplex: Duplex<unknown, unknown>, name: string, report: Recorder): Duplex<unknown, unknown> {
-  // The latest request's fields for the audit log. One variable is enough, because each watch request is answered before the next request
-  // is read.
+  // Fields of the stream's latest request, kept for the audit log. One variable is enough, because each watch request is answered before
+  // the next request is read.
   let about: object | undefined;
   const watches = new Map<number, object | undefined>();
   const follow = ({ watchId, created, canceled, cancelReason }: WatchResponse): void => {
@@ -131,7 +131,8 @@ function watched(duplex: Duplex<unknown, unknown>, name: string, report: Recorde
   return {
     onMessage: (listener) =>
       duplex.onMessage((request) => {
-        // Omit request details for lease renewals: several can be in flight, so a denial may not belong to the latest request.
+        // Do not remember the request's fields for lease renewals. Several renewals can be in flight, so a permission error could be logged
+        // with the fields of the wrong request.
         if (name !== 'LeaseKeepAlive') about = aboutOf((request as WatchRequest).createRequest ?? request);
         if (name === 'Snapshot') report('begun');
         listener(request);

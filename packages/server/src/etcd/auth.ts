@@ -17,7 +17,7 @@ const TYPES: Readonly<Record<PermissionType, Permission['type'] | undefined>> = 
   READWRITE: 'readwrite',
 };
 
-/** The error that etcd returns for a login if the member has only the public key, and so cannot sign JSON Web Tokens. */
+/** etcd's error for a login at a member that cannot sign JSON Web Tokens, because the member has only the public key. */
 const NO_TOKENS: RpcFailure = { code: GRPC_CODES.UNKNOWN, message: 'auth: verifying-only mode' };
 
 type Header = ReturnType<EtcdOwner['headers']['now']>;
@@ -144,7 +144,8 @@ export class AuthService {
   #change(change: AuthChange, reply: Reply<{ header: Header }>): void {
     this.#owner.door.execute({ operation: { kind: 'auth', ...change }, limits: undefined }, (result) => {
       if (!result.ok && result.code === 'configuration-refused') {
-        // This code has two causes: the users and roles take up too much space, or some member runs a release that does not support users.
+        // `configuration-refused` has two causes here: the users and roles take up too much space, or some member runs a release that does
+        // not support users.
         reply.fail({ code: GRPC_CODES.FAILED_PRECONDITION, message: `etcdserver: ${result.message}` });
       } else if (!result.ok && result.code === 'invalid-argument') reply.fail(invalidArgument(result.message));
       else if (!result.ok) reply.fail(memberFailure(result));

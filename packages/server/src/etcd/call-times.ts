@@ -1,6 +1,6 @@
 /**
- * Records call durations in one histogram, from which several etcd metrics are derived. Each metric has its own bucket bounds. The
- * histogram uses the union of all those bounds, so every derived metric is exact.
+ * Records call durations for several etcd metrics that have different bucket bounds. One histogram with the union of all those bounds
+ * serves every metric without loss of precision.
  */
 import type { HistogramSnapshot } from '@quorate/replica';
 

@@ -6,14 +6,13 @@
  *                                                              +--(own key is gone)-> lost
  *
  * All calls of a session share one key, `name/lease`, so a client that retries on another member keeps its position in the queue. But a
- * cancelled call normally deletes that key, which could take the lock away from another call of the same session. There are two cases.
+ * cancelled call normally deletes that key, which could take the lock away from another call of the same session.
  *
- * First, the original call may be cancelled after the retry has won, for example because the original call's member was paused or had no
- * leader. To protect the retry, every call writes the key when it joins the queue. A cancelled call deletes the key only if no other call
- * has written the key since.
- *
- * Second, the retry may be cancelled while the original call wins. To protect itself, the original call writes the key again before it
- * responds.
+ * To prevent this, a cancelled call deletes the key only if that call was the last to write it. A call protects itself with two writes:
+ * - Every call writes the key when it joins the queue. This protects a retry that wins before the original call is cancelled. The original
+ *   call may have been stuck on a member that was paused or had no leader.
+ * - A winning call writes the key again before it responds, if another call wrote the key meanwhile. This protects the original call when
+ *   the retry is cancelled.
  */
 import { type Key, type LeaseId, putOf, rangeOf, type TxnResponse } from '@quorate/replica/internal';
 import {
@@ -97,8 +96,8 @@ export class Candidacy {
     const place: Place = { key, lease, createRevision, revision, hasWaited: !isOldest };
     const { call, name } = this.#options;
     if (call.isCancelled) {
-      // A cancelled call normally deletes its key. The exception is a key that already existed and is first in the queue. That key means
-      // that an earlier call of the same session holds the lock.
+      // A cancelled call deletes its key, unless an earlier call of the same session holds the lock with that key. The earlier call holds
+      // the lock if the key already existed and is first in the queue.
       if (isNew || !isOldest) this.#giveUp(place, etcdFailure('RequestCanceled'));
       else this.#end(etcdFailure('RequestCanceled'));
       return;
@@ -129,8 +128,10 @@ export class Candidacy {
   }
 
   /**
-   * Writes the key again, then reports that this call has won. The write is needed because another call of the same session wrote the key
-   * during the wait. A cancelled call deletes the key if it was the last writer, so that other call could otherwise release the lock.
+   * Writes the key again, then reports that this call has won. Used if another call of the same session wrote the key during the wait.
+   *
+   * A cancelled call deletes the key if that call was the key's last writer. Without the new write, cancelling the other call would release
+   * the lock.
    */
   #claim(place: Place): void {
     const { key, lease, createRevision } = place;
@@ -155,7 +156,10 @@ export class Candidacy {
     this.#done({ ok: false, failure });
   }
 
-  /** Tries once to delete the key, then fails the call with `failure`. A failed deletion is retried in the background. */
+  /**
+   * Deletes this call's key from the queue, and fails the call with `failure` after the first attempt to delete. If that attempt fails, the
+   * deletion is retried in the background.
+   */
   #giveUp(place: Place, failure: RpcFailure): void {
     if (this.#isOver) return;
     this.#isOver = true;

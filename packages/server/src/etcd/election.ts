@@ -42,8 +42,8 @@ export class ElectionService {
   }
 
   /**
-   * If the session expires while the candidate waits, the campaign fails with NOT_LEADER. In the same situation, etcd reports that the
-   * candidate has won, and then fails the candidate's first Proclaim call.
+   * Handles a Campaign call. If the session expires while the candidate waits, the call fails with NOT_LEADER. etcd differs: it reports
+   * that the candidate has won, and then fails the candidate's first Proclaim call.
    */
   #campaign(request: CampaignRequest, call: CallContext, reply: Reply<CampaignResponse>): void {
     const name = Uint8Array.from(request.name);

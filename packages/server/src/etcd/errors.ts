@@ -27,7 +27,7 @@ const STORE_ERRORS: Readonly<Record<Exclude<StoreErrorCode, UpdateRefusal>, Etcd
   'future-revision': 'FutureRevision',
   'duplicate-key': 'DuplicateKey',
   'too-many-operations': 'TooManyOps',
-  // Only the HTTP key API enforces the next three limits, so etcd clients never get these errors.
+  // etcd clients never get the next three errors, because only the HTTP API at /key enforces these limits.
   'key-too-long': 'RequestTooLarge',
   'value-too-long': 'RequestTooLarge',
   'too-many-keys': 'NoSpace',
@@ -81,9 +81,11 @@ const MEMBER_ERRORS: Readonly<Record<Exclude<ErrorCode, StoreErrorCode | 'answer
   'not-enough-started': 'MemberNotEnoughStarted',
   unhealthy: 'Unhealthy',
   'bad-transferee': 'BadLeaderTransferee',
-  // Example causes: no running member can take over as leader, or a membership change conflicts with the current membership.
+  // Example causes of `configuration-refused`: no running member can take over as leader, or a membership change conflicts with the current
+  // membership.
   'configuration-refused': 'Unhealthy',
-  // Report an invalid argument as bad member URLs. In the calls that use this table, peer URLs are the only arguments that can be invalid.
+  // Report an invalid argument as a bad member URL. That is accurate, because the calls that use this table can reject no argument other
+  // than a peer URL.
   'invalid-argument': 'MemberBadUrls',
 };
 
@@ -106,8 +108,8 @@ export function memberFailure({ code, message }: { readonly code: ErrorCode; rea
 }
 
 /**
- * Like memberFailure(), but for writes. A write may use a Quorate extension that the cluster version does not support yet. Such a write
- * fails with InvalidArgument, so that the client can emulate the extension instead.
+ * Like memberFailure(), but for writes. If a write uses a Quorate extension that the cluster version does not support yet, the error is
+ * InvalidArgument. That error lets the client fall back to emulating the extension.
  */
 export function writeFailure(failure: { readonly code: ErrorCode; readonly message: string }): RpcFailure {
   return failure.code === 'configuration-refused' ? invalidArgument(failure.message) : memberFailure(failure);

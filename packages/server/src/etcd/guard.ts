@@ -17,7 +17,8 @@ export function guarded(owner: EtcdOwner, served: readonly Served[]): readonly S
       const { handler, direct } = one;
       return {
         ...one,
-        // The fast path (`direct`) sends no errors. It returns false for a call that must be rejected, and `handler` then sends the error.
+        // The fast path (`direct`) cannot send errors. If a call must be rejected, the fast path returns false, and the ordinary `handler`
+        // sends the error.
         direct: direct && ((request, call) => refusalOf(owner, false, call) === undefined && direct(request, call)),
         handler: (request, call, reply) => {
           const isForLearners = path === STATUS || (path === RANGE && (request as RangeRequest).serializable);

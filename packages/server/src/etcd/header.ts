@@ -23,7 +23,10 @@ export class Headers {
     return this.#memberId;
   }
 
-  /** Encodes a response that contains only a header, as most put responses do. The bytes are valid until the next call. */
+  /**
+   * Encodes a response that contains only a header, which is the usual response to a put. The bytes are valid until this method is called
+   * again.
+   */
   answer(revision: number): Uint8Array {
     const { raftTerm } = this.#door.header;
     const revisionAt = 2 + this.#identities.length;

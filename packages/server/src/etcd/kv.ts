@@ -261,7 +261,7 @@ export class KvService {
   }
 }
 
-/** Copies values out of the request, whose bytes are valid only during the call. */
+/** Copies the values in a transaction's comparisons, because the request's bytes are valid only during the call. */
 function withOwnOperands(operation: TxnOperation): TxnOperation {
   const compares = operation.compares.map((compare) =>
     compare.target === 'value' ? { ...compare, operand: Uint8Array.from(compare.operand) } : compare,

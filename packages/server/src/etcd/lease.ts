@@ -84,7 +84,8 @@ export class LeaseService {
       const { ID } = request;
       const header = headers.now();
       const lease = door.store().lease(ID);
-      // Cap the remaining time at the TTL. The real deadline can be later, because a renewal grants some extra time (renewals.ts).
+      // Report at most the lease's TTL as the remaining time. The lease can really last longer, because a renewal grants some extra time
+      // (renewals.ts).
       const leftMs = Math.min((lease?.deadlineMs ?? 0) - door.timeMs(), 1000 * (lease?.ttlSeconds ?? 0));
       // Report an expired lease as missing, even if it has not been revoked yet [E30].
       if (lease === undefined || leftMs <= 0) {
@@ -113,8 +114,8 @@ export class LeaseService {
 const RENEWALS_MAX = 1024;
 
 /**
- * One client's stream of lease renewals, answered in order. To bound memory, the server stops reading the stream while too many renewals
- * are in flight. It also stops while the client leaves responses unread.
+ * One client's stream of lease renewals, answered in order. To bound memory, the server pauses reading from the stream while too many
+ * renewals are in flight, or while the client leaves responses unread.
  */
 class KeepAlive {
   readonly #owner: EtcdOwner;

@@ -44,7 +44,7 @@ export class MaintenanceService {
     return [
       unary(methods.Status, (_request, _call, reply) => reply.ok(this.#status())),
       unary(methods.Alarm, (request, _call, reply) => this.#alarm(request, reply)),
-      // A no-op: the store needs no defragmentation to free memory. etcd's reply has no header [E37].
+      // Defragment is a no-op, because the store frees memory without defragmentation. The reply has no header, as in etcd [E37].
       unary(methods.Defragment, (_request, _call, reply) => reply.ok({ header: undefined })),
       unary(methods.Hash, (_request, _call, reply) => this.#hash(reply)),
       unary(methods.HashKV, (request, _call, reply) => this.#hashKv(request, reply)),
@@ -60,7 +60,7 @@ export class MaintenanceService {
     const { cluster, headers } = this.#owner;
     const status = cluster.status();
     const { leaderId, alarms, quotaBytes } = status;
-    // Never 0: etcdctl 3.7 divides by this size.
+    // Report a size of at least 1, because etcdctl 3.7 divides by the size.
     const dbSize = Math.max(1, status.storeBytes);
     return {
       header: headers.now(),

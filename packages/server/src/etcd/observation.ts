@@ -1,6 +1,6 @@
 /**
  * Implements Election.Observe, which streams the current leader of an election. The client gets a message when the leader changes or
- * proclaims a new value. A slow client can miss a leader that comes and goes while the client's send buffer is full.
+ * proclaims a new value. While a slow client's send buffer is full, that client can miss a short-lived leader.
  */
 import type { LeaderRequest, LeaderResponse } from '@quorate/proto';
 import type { WatchEvent, Watcher, WatchOptions } from '@quorate/replica';

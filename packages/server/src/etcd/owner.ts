@@ -21,7 +21,10 @@ export interface EtcdOwner {
   readonly sortedLists?: SortedLists | undefined;
   /** Checks a permission. Returns the error if it is denied, else undefined. Default: everything is allowed. */
   readonly refusalOf?: ((demand: Demand) => RpcFailure | undefined) | undefined;
-  /** Whether the caller may keep an open watch. Checks the current users and roles, even if they changed after the caller logged in. */
+  /**
+   * Whether the caller still has permission for a watch that is already open. The check uses the current users and roles, which may have
+   * changed since the caller logged in.
+   */
   readonly stillMay?: ((demand: Demand) => boolean) | undefined;
   readonly headers: Headers;
   readonly settings: EtcdSettings;

@@ -20,7 +20,10 @@ import type { DirectCall } from './service.js';
 
 const KEY_TAG = 0x0a;
 const VALUE_TAG = 0x12;
-/** A put's log command is this many bytes longer than its PutRequest. The command adds a four-byte header and drops two one-byte tags. */
+/**
+ * The log command for a put is this many bytes longer than the encoded PutRequest. The command adds a four-byte header and drops two
+ * one-byte tags.
+ */
 const MORE_BYTES = 2;
 
 /**

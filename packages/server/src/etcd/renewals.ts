@@ -2,14 +2,15 @@
  * Renews leases, avoiding a Raft log entry where possible. A renewal through the log grants the TTL plus some extra time, called slack (see
  * the store's control.ts). Further renewals can skip the log as long as a full TTL remains.
  *
- * Before skipping the log, a member must check that the lease has not been revoked. The leader can check locally, because no member
- * acknowledges a revocation before the leader has applied it. A follower does a linearizable read first, and so does a leader with
- * unapplied entries. One gap remains: a leader that was just deposed may miss a revocation.
+ * Before skipping the log, a member must check that the lease has not been revoked:
+ * - The leader can check locally, because no member acknowledges a revocation before the leader has applied it. One gap remains: a leader
+ *   that was just deposed may miss a revocation.
+ * - A follower does a linearizable read first, and so does a leader with unapplied entries.
  *
  * A renewal always goes through the log if the lease was revoked and granted again, or if the caller has lost its permission.
  *
- * Clock skew between members does not matter, because this member measures the slack on its own clock. It starts measuring when it submits
- * the renewal, which is always before the leader timestamps the log entry.
+ * Clock skew between members does not matter, because this member measures the slack on its own clock. The measurement starts when the
+ * member submits the renewal, which is always before the leader timestamps the log entry.
  */
 import {
   type LeaseId,
@@ -54,8 +55,11 @@ interface Logged {
 export class Renewals {
   readonly #owner: RenewalsOwner;
   /**
-   * For each lease, the last renewal that went through the Raft log. New renewals go into #latest, which periodically replaces #former.
-   * This makes cleanup cheap: the old #former is dropped as a whole, once the extra time (slack) of all its renewals has run out.
+   * For each lease, the last renewal that went through the Raft log. The entries are kept in two maps, so that old entries can be dropped
+   * cheaply.
+   *
+   * New entries go into #latest. Periodically, #former is dropped as a whole and #latest takes its place. By then, every renewal in #former
+   * is too old to let a later renewal skip the log.
    */
   #latest = new Map<LeaseId, Logged>();
   #former = new Map<LeaseId, Logged>();
@@ -98,8 +102,8 @@ export class Renewals {
   }
 
   /**
-   * True if the lease has more than a full TTL left and the caller is allowed to renew it. A lease that was revoked and granted again
-   * does not qualify.
+   * Whether a renewal may skip the Raft log. The lease must have more than a full TTL left, and the caller must have permission to renew
+   * it. Returns false for a lease that was revoked and granted again.
    */
   #hasSlackLeft(lease: LeaseId, ttlSeconds: number): boolean {
     const { door, refusalOf } = this.#owner;
@@ -111,8 +115,8 @@ export class Renewals {
   #log(lease: LeaseId, askedAt: Moment, done: Done): void {
     // Leave `timeMs` at 0. The leader fills in the time when it proposes the command.
     const operation = { kind: 'lease-renew', lease, timeMs: 0 } as const;
-    // Check the cluster version before proposing the renewal. A version that is high enough now will still be high enough when the renewal
-    // is applied, because the version never decreases.
+    // Check before proposing the renewal whether the cluster version grants extra time (slack). If it does now, it still will when the
+    // renewal is applied, because the version never decreases.
     const hasSlack = this.#hasSlack();
     this.#owner.door.execute({ operation, limits: undefined }, (result) => {
       if (hasSlack && result.ok && result.value.kind === 'lease')

@@ -9,7 +9,7 @@ import { nameOf } from '../auth/callers.js';
 
 export type Right =
   | 'anyone'
-  /** UserDoor (user-door.ts) authorizes each store operation that the method performs. */
+  /** The method needs no check of its own, because each store operation that it performs is checked by UserDoor (user-door.ts). */
   | 'operations'
   /** Check the caller's permissions before the method runs. */
   | { readonly before: (request: never) => Demand }

@@ -22,7 +22,7 @@ export function retryAfter({ retryAfterMs }: RpcFailure): readonly [name: string
   return retryAfterMs === undefined ? undefined : ['retry-after', String(Math.ceil(retryAfterMs / 1000))];
 }
 
-/** The error sent to a client that reads its range results too slowly, and so keeps too much of the server's memory in use. */
+/** The error for a client that reads its range results too slowly. Unread results tie up the server's memory. */
 export const TOO_SLOW: RpcFailure = {
   code: GRPC_CODES.UNAVAILABLE,
   message: 'etcdserver: the list was read too slowly',
@@ -122,7 +122,7 @@ export type Served =
       readonly handler: StreamHandler<unknown, unknown>;
     };
 
-/** Values of at least this length are sent from the store's own memory instead of being copied. */
+/** A value of at least this many bytes is sent directly from the store's memory instead of being copied. */
 export const REFERENCED_BYTES_MIN = 4096;
 
 /** Connects a method with its implementation. */

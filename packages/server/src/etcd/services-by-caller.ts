@@ -1,8 +1,9 @@
 /**
  * Runs each call on behalf of the user identified by the call's token or client certificate.
  *
- * Each active caller gets its own instances of the services. These instances access the store through a UserDoor (user-door.ts), a wrapper
- * that checks the caller's permissions. So the services need no authorization logic, and their state is never shared between users.
+ * Each active caller gets its own instances of the etcd services, so no service state is shared between users. These instances access the
+ * store through a UserDoor (user-door.ts), a wrapper that checks the caller's permissions. The services themselves therefore need no
+ * authorization logic.
  */
 import type { Codec } from '@quorate/proto';
 import { type Caller, UserDoor } from '@quorate/replica';
@@ -173,8 +174,8 @@ export class ServicesByCaller {
           const { served } = path === WATCH || path === OBSERVE ? this.#boundToPassword(services, call) : services;
           (served.get(path) as Stream).handler(duplex, call);
         } else if (path === WATCH) {
-          // Send the authentication error inside a watch response, because that makes etcd clients log in again. Ending the stream with the
-          // error would not.
+          // Send the authentication error inside a watch response, which makes etcd clients log in again. They do not log in again if the
+          // stream simply ends with the error.
           const refusing = this.#make({ ...this.#owner, refusalOf: () => services });
           (refusing.find((one) => one.method.path === path) as Stream).handler(duplex, call);
         } else duplex.end(services);
@@ -183,8 +184,8 @@ export class ServicesByCaller {
   }
 
   /**
-   * Returns services that stop granting access when the caller's password changes. Streams need this, because a stream's token is verified
-   * only once, when the stream opens. Callers who authenticate with a certificate are not affected.
+   * Returns instances of the etcd services that deny access once the caller's password changes. Streams need these instances, because a
+   * stream's token is verified only when the stream opens. A caller who authenticates with a certificate keeps the ordinary instances.
    */
   #boundToPassword(services: Services, call: CallContext): Services {
     const { caller, door } = services;
@@ -205,8 +206,8 @@ export class ServicesByCaller {
 }
 
 /**
- * The error for a call whose Basic password has not been verified yet. A streaming call cannot wait for the verification, so its client
- * must use a token instead.
+ * The error for a call whose HTTP Basic password has not been verified yet. Streaming calls cannot wait for that verification, so their
+ * clients must log in with a token.
  */
 const UNCHECKED: RpcFailure = { ...etcdFailure('InvalidAuthToken') };
 

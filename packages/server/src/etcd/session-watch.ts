@@ -68,7 +68,7 @@ export class SessionWatch implements WatchSink {
   readonly #wantsPrevious: boolean;
   readonly #mayFragment: boolean;
   readonly #range: KeyRange;
-  /** The auth state at the last permission check. */
+  /** The users and roles as they were at this watch's last permission check. */
   #judgedBy: AuthState;
 
   constructor(
@@ -119,8 +119,8 @@ export class SessionWatch implements WatchSink {
   }
 
   /**
-   * Returns whether the send buffer is full. If so, also queues this watch to be resumed later. All watches on a connection share that
-   * buffer.
+   * Returns whether the connection's send buffer, which all of its watches share, is full. As a side effect, a full buffer queues this
+   * watch to be resumed later.
    */
   isFull(): boolean {
     if (!this.#stream.isFull) return false;
@@ -153,8 +153,8 @@ export class SessionWatch implements WatchSink {
       before !== undefined &&
       (before.bytes + bytes > GATHERED_BYTES_MAX || before.revisions + revisions > GATHERED_REVISIONS_MAX)
     ) {
-      // Put the revision of the last event of this batch in the header. etcd puts the store's current revision there. With etcd's choice, a
-      // client that resumes from the header's revision can miss events.
+      // Give the response header the revision of the batch's last event. etcd uses the store's current revision instead, which can make a
+      // client miss events if it resumes from that revision.
       this.#sendGathered(before.through);
     }
     this.#gathered ??= { batches: [], revisions: 0, bytes: 0, through: 0 };
@@ -193,8 +193,10 @@ export class SessionWatch implements WatchSink {
   }
 
   /**
-   * Encodes the start of a response: every field except the events. The caller can append the encoded events, because protobuf merges
-   * concatenated encodings into one message. The returned bytes are valid until the next call. Set `hasMore` if more fragments follow.
+   * Encodes every field of a watch response except the events. Set `hasMore` if more fragments follow.
+   *
+   * The caller can append the encoded events, because protobuf merges concatenated encodings into one message. The returned bytes are valid
+   * until this method is called again.
    */
   #head(revision: number, hasMore: boolean): Uint8Array {
     const { id } = this;

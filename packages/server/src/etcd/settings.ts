@@ -5,7 +5,7 @@ export interface EtcdSettings {
   readonly txnOperationsMax: number;
   /** Largest request that may go into the log, in bytes [E15]. */
   readonly requestBytesMax: number;
-  /** The election timeout in milliseconds. The shortest lease is one and a half times that [E27]. */
+  /** The election timeout in milliseconds. The minimum lease TTL is 1.5 times this timeout [E27]. */
   readonly electionMs: number;
   /** Milliseconds between progress notifications for idle watches that set `progress_notify` [E23]. */
   readonly progressIntervalMs: number;

@@ -1,7 +1,8 @@
 /**
- * Streams a member's state for `etcdctl snapshot save` [E37]: 32 KiB chunks followed by their SHA-256. etcdctl requires the data before
- * the hash to be a multiple of 512 bytes long, as an etcd database is. So the state is padded with zeros, which are ignored when the
- * snapshot is loaded.
+ * Streams a member's state for `etcdctl snapshot save` [E37]: 32 KiB chunks followed by their SHA-256.
+ *
+ * The state is padded with zeros to a multiple of 512 bytes, because etcdctl expects such a length from an etcd database. The padding is
+ * ignored when the snapshot is loaded.
  */
 import { createHash } from 'node:crypto';
 import type { SnapshotRequest, SnapshotResponse } from '@quorate/proto';
@@ -37,7 +38,7 @@ export function streamSnapshot(
       end();
       return;
     }
-    // Copy the bytes, because the chunk's memory still belongs to the snapshot. Bytes that are queued for sending must not change.
+    // Send copies of the bytes. The chunk's memory belongs to the snapshot, and bytes that are queued for sending must not change.
     for (let from = 0; from < chunk.length; from += BLOB_BYTES) send(chunk.slice(from, from + BLOB_BYTES));
     next = setImmediate(sendChunk);
   };

@@ -10,14 +10,14 @@ import { memoryThere, type Operation, slicedWork } from '@quorate/replica/intern
 /** A request that sorts at most this number of results bypasses the queue. */
 const SHORT_KEYS_MAX = 10_000;
 /**
- * Maximum number of sorted results in memory, summed over all large requests. A single request above this limit runs only when no other
- * large request is running.
+ * Maximum number of sorted results in memory, summed over all large requests (those above SHORT_KEYS_MAX). A request that exceeds this
+ * limit by itself waits until no other large request is running.
  */
 const KEYS_MAX = 4_000_000;
 
 /**
- * Sets the limit for sorting: one request may sort at most (JavaScript heap size / this number) results. A single range never reaches that
- * limit, because each stored key already takes more heap than this.
+ * One request may sort at most (JavaScript heap size / this number) results. A request for a single range never reaches that limit, because
+ * each stored key already takes more than this many bytes of heap.
  */
 const HEAP_BYTES_PER_KEY = 64;
 
@@ -37,8 +37,10 @@ export class SortedLists {
   }
 
   /**
-   * Runs the callback when there is enough memory to sort the results. Usually there is no wait. The callback receives a function that it
-   * must call to release the memory. Returns false, and never runs the callback, if the results would not fit into the heap.
+   * Runs the callback as soon as there is enough memory to sort the results, which is usually at once. The callback receives a function
+   * that it must call to release the memory.
+   *
+   * If the results could never fit into the heap, returns false without running the callback.
    */
   whenRoom(store: ServedStore, operations: readonly Operation[], then: (ended: () => void) => void): boolean {
     const keys = operations.reduce((sum, operation) => sum + keysToSort(store, operation), 0);

@@ -112,8 +112,8 @@ export function putOperation(request: PutRequest): PutOperation {
 function updatingPut(request: PutRequest): PutOperation {
   const { key, value, prevKv: returnPrevious, change, ttlMs, ignoreValue, lease, ignoreLease } = request;
   if (ignoreValue) throw new Refused(invalidArgument('ignore_value excludes change and ttl_ms'));
-  // Allow `lease` together with `ignore_lease`. Quorate's clients set both on purpose, so that a real etcd rejects the request. Otherwise
-  // etcd would accept the put and silently ignore `change` and `ttl_ms`.
+  // Allow `lease` together with `ignore_lease`, although etcd rejects that combination. Quorate's clients set both fields to provoke etcd's
+  // rejection. Without it, etcd would accept the put and silently ignore `change` and `ttl_ms`.
   if (lease !== 0n && !ignoreLease) throw new Refused(invalidArgument('lease excludes change and ttl_ms'));
   if (ttlMs < 0) throw new Refused(invalidArgument(`ttl_ms is ${ttlMs}; allowed: milliseconds from 0`));
   const update = updateOf({ change, ttlMs: safeInteger(ttlMs) });
@@ -134,8 +134,8 @@ export function deleteOperation(request: DeleteRangeRequest): DeleteOperation {
 }
 
 /**
- * Translates a TxnRequest. `operationsMax` limits its number of operations. A nested transaction gets what is left of that limit after its
- * parent's operations are counted [E10].
+ * Translates a TxnRequest that may have at most `operationsMax` operations. A nested transaction's limit is its parent's limit minus the
+ * parent's own operations [E10].
  */
 export function txnOperation(request: TxnRequest, operationsMax: number): TxnOperation {
   const operations = Math.max(request.compare.length, request.success.length, request.failure.length);
@@ -189,8 +189,9 @@ function unknownResult(range: Pick<Compare, 'key' | 'rangeEnd'>, isOfValue: bool
 }
 
 /**
- * Translates a comparison whose target field is unknown. etcd treats the two sides as equal, so the result is true for the operator `equal`
- * and false otherwise. This function encodes true as `version > -1`, and false as `version < -1`.
+ * Translates a comparison whose target field is unknown. etcd treats the two sides as equal, so only the operator `equal` yields true.
+ *
+ * The fixed result is expressed as a version comparison: `version > -1` is always true, and `version < -1` is always false.
  */
 function unknownTarget(key: Key, result: CompareResult): Compare {
   return { key, rangeEnd: undefined, target: 'version', result: result === 'equal' ? 'greater' : 'less', operand: -1 };

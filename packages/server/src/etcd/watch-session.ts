@@ -2,12 +2,14 @@
  * Manages the watches on one stream.
  *
  * Events come from the member's watch hub, which delivers whole revisions and buffers nothing. When the stream's send buffer is full, the
- * hub pauses the watch. It later resumes the watch from the store's history. So a stalled client costs only one cursor per watch and at
+ * hub pauses the watch, and later resumes the watch from the store's history. So a stalled client costs only one cursor per watch and at
  * most one queued message. That message references large values in the store instead of copying them.
  *
- * A progress response for the whole stream guarantees that no event at or below its revision will follow [E23] [B72]. To keep that
- * guarantee, a progress response is sent only when all watches have reached their start revision and caught up. The response is queued
- * after their events, and reports the lowest revision that the watches have reached.
+ * A progress response for the whole stream guarantees that no event at or below its revision will follow [E23] [B72]. Three rules keep that
+ * guarantee:
+ * - The response is sent only when all watches have reached their start revision and caught up.
+ * - The response is queued after the watches' events.
+ * - The response reports the lowest revision that the watches have reached.
  */
 import { GRPC_CODES, type WatchCreateRequest, type WatchRequest, WatchResponse } from '@quorate/proto';
 import { etcdFailure } from './errors.js';
@@ -24,11 +26,13 @@ const EMPTY_RANGE = 'mvcc: watcher range is empty';
 const DUPLICATE_ID = 'mvcc: duplicate watch ID provided on the WatchStream';
 const NEGATIVE_START = 'etcdserver: mvcc: required revision has been compacted';
 const TOO_MANY = 'etcdserver: too many requests';
-/** When compaction ends a watch, its id stays reserved. This is the maximum number of such ids; beyond it, the oldest is released. */
+/**
+ * Maximum number of watch ids that stay reserved after compaction has ended their watches. Beyond this limit, the oldest id is released.
+ */
 const ENDED_IDS_MAX = 10_000;
 /**
- * Maximum number of watches to resume per event loop turn. A single watch can refill the send buffer, so resuming them all would waste
- * work.
+ * Maximum number of paused watches to resume per event loop turn. Resuming all of them at once would waste work, because a single watch can
+ * fill the send buffer again.
  */
 const RESUMED_MAX = 64;
 

@@ -18,11 +18,11 @@ import { Health } from './health.js';
 import { KeyCalls } from './key-calls.js';
 
 export interface HttpApiOptions {
-  /** Limits of the key API. */
+  /** Size and key count limits of the HTTP API at /key. */
   readonly limits: Limits;
   /** Body of `/version`. */
   readonly version: Readonly<Record<string, string>>;
-  /** Source of `/metrics`. Default: the path does not exist. */
+  /** Provides the body of `/metrics`. If omitted, that path is not served. */
   readonly metrics?: { readonly contentType: string; render(): Promise<string> };
   /** Decides who may join the cluster. By default, anyone may join. */
   readonly admission?: Admission;
@@ -60,7 +60,7 @@ export type Phase = 'starting' | 'no-cluster';
 export interface Newcomer {
   readonly name: string;
   readonly peerAddress: string;
-  /** Random id stored in the data folder. A joining member that gets its own id back knows that it has contacted itself. */
+  /** Random id stored in the data folder. If a joining member finds its own id in a response, it knows that it has contacted itself. */
   readonly instance?: string;
 }
 
@@ -109,7 +109,7 @@ export class HttpApi implements RequestHandler {
     this.#cluster = new ClusterCalls(member, this.#onFault, founders);
   }
 
-  /** From now on, the API tells other members that this server does not belong to a cluster yet. */
+  /** Marks this server as not belonging to a cluster yet. The API reports that state to other members. */
   enterNoCluster(newcomer?: Newcomer): void {
     this.#phase = 'no-cluster';
     this.#newcomer = newcomer;

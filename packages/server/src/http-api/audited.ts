@@ -35,8 +35,8 @@ export async function audited(
 }
 
 /**
- * Records requests whose `Origin` or `Host` header is not allowed. Any web page could flood the audit log with such requests, so at most
- * one line per minute is written for each combination of client address and header name.
+ * Writes an audit log entry for requests whose `Origin` or `Host` header is not allowed. Any web page could flood the log with such
+ * requests. Entries are therefore limited to one per minute for each pair of client address and header name.
  */
 export function auditedForeign(audit: Audit): ForeignListener {
   const reports = new RareReports(() => performance.now());

@@ -11,7 +11,10 @@ import type { Admission } from './admission.js';
 import { KeyCalls } from './key-calls.js';
 
 type Answer = Promise<HttpResponse> | HttpResponse;
-/** Access level of a route. An 'open' route needs no login. A 'keys' route requires permission for the requested key. */
+/**
+ * Access level that a route requires: no login ('open'), permission for the requested key ('keys'), any logged-in user ('user'), or root
+ * rights ('root').
+ */
 type Need = 'open' | 'keys' | 'user' | 'root';
 
 /** Maximum number of callers whose handlers are cached. */
@@ -46,7 +49,10 @@ export class CallerGate {
     return this.#options.callers.isNeeded;
   }
 
-  /** Returns an error response if the request is not authorized. Otherwise runs the callback, passing it the caller's key API handlers. */
+  /**
+   * Returns an error response if the request is not authorized. Otherwise calls `serve`, passing the handlers that serve /key with the
+   * caller's permissions.
+   */
   admit(request: HttpRequest, path: string, serve: (keys: KeyCalls | undefined) => Answer): Answer {
     const need = needOf(request.method, path);
     // The join token or a member certificate grants access to the routes needed for joining.

@@ -1,8 +1,9 @@
 /**
  * Handlers for cluster management. Routes under `/cluster` return JSON, with errors as `{"error": code, "message": text}`.
  *
- * `POST /register-follower` responds in plain text instead, like the key API. Its status is 400 for a body that cannot be decoded, and 500
- * for other rejections. If the request has `Accept: application/json`, this route also returns JSON. Quorate members send that header.
+ * `POST /register-follower` returns JSON only if the request has `Accept: application/json`, which Quorate members send. Otherwise this
+ * route responds in plain text, like the HTTP API at /key. The status is then 400 for a body that cannot be decoded, and 500 for other
+ * rejections.
  */
 import { isNestedTooDeep } from '@quorate/proto';
 import type { Cluster, JoinRequest, Kv, Member, MemberInfo } from '@quorate/replica';

@@ -32,7 +32,10 @@ function readCheck(options: ReadOptions): Check {
 const serializableRead = readCheck({ consistency: 'serializable' });
 const linearizableRead = readCheck({ consistency: 'linearizable' });
 
-/** Checks only the CORRUPT alarm. Local data needs no check, because a member stops itself when it finds corruption. */
+/**
+ * Checks only whether the CORRUPT alarm is raised. The member's own data is not scanned, because a member that finds corruption stops
+ * itself.
+ */
 const dataCorruption: Check = (member) => {
   const isRaised = alarmsOf(member).includes('CORRUPT');
   return Promise.resolve(isRaised ? 'alarm activated: CORRUPT' : undefined);
@@ -85,8 +88,8 @@ export class Health {
   #successes = 0;
   #failures = 0;
   /**
-   * If set, the member reports itself as unhealthy with this reason, even though it works. One such reason is split brain: the member runs
-   * alone while its former cluster still lists it.
+   * A reason to report this member as unhealthy even though it serves requests; normally undefined. Example: split brain, in which the
+   * member runs alone while its former cluster still lists it.
    */
   misplaced: string | undefined;
 

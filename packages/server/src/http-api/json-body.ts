@@ -1,10 +1,11 @@
 /**
- * Decodes bodies of the key API like Go's json.Decoder with a struct of strings:
+ * Decodes JSON request bodies of the HTTP API at /key. Behaves like Go's json.Decoder with a struct of strings:
  *
- * - Names are compared without regard to case. Unknown names are ignored, and the last of several matching ones counts.
- * - A missing or null field is undefined. A field of another type is an error, and so is a body that is neither an object nor null.
+ * - Field names are case-insensitive. Unknown fields are ignored. If a field is repeated, its last value wins.
+ * - A missing or null field is undefined. Any other value that is not a string is an error.
+ * - A body that is neither an object nor null is an error.
  * - Text after the first value is ignored.
- * - Bytes that are not UTF-8, and halves of surrogate pairs, become U+FFFD.
+ * - Invalid UTF-8 and lone surrogates become U+FFFD.
  */
 import { endOfString, isNestedTooDeep } from '@quorate/proto';
 

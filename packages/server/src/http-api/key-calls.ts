@@ -1,8 +1,12 @@
 /**
- * The key API: `POST /key`, and `GET`, `PUT` and `DELETE` of `/key/{key}`.
+ * The HTTP API at /key: `POST /key`, and `GET`, `PUT` and `DELETE` of `/key/{key}`.
  *
- * Checks run in this order: body, key length, value length, then the store's own checks (store full, key exists, key missing). An empty key
- * is rejected, because no URL could address it. A body without a key counts as invalid JSON. A missing value defaults to ''.
+ * Checks run in this order: body, key length, value length, then the store's own checks (store full, key exists, key missing).
+ *
+ * Special cases:
+ * - An empty key is rejected, because no URL could address it.
+ * - A body without a key counts as invalid JSON.
+ * - A missing value defaults to ''.
  */
 import {
   type Consistency,

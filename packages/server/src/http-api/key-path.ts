@@ -1,6 +1,6 @@
 /**
- * The key in `/key/{key}`: one path segment, percent-encoded. `%2F` is a slash in the key, while a plain slash ends the segment and makes
- * the path unknown. Keys are bytes: `%FF` is the byte 255.
+ * Decodes the key in `/key/{key}`, which is one percent-encoded path segment. A slash in a key must be written as `%2F`; a path with a
+ * further plain slash matches no route. Keys are bytes: `%FF` is the byte 255.
  */
 
 /** Decodes the key to a string, or to bytes if it might not be UTF-8. Returns undefined for invalid percent-encoding. */

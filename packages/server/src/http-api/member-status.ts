@@ -13,7 +13,9 @@ export interface OtherStatus extends MemberStatus {
 
 /** Credentials for calling other members over HTTP. */
 export interface MemberAccess extends Pick<ClientRequest, 'security'> {
-  /** The join token. To authenticate a status request, the sender uses a token derived from this one, not a user's credentials. */
+  /**
+   * The cluster's join token. A status request is authenticated with a token derived from the join token, and needs no user credentials.
+   */
   readonly token?: string | undefined;
 }
 

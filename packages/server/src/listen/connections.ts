@@ -41,8 +41,8 @@ export class Connections {
       headersTimeout: HEADERS_TIMEOUT_MS,
       // Disable node:http's timeout: gateway streams must stay open, and exchange.ts enforces a deadline on all other requests.
       requestTimeout: 0,
-      // `idleMs` includes KEEP_ALIVE_MARGIN_MS, a margin of less than a second. Clients do not see the margin, because node:http rounds the
-      // Keep-Alive header down to whole seconds.
+      // `idleMs` is the advertised keep-alive timeout plus a margin of less than a second (KEEP_ALIVE_MARGIN_MS). The margin does not
+      // appear in the Keep-Alive header, because node:http rounds that header down to whole seconds.
       keepAliveTimeout: owner.idleMs,
       noDelay: true,
     });

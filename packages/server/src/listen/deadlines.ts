@@ -61,7 +61,8 @@ export class Deadlines {
       this.remove(expired);
       expired.expire();
     }
-    // A timer may fire a fraction of a millisecond early.
+    // Restart the timer for the earliest remaining deadline. Wait at least 1 ms, because a timer may fire a fraction of a millisecond
+    // early.
     if (this.#first !== undefined) this.#timer ??= this.#arm(Math.max(1, Math.ceil(this.#first.expiresAtMs - nowMs)));
   }
 }

@@ -1,10 +1,12 @@
 /**
- * Responses that the server sends before routing a request. It rejects cross-origin requests, replies to OPTIONS, and redirects to a
- * normalized path as Go's HTTP servers do.
+ * Responses that the server sends before routing a request. The server rejects cross-origin requests, replies to OPTIONS, and redirects to
+ * a normalized path as Go's HTTP servers do.
  *
- * A web page can send requests to any server that the browser can reach, and some of these requests need no CORS preflight. The page's
- * owner can also point the page's host name at this server (DNS rebinding). To block both attacks, the server accepts only two kinds of
- * `Origin` header:
+ * The rejection blocks two attacks:
+ * - A web page can send requests to any server that the browser can reach. Some of these requests need no CORS preflight.
+ * - The page's owner can point the page's host name at this server (DNS rebinding).
+ *
+ * The server accepts only two kinds of `Origin` header:
  * - an origin on the allow list;
  * - the server's own origin, which must match the `Host` header and be one of the server's own host names.
  */
@@ -32,8 +34,10 @@ export class EarlyAnswers {
   }
 
   /**
-   * Answers a request that must not reach the API, such as a forbidden cross-origin request. Returns undefined for any other request. Also
-   * sets the CORS headers if the origin is allowed.
+   * Returns the response for a request that must not reach the API, such as a forbidden cross-origin request. Returns undefined for any
+   * other request.
+   *
+   * As a side effect, sets the CORS headers on `outgoing` if the request's origin is allowed.
    */
   find(incoming: IncomingMessage, outgoing: ServerResponse): HttpResponse | undefined {
     const { method, url = '/', headers, socket } = incoming;

@@ -71,7 +71,7 @@ export class NodeExchange implements Exchange {
     else this.#handOver(undefined);
   }
 
-  /** Rejects the request. Closes the connection if the declared body exceeds the size limit; otherwise node:http discards the body. */
+  /** Rejects the request. If its Content-Length exceeds the size limit, the connection is closed. Otherwise node:http discards the body. */
   refuse(response: HttpResponse): void {
     this.#send(response, this.#declaredBytes() > this.#owner.bodyBytesMax);
   }
@@ -127,8 +127,8 @@ export class NodeExchange implements Exchange {
     this.#answered = true;
     this.#body = undefined;
     const outgoing = this.#outgoing;
-    // Also close the connection if the client is still waiting for `100 Continue`. Such a client may or may not go on to send the body. On
-    // an open connection, the server could not tell that body from a new request.
+    // Also close the connection if the client is still waiting for `100 Continue`. That client might still send its body, and the server
+    // could not tell the body from a new request.
     const cutOff = isCutOff || this.#awaitsContinue;
     const headers: Record<string, string | number> = {
       'content-type': response.contentType,
@@ -167,7 +167,7 @@ export class NodeExchange implements Exchange {
     if (incoming.complete || incoming.destroyed) end();
   }
 
-  /** Closes the connection if the request body is still arriving `requestTimeoutMs` after the response. */
+  /** Closes the connection if the client is still sending the request body `requestTimeoutMs` after the server has responded. */
   #limitRest(): void {
     const incoming = this.#incoming;
     const timer = setTimeout(() => incoming.socket.destroy(), this.#owner.requestTimeoutMs).unref();

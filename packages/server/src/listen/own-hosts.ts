@@ -20,8 +20,8 @@ export class OwnHosts {
   }
 
   /**
-   * Whether the server accepts a plaintext request with this `Host` header. If no host names are configured, every request that does not
-   * come from a browser is accepted.
+   * Whether the server accepts a plaintext request with this `Host` header. If the operator has configured no host names, only requests
+   * from browsers are checked.
    */
   isServed(host: string, isFromBrowser: () => boolean): boolean {
     if (this.has(hostOf(host.toLowerCase()))) return true;
@@ -29,8 +29,10 @@ export class OwnHosts {
   }
 
   /**
-   * Whether the host name is safe from DNS rebinding. IP addresses, names without a dot and .localhost names are safe. So are names that
-   * the operator has configured or a member advertises.
+   * Whether the host name is safe from DNS rebinding. The safe names are:
+   * - IP addresses, names without a dot, and names that end in .localhost;
+   * - names that the operator has configured;
+   * - names that a member advertises.
    */
   has(host: string): boolean {
     if (isIP(host) !== 0 || !host.includes('.') || host.endsWith('.localhost')) return true;
@@ -46,12 +48,14 @@ export function hostOf(authority: string): string {
 }
 
 /**
- * Whether the request comes from a browser. The test relies on headers that a web page cannot remove, such as `Accept-Encoding`. Node.js's
- * fetch() sends similar headers. Unlike a browser, it sends `Sec-Fetch-Mode` without `Sec-Fetch-Site`.
+ * Whether the request comes from a browser, judging by headers that a web page cannot remove, such as `Accept-Encoding`.
+ *
+ * Node.js's fetch() sends similar headers but does not count as a browser. It is recognized by sending `Sec-Fetch-Mode` without
+ * `Sec-Fetch-Site`.
  */
 export function isBrowser(headers: IncomingHttpHeaders): boolean {
   if (headers['sec-fetch-site'] !== undefined) return true;
-  // Also accept `Accept-Encoding: identity`, which browsers send when a page sets the `Range` header.
+  // `Accept-Encoding: identity` also indicates a browser. Browsers send that value when a page sets the `Range` header.
   const hasEncoding = /^(?:gzip, deflate|identity)/.test(headers['accept-encoding'] ?? '');
   return hasEncoding && headers['accept-language'] !== undefined && headers['sec-fetch-mode'] === undefined;
 }

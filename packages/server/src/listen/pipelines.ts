@@ -27,7 +27,8 @@ export class Pipelines {
     if (!pipeline.isBusy) this.#run(socket, pipeline, { outgoing, begin });
     else if (pipeline.waiting.length < PIPELINED_MAX) pipeline.waiting.push({ outgoing, begin });
     else if (pipeline.waiting.length === PIPELINED_MAX) pipeline.waiting.push({ outgoing, begin: refuse });
-    // The queue is full and already ends with a rejection. Drop this request, because the connection closes after that rejection is sent.
+    // Otherwise the queue is over its limit, and its last request is already marked for rejection. Drop the new request, because the
+    // connection closes once that rejection is sent.
   }
 
   #of(socket: Socket): Pipeline {

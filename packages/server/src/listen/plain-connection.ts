@@ -1,6 +1,7 @@
 /**
- * Fast path for simple HTTP requests (plain-request.ts). Sends the same responses as node:http with less CPU: see docs/decisions/0004. On
- * any other request, hands the connection and its unprocessed bytes to node:http permanently.
+ * Fast path for simple HTTP requests (plain-request.ts). Sends the same responses as node:http, but uses less CPU (docs/decisions/0004).
+ *
+ * At the first request that is not simple, node:http permanently takes over the connection and its unprocessed bytes.
  */
 import { STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
