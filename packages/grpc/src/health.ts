@@ -32,7 +32,10 @@ export class HealthService {
   readonly #statuses = new Map<string, ServingStatus>();
   readonly #watchers = new Set<Watcher>();
 
-  /** The service name `""` means the whole server. Its initial status is NOT_SERVING. */
+  /**
+   * Registers the health service on `server`. The status of the whole server is kept under the empty service name, and starts as
+   * NOT_SERVING.
+   */
   constructor(server: GrpcServer, observe: HealthObserver = ignoreCalls) {
     this.#statuses.set('', ServingStatus.notServing);
     server.unary('/grpc.health.v1.Health/Check', (call, request) => {

@@ -1,4 +1,4 @@
-/** A lean gRPC server: HTTP/2 frames over a socket. */
+/** A lean gRPC server that implements HTTP/2 itself, directly on a socket. */
 
 export type { GrpcServerOptions } from './common/options.js';
 export { GrpcStatus } from './common/status.js';

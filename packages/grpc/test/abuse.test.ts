@@ -205,7 +205,7 @@ describe('abuse', () => {
     const one = await client([4, 0x7fffffff]);
     one.send(windowUpdate(0, 0x7fff0000 - 65_535));
     one.socket.pause();
-    // Request error responses, which consist only of headers. Flow control does not hold such responses back.
+    // Make calls that fail. An error response consists only of headers, so flow control does not hold it back.
     const fail = message(`5|${'x'.repeat(3000)}`);
     for (let id = 1; id < 2 * 20_000; id += 2) {
       one.send(headers(id, requestFields('Fail')), data(id, fail));

@@ -166,8 +166,9 @@ describe('foreign clients', () => {
     );
     const watched: string[] = [];
     grpc.bidi('/etcdserverpb.Watch/Watch', (call) => {
-      // The hex strings encode two WatchResponse messages: { header: { revision: 1 }, created: true } and { ..., events: [{ kv: { key: "k",
-      // value: "w" } }] }.
+      // The hex strings encode two WatchResponse messages:
+      // 1. { header: { revision: 1 }, created: true }
+      // 2. { header: { revision: 2 }, events: [{ kv: { key: "k", value: "w" } }] }
       call.onMessage(() => {
         call.send(Buffer.from('0a0218011801', 'hex'));
         call.send(Buffer.from('0a0218025a0812060a016b2a0177', 'hex'));

@@ -18,7 +18,7 @@ function huffman(hex: string): string {
   return target.toString('latin1', 0, decodeHuffman(source, 0, source.length, target));
 }
 
-/** Encodes, in hex, a header field that is added to the dynamic table. */
+/** Returns the HPACK encoding, in hex, of a header field that the decoder must add to its dynamic table. */
 function added(name: string, value: string): string {
   const block = Buffer.from(literalFields([[name, value]]));
   block[0] = 0x40;

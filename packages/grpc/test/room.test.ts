@@ -7,7 +7,7 @@ import { type EchoServer, startEchoServer } from './support/echo-server.js';
 import { data, headers, message, RawClient, requestFields, unaryCall, windowUpdate } from './support/raw-client.js';
 import { until } from './support/until.js';
 
-/** Server options with a short timeout, which makes the server check its time limits every 10 ms. */
+/** Server options for quick tests. The short `lingerMs` makes the server check all its timeouts every 10 ms. */
 const QUICK: GrpcServerOptions = { lingerMs: 40, queueBytesMax: 100_000 };
 const NO_WINDOW = [4, 0] as const;
 const WIDE = 100_000_000;
@@ -137,7 +137,8 @@ describe('room for answers', () => {
     for (const call of server.open) call.send(shared);
     const { bytesWaiting } = server.grpc.stats();
     assert.ok(bytesWaiting >= 1_400_000 && bytesWaiting < 2_000_000, `${bytesWaiting}`);
-    // Make 20 calls from another client. This gives the server enough time to notice any client that has stopped reading.
+    // Let time pass by making 20 calls from another client. If the server were going to drop the clients that do not read, it would do so
+    // meanwhile.
     const reader = await connect([4, WIDE]);
     reader.send(windowUpdate(0, WIDE));
     for (let id = 1; id < 40; id += 2) {

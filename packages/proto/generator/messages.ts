@@ -125,16 +125,17 @@ function fieldCode(field: protobuf.Field): FieldCode {
     },
     isPresent: (value) => {
       if (kind.zero === 'EMPTY_BYTES') return `${value} !== undefined && ${value}.length > 0`;
-      // Compare with 0 instead of testing truthiness, so that NaN reaches the writer and is rejected. An omitted NaN would silently be
-      // decoded as 0.
+      // Compare numbers with 0 instead of testing truthiness, so that NaN reaches the writer, which rejects it. A truthiness test would
+      // omit NaN, and the receiver would read the field as 0.
       return kind.type === 'number' ? `${value} !== undefined && ${value} !== 0` : value;
     },
   };
 }
 
 /**
- * Returns true if the message or a nested message has a `bytes` field. Repeated fields are ignored. This also ends the recursion, because a
- * message type can contain itself only through a repeated field.
+ * Returns true if the message or a nested message has a `bytes` field that is not repeated.
+ *
+ * Skipping repeated fields guarantees that the recursion ends: in this schema, a message type contains itself only through repeated fields.
  */
 function hasBytes(message: protobuf.Type): boolean {
   return message.fieldsArray.some(
@@ -148,7 +149,10 @@ function sizeHint(message: protobuf.Type, value: string): string {
   return hasBytes(message) ? `${lowerFirst(message.name)}Size(${value})` : '0';
 }
 
-/** Generates a function that estimates a message's size: a byte string counts as its length plus 2, and a number as 4 bytes. */
+/**
+ * Generates a function that estimates a message's encoded size. The estimate for a bytes field is its length plus 2, and for a number it is
+ * 4 bytes.
+ */
 function sizeFunction(message: protobuf.Type): string {
   const single = message.fieldsArray.filter(({ repeated }) => !repeated).map(fieldCode);
   const sizes = single.flatMap(({ field, property, type }) => {

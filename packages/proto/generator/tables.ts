@@ -1,4 +1,4 @@
-/** Writes src/common/tables.generated.ts, whose descriptors drive the JSON codecs and the client's argument checks. */
+/** Writes src/common/tables.generated.ts. The JSON codecs and the client's argument checks use the descriptors in that file. */
 import type protobuf from 'protobufjs';
 import { fullName, type Schema } from './schema.js';
 

@@ -20,7 +20,7 @@ export const FOREIGN: protobuf.Root = parseApi();
 
 const DEPTH_MAX = 4;
 
-/** Numbers at which a varint gets longer, the sign changes or a double loses precision. */
+/** Generates int64 values, including edge cases: numbers at which a varint gets longer, the sign changes or a double loses precision. */
 const INT64 = fc.oneof(
   fc.constantFrom(
     0,

@@ -1,4 +1,4 @@
-/** protobufjs reads and writes the same bytes and the same JSON, for random messages of every type. */
+/** Tests that our codecs and protobufjs agree on the wire format and the JSON, for random messages of every type. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';

@@ -36,7 +36,8 @@ test('a message that ends within a field is refused', () => {
 });
 
 test('a nested message that is longer than its outer one is refused', () => {
-  // The bytes encode success { request_put { key: "abc" } }. But `success` declares a length of 4, and its content takes 7 bytes.
+  // The bytes encode a transaction: success { request_put { key: "abc" } }. The `success` field wrongly declares a length of 4, although
+  // its content takes 7 bytes.
   refused(TxnRequest, '12 04 12 05 0a 03 61 62 63', /ends at byte 6/);
   refused(TxnRequest, '12 03 12 03 0a', /ends/);
 });

@@ -1,6 +1,6 @@
 /**
- * Tests that our tables cover everything in the .proto files of etcd that ship with the etcd3 package. Those files are from an older etcd
- * version, so our tables may contain more.
+ * Tests that our descriptor tables cover everything in etcd's .proto files, using the copies in the etcd3 npm package. Those copies are
+ * from an older etcd version, so our tables may contain more.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

@@ -64,7 +64,7 @@ test('a merge refuses what is no JSON, or nested too deep', () => {
   assert.equal(update('merge', deep, deep), deep);
 });
 
-/** The algorithm of RFC 7396, word for word. */
+/** Reference implementation of JSON Merge Patch: a direct translation of the pseudocode in RFC 7396. */
 function mergePatch(target: unknown, patch: unknown): unknown {
   if (typeof patch !== 'object' || patch === null || Array.isArray(patch)) return patch;
   const isObject = typeof target === 'object' && target !== null && !Array.isArray(target);

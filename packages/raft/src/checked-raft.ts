@@ -29,7 +29,10 @@ import type {
 } from './types.js';
 
 export class CheckedRaft extends Raft {
-  /** @throws RangeError if a setting or a field of `initial` is invalid. Fails an assertion if `initial` is inconsistent. */
+  /**
+   * Validates the settings and the initial state. An initial state whose fields are valid but contradict each other fails an assertion.
+   * @throws RangeError if a setting or a field of `initial` is invalid.
+   */
   constructor(config: RaftConfig, initial: InitialState) {
     super(checkedConfig(config, initial), initial);
   }
@@ -157,7 +160,8 @@ function checkInitial(initial: InitialState): void {
 }
 
 /**
- * Validates a result of random(), which sets the election timeout. A bad value could make a member start an election immediately, or never.
+ * Validates a result of the caller's random() function, which is used to choose the election timeout. With a bad value, a member might
+ * start an election immediately, or never start one.
  */
 function drawn(value: number, bound: number): number {
   if (!(Number.isSafeInteger(value) && value >= 0 && value < bound)) {

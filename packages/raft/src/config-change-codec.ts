@@ -1,10 +1,12 @@
 /**
- * Encodes a ConfigChange as the data of a `config` entry.
+ * Encodes a ConfigChange as the data of a `config` entry. In the layout below, a number is a field's size in bytes.
  *
  *     version 1 | transition 1 | count varint | count x (type 1 | member varint) | context length varint | context
  *
- * Varints are little-endian groups of 7 bits, at most 2^53-1, in their shortest form. Each change has exactly one encoding, and any other is an
- * error: members that decode an entry differently would count votes differently.
+ * Varints are little-endian groups of 7 bits. They must be in their shortest form, and at most 2^53-1.
+ *
+ * Each change has exactly one valid encoding, and the decoder rejects all others. This strictness matters because members that decoded an
+ * entry differently would count votes differently.
  */
 import { assert } from './assert.js';
 import { CONFIG_CHANGES_MAX } from './config-change.js';
@@ -90,7 +92,7 @@ function pushVarint(bytes: number[], value: number): void {
   bytes.push(left);
 }
 
-/** Length of the largest varint, 2^53-1. */
+/** Encoded length in bytes of the largest allowed value, 2^53-1. */
 const VARINT_BYTES_MAX = 8;
 
 class Reader {

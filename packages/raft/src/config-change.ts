@@ -16,7 +16,7 @@
  */
 import type { ConfigChange, ConfigState, MemberId, SingleChange } from './types.js';
 
-/** Maximum number of single changes in one ConfigChange. */
+/** Maximum number of steps (SingleChange values) in one ConfigChange. */
 export const CONFIG_CHANGES_MAX = 1_024;
 
 /** Thrown if a change does not fit the configuration, or the configuration is invalid. The messages are those of etcd-io/raft. */
@@ -34,11 +34,12 @@ export const EMPTY_CONFIG: ConfigState = Object.freeze({
 });
 
 /**
- * Applies one configuration change: a simple change, the start of a joint configuration, or its end. Every member computes the same result.
+ * Applies one configuration change. The change may be simple, may enter a joint configuration, or may leave one. Every member computes the
+ * same result.
  *
- * A change with the `auto` transition enters a joint configuration only if it adds or removes more than one voter in total. Learners do not
- * count: removing a voter and adding a learner, for example, is a simple change. This differs from etcd-io/raft, which enters a joint
- * configuration whenever the change has several steps.
+ * With the `auto` transition, a change enters a joint configuration only if it adds or removes more than one voter in total. For example,
+ * removing a voter and adding a learner is a simple change. In contrast, etcd-io/raft enters a joint configuration whenever a change has
+ * several steps.
  * @throws ConfigChangeError if the change does not fit `config`.
  */
 export function applyConfigChange(config: ConfigState, change: ConfigChange): ConfigState {
@@ -58,16 +59,16 @@ export function applyConfigChange(config: ConfigState, change: ConfigChange): Co
 }
 
 /**
- * True if the change ends a joint configuration. Only an empty `auto` change does that. An empty `joint-implicit` or `joint-explicit`
- * change starts a joint configuration instead.
+ * True if the change ends a joint configuration: it has no steps, and its transition is `auto`. With any other transition, a change without
+ * steps starts a joint configuration.
  */
 export function leavesJoint(change: ConfigChange): boolean {
   return change.changes.length === 0 && change.transition === 'auto';
 }
 
 /**
- * Enters a joint configuration (C_old to C_old,new). The current voters become the old set of voters, and `changes` are applied to the new
- * set.
+ * Enters a joint configuration (C_old to C_old,new). The old set of voters is the current one. The new set is the result of applying
+ * `changes`.
  */
 export function enterJoint(config: ConfigState, autoLeave: boolean, changes: readonly SingleChange[]): ConfigState {
   checkInvariants(config);
@@ -89,7 +90,7 @@ export function leaveJoint(config: ConfigState): ConfigState {
   return finished(draft, false);
 }
 
-/** One step that adds or removes at most one voter (thesis 4.1, figure 4.3). */
+/** Applies a simple change, which adds or removes at most one voter and needs no joint configuration (Raft thesis 4.1, figure 4.3). */
 export function simple(config: ConfigState, changes: readonly SingleChange[]): ConfigState {
   checkInvariants(config);
   if (isJoint(config)) throw new ConfigChangeError("can't apply simple config change in joint config");
@@ -144,8 +145,8 @@ export function checkInvariants(config: ConfigState): void {
   checkList(learners);
   checkList(learnersNext);
   for (const member of learnersNext) {
-    // `learnersNext` lists voters of the old configuration that become learners when the joint configuration ends. No other member belongs
-    // there, because any other member becomes a learner immediately.
+    // Every member in `learnersNext` must be an old voter that is waiting to become a learner when the joint configuration ends. A member
+    // that is not an old voter has no need to wait, and belongs in `learners`.
     refuseIf(!votersOutgoing.includes(member), () => `${member} is in LearnersNext, but not Voters[1]`);
     refuseIf(voters.includes(member), () => `${member} is in LearnersNext and Voters[0]`);
     refuseIf(learners.includes(member), () => `${member} is in LearnersNext, but is already marked as learner`);
@@ -219,8 +220,8 @@ function applyChanges(draft: Draft, changes: readonly SingleChange[]): void {
 }
 
 /**
- * Removes the member from a configuration that is being built. In a joint configuration the member stays among the old voters, because that
- * set never changes.
+ * Removes the member from a draft configuration. If the draft is joint, the set of old voters is left unchanged, even if it contains the
+ * member.
  */
 function removeMember(draft: Draft, member: MemberId): void {
   draft.voters.delete(member);

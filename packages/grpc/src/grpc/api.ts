@@ -9,7 +9,7 @@ import type { Metadata, MetadataFields } from './metadata.js';
 export type CancelReason = 'client' | 'deadline' | 'connection' | 'protocol' | 'stopping';
 
 interface Call {
-  /** `/package.Service/Method`. */
+  /** The method's path, in the form `/package.Service/Method`. */
   readonly path: string;
   readonly authority: string;
   readonly metadata: Metadata;
@@ -34,7 +34,10 @@ interface Call {
 export interface UnaryCall extends Call {
   /** Sends the response and ends the call as OK. The caller may reuse the message's buffer afterwards. */
   reply(message: Uint8Array, trailers?: MetadataFields): void;
-  /** Like reply(), for a message in parts. Concatenate small parts first, and do not modify the parts afterwards. */
+  /**
+   * Like reply(), but takes the message as a list of parts. Do not modify the parts afterwards. Each part takes a queue entry, so
+   * concatenate small parts first.
+   */
   replyParts(parts: readonly Uint8Array[], trailers?: MetadataFields): void;
   /** Starts a response of the given size, to be sent in parts. Call replyPart() while `isFull` is false, and end() after the last part. */
   replyBegin(bytes: number): void;
@@ -46,8 +49,10 @@ export interface UnaryCall extends Call {
   onDrain(fn: () => void): void;
   end(code: GrpcStatus): void;
   /**
-   * Calls `fn` as soon as the connection has room for another response, which is usually immediately. Build large responses inside `fn`, so
-   * that a waiting call holds no response in memory. `fn` also runs if the call is cancelled, so check `isCancelled` inside `fn`.
+   * Calls `fn` as soon as the connection has room for another response, which is usually immediately. Build a large response inside `fn`,
+   * so that it takes no memory while the call waits.
+   *
+   * A cancellation also triggers `fn`, so `fn` should check `isCancelled`.
    */
   whenRoom(fn: () => void): void;
   /** Ends the call with an error. */
@@ -63,11 +68,14 @@ export interface StreamCall extends Call {
   /** Calls `fn` when the client has sent its last message. The call stays open until end(). */
   onHalfClose(fn: () => void): void;
   /**
-   * Sends or queues a message. Returns false if more than `callQueueBytesHigh` is queued; the caller should then wait for onDrain. Do not
-   * modify `message` afterwards (several calls may share it). The optional `head` is copied and prepended to the message.
+   * Sends or queues a message. Returns false if more than `callQueueBytesHigh` bytes are queued; the caller should then wait for onDrain.
+   *
+   * `message` may be queued without being copied, so do not modify it afterwards. Several calls may share one `message`.
+   *
+   * `head`, if given, is copied and sent as the first bytes of the message.
    */
   send(message: Uint8Array, head?: Uint8Array): boolean;
-  /** Like send(), for a message in parts. Concatenate small parts first. */
+  /** Like send(), but takes the message as a list of parts. Each part takes a queue entry, so concatenate small parts first. */
   sendParts(parts: readonly Uint8Array[], head?: Uint8Array): boolean;
   /** Whether the call or its connection is under backpressure. If so, wait for onDrain before building a large message. */
   readonly isFull: boolean;

@@ -43,8 +43,8 @@ export interface CallOwner {
   readonly certificateName: string | undefined;
   readonly sender: CallSender;
   /**
-   * Adds `bytes`, which may be negative, to the connection's count of buffered bytes. Returns false if the count would exceed
-   * `heldBytesMax`.
+   * Adds `bytes` to the connection's count of buffered bytes; a negative value releases bytes. Returns false and adds nothing if the count
+   * would exceed `heldBytesMax`.
    */
   reserve(bytes: number): boolean;
   /** Returns flow-control credit to the client for the bytes that the call's handler has consumed. */
@@ -68,8 +68,8 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   // Sending.
   /**
-   * The stream's send window minus the client's initial window size. This equals the sum of the client's WINDOW_UPDATE increments minus the
-   * bytes sent.
+   * The stream's send window, relative to the client's initial window size. The value starts at 0, grows with each WINDOW_UPDATE, and
+   * shrinks with each byte sent.
    */
   sendCredit = 0;
   hasSentHead = false;
@@ -259,8 +259,8 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   }
 
   /**
-   * True if the call is aborted when its client reads nothing for `unreadMs`. Client-streaming and bidirectional calls are exempt until
-   * their final status is known.
+   * True if the `unreadMs` timeout applies to this call. That timeout aborts a call whose client reads nothing. Client-streaming and
+   * bidirectional calls are exempt until their final status is known.
    */
   get mustBeRead(): boolean {
     return this.isEnding || this.head.method?.kind !== 'stream';
@@ -283,8 +283,8 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   }
 
   /**
-   * Handles the end of the client's request stream, once the client has half-closed. Notifies the handler, or fails the call if a request
-   * message is missing or incomplete.
+   * Handles the client's half-close, which ends the request stream. Fails the call if a request message is missing or incomplete. Otherwise
+   * a streaming handler is notified.
    */
   receiveEnd(): void {
     if (!this.isRemoteClosed || this.hasSeenEnd || this.isEnding) return;
@@ -323,7 +323,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     if (!wasEnding) this.cancelled(reason);
   }
 
-  /** Frees the memory of incomplete messages and large metadata. */
+  /** Frees the call's buffered input. Those bytes and the call's metadata then stop counting towards the connection's `heldBytesMax`. */
   release(): void {
     this.inbox = undefined;
     this.unhold(this.heldBytes);

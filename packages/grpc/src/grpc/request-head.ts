@@ -1,5 +1,6 @@
 /**
- * Extracts the method, timeout and encoding from a request's headers, or the reason to refuse the request.
+ * Parses a request's headers into a RequestHead: the method, timeout and encoding, or else the reason to refuse the request.
+ *
  * Calls with identical header blocks share one RequestHead, so a RequestHead must hold no per-call state.
  */
 import { GrpcStatus } from '../common/status.js';
@@ -186,7 +187,7 @@ function takeField(request: RequestFields, name: string, value: string): boolean
   }
 }
 
-/** TextCheck skips its cache for a header list of up to this many strings. A header counts as two strings: its name and its value. */
+/** Header lists with at most this many strings are checked without TextCheck's cache. Each header has two strings: a name and a value. */
 const SHORT_LIST = 64;
 
 /**

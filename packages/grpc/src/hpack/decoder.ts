@@ -161,7 +161,7 @@ export class HpackDecoder {
     return index <= STATIC_ENTRIES ? (STATIC_VALUES[index] as string) : this.#table.value(index - STATIC_ENTRIES - 1);
   }
 
-  /** Reads an integer that begins in the last `prefixBits` bits of a byte (RFC 7541 5.1). */
+  /** Reads an HPACK integer, whose first part is in the low `prefixBits` bits of the current byte (RFC 7541 5.1). */
   #integer(prefixBits: number): number {
     const mask = (1 << prefixBits) - 1;
     let value = (this.#block[this.#position++] as number) & mask;

@@ -14,7 +14,7 @@ const CONTENT_TYPE = 'application/grpc';
 const GRPC_STATUS = 'grpc-status';
 const SIZE_UPDATE_ZERO = Uint8Array.of(0x20);
 
-/** One-byte HPACK references to the two fields that this encoder adds to the dynamic table: the newer field and the older one. */
+/** One-byte HPACK references to the newest and the second-newest entry of the dynamic table. This encoder adds only two entries. */
 const NEWEST = 0x80 | (STATIC_ENTRIES + 1);
 const SECOND = 0x80 | (STATIC_ENTRIES + 2);
 

@@ -33,7 +33,10 @@ const SYMBOL_SHIFT = 18;
 
 interface Node {
   readonly children: [Node | number | undefined, Node | number | undefined];
-  /** Whether a string may end at this node. True if the bits leading here are valid padding: at most seven 1 bits (RFC 7541 5.2). */
+  /**
+   * True if a Huffman-coded string may end at this node. The bits on the path to the node must then be valid padding: at most seven bits,
+   * all 1 (RFC 7541 5.2).
+   */
   readonly mayEnd: boolean;
 }
 
@@ -101,7 +104,7 @@ function step(root: Node, from: Node, nibble: number, numbers: ReadonlyMap<Node,
 
 const { steps: STEPS, mayEnd: MAY_END } = buildTable();
 
-/** Upper bound of the decoded length, since the shortest code has five bits. */
+/** Returns an upper bound on the decoded length. The shortest Huffman code has five bits, so five bits decode to at most one byte. */
 export function decodedBytesMax(encodedBytes: number): number {
   return Math.ceil((encodedBytes * 8) / 5);
 }

@@ -61,7 +61,7 @@ export class PingRule {
     this.#isForgiven = true;
   }
 
-  /** Counts a ping. Returns false if the connection must end. */
+  /** Records a ping from the client. Returns false if the client has pinged too often, in which case the connection must be closed. */
   ping(nowMs: number, hasCalls: boolean): boolean {
     const interval = hasCalls ? this.#intervalMs : IDLE_PING_INTERVAL_MS;
     if (this.#isForgiven) this.#strikes = 0;

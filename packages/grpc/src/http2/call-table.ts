@@ -11,8 +11,10 @@ import type { ServerCall } from '../grpc/call.js';
 const SLOTS_MIN = 8;
 
 /**
- * The multiplier for multiply-shift hashing (Dietzfelbinger et al., 1997). It must be odd, and is random so that clients cannot choose
- * colliding ids. Without hashing, ascending ids would fill one long run of slots and slow down lookups.
+ * The multiplier for multiply-shift hashing (Dietzfelbinger et al., 1997). It must be odd. It is random, so that clients cannot choose
+ * stream ids that collide.
+ *
+ * Stream ids are hashed because ascending ids would otherwise fill one long run of slots, which slows down lookups.
  */
 const FACTOR = Math.floor(Math.random() * 0x80000000) * 2 + 1;
 const HASH_BITS = 32;
@@ -45,8 +47,8 @@ export class CallTable {
     if (slots[gap] === undefined) return;
     this.#count -= 1;
     for (let slot = (gap + 1) & mask; slots[slot] !== undefined; slot = (slot + 1) & mask) {
-      // Move this call into the freed slot (`gap`), unless the call hashes to a slot after the gap. Lookups probe only forwards, so they
-      // would not find such a call in the gap.
+      // Move this call back into the freed slot (`gap`), unless its hash points to a slot after the gap. A lookup for such a call would
+      // start after the gap and miss it.
       const distance = (slot - this.#home((slots[slot] as ServerCall).id)) & mask;
       if (distance < ((slot - gap) & mask)) continue;
       slots[gap] = slots[slot];

@@ -88,8 +88,8 @@ const CANCEL_FREE_MS = 10;
 const DEADLINE_SLACK_MS = 20;
 
 /**
- * Rate-limit cost of a change to the client's initial window size, which makes the server update its open calls. Updating this many calls
- * counts as one control frame.
+ * When a client changes its initial window size, the server must update open calls. For the rate limit, every CALLS_PER_IDLE_FRAME updated
+ * calls count as one control frame.
  */
 const CALLS_PER_IDLE_FRAME = 8;
 
@@ -142,8 +142,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   /** Calls whose response is complete but whose client has not half-closed yet. */
   readonly #lingering = new CallQueue();
   /**
-   * Number of RST_STREAM frames for finished calls that the client may still send without counting against the rate limit. The count grows
-   * by one when a call ends without a client reset, because the client's reset may already be on its way.
+   * Number of late RST_STREAM frames that are exempt from the rate limit. A client may reset a call just as the server ends it, so each
+   * call that ends without a client reset adds one to this number.
    */
   #resetsDue = 0;
   #isChangingWindows = false;
@@ -241,8 +241,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
 
   applySettings(settings: PeerSettings): void {
     if (settings.headerTableBytes !== undefined) this.#encoder.setTableBytesMax(settings.headerTableBytes);
-    // Send the SETTINGS acknowledgement before applying the new window size, which may release queued DATA frames. Frames after the
-    // acknowledgement obey the new settings (RFC 9113 6.5.3).
+    // Acknowledge the SETTINGS frame before applying the new window size. A larger window may let queued DATA frames go out, and frames
+    // that rely on the new settings must follow the acknowledgement (RFC 9113 6.5.3).
     this.control.settingsAck();
     if (settings.initialWindowBytes === undefined) return;
     this.#isChangingWindows = true;
@@ -312,10 +312,11 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   dataSent(): void {
-    // Each DATA frame sent allows the client more control frames. The exception is data released by a SETTINGS frame: otherwise a client
-    // could flood the server with SETTINGS frames and never reach its rate limit.
+    // Clients answer DATA frames with control frames, so each DATA frame sent adds to the client's budget for control frames. Data that a
+    // SETTINGS frame has unblocked adds nothing, or else a flood of SETTINGS frames could refill its own budget.
     if (!this.#isChangingWindows) this.#idleFrames.give(FRAMES_PER_DATA);
-    // Allow the client another ping. During a long response, grpc-go estimates bandwidth by sending one ping per round trip.
+    // Exempt the client's next ping from the ping rate limit. While receiving a long response, grpc-go sends one ping per round trip to
+    // estimate the bandwidth.
     this.#pings.forgive();
   }
 
@@ -338,8 +339,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   /**
-   * Resets a stream after a client protocol error. The reset counts as a client cancellation, because a client could otherwise bypass the
-   * cancellation rate limit by provoking resets (CVE-2025-8671).
+   * Resets a stream after a protocol error by the client. The reset counts against the rate limit for cancellations. Otherwise a client
+   * could bypass that limit by provoking resets (CVE-2025-8671).
    */
   resetStream(call: ServerCall, code: number): void {
     this.control.resetStream(call.id, code);
@@ -384,8 +385,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.serveRoom();
     this.#owner.counters.bytesWritten += this.#output.bytesWritten - this.#countedBytes;
     this.#countedBytes = this.#output.bytesWritten;
-    // Pause reading only if `writableNeedDrain` is set. Reading resumes on the `drain` event, and Node.js emits that event only if the flag
-    // was set.
+    // Pause reading only if `writableNeedDrain` is set. Without that flag, Node.js would not emit the `drain` event, and reading would
+    // never resume.
     const { writableLength, writableNeedDrain } = this.#socket;
     const isBehind = writableNeedDrain && writableLength > this.limits.socketQueueBytesMax;
     if (!isBehind || this.#blockedSinceMs > 0 || this.#state === 'closing') return;
@@ -495,7 +496,10 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.#finish();
   }
 
-  /** Flushes the output and half-closes the socket. Further input is discarded until the client closes too or `lingerMs` elapses. */
+  /**
+   * Flushes the output and half-closes the socket. Further input is discarded until the client closes too, or until a timeout (normally
+   * `lingerMs`).
+   */
   #finish(): void {
     if (this.#state === 'closing' || this.#state === 'gone') return;
     this.#state = 'closing';

@@ -46,7 +46,7 @@ export class OpenBlock {
 }
 
 export class HeaderBlocks {
-  /** Decoded size of the last request's headers in bytes, or 0 if they came from the cache. */
+  /** Bytes of memory newly used for the last request's decoded headers. The value is 0 if the headers came from the cache. */
   freshBytes = 0;
   readonly #decoder: HpackDecoder;
   readonly #methods: MethodTable;

@@ -4,9 +4,10 @@
  * Frames are copied into blocks from a pool shared by all connections. At the end of the event-loop turn, flush() writes the blocks to the
  * socket together.
  *
- * Blocks go back to the pool once the socket has written them. An unencrypted socket usually writes synchronously, so this file passes no
- * callback with its data. Each callback would cost a process.nextTick(). The first callback would also make V8 discard its optimized code
- * for all socket writes.
+ * Blocks go back to the pool once the socket has written them. An unencrypted socket usually writes synchronously, so its blocks can be
+ * returned right after write(), without a write callback. Avoiding callbacks has two benefits:
+ * - Each callback would cost a process.nextTick().
+ * - The first callback would make V8 discard its optimized code for all socket writes.
  */
 import type { Socket } from 'node:net';
 
@@ -15,7 +16,10 @@ const BLOCK_BYTES = 33_792;
 const BLOCKS_POOLED_MAX = 64;
 const NO_BYTES = Buffer.alloc(0);
 
-/** Flush early once this many bytes are buffered, so that `isBlocked` detects backpressure in time. */
+/**
+ * Output is flushed before the end of the event-loop turn once this many bytes are buffered. `isBlocked` sees only flushed bytes, so it
+ * would otherwise report backpressure too late.
+ */
 const TURN_BYTES_MAX = 262_144;
 
 export class OutputPool {
@@ -37,7 +41,7 @@ export interface OutputOwner {
   scheduleFlush(): void;
 }
 
-/** A block, and the number of its bytes that hold frames. */
+/** An output buffer from the pool, and the number of its bytes that are filled with frames. */
 interface Filled {
   readonly block: Buffer;
   readonly bytes: number;
@@ -57,8 +61,8 @@ export class Output {
   #fullBytes = 0;
 
   /**
-   * `socket` must be a real TCP, Unix or TLS socket. Buffers are reused once they are written, and other kinds of stream might still hold a
-   * buffer at that point.
+   * `socket` must be a real TCP, Unix or TLS socket, because this class reuses a buffer as soon as its write completes. Other kinds of
+   * stream may keep using a buffer after that.
    */
   constructor(socket: Socket, owner: OutputOwner, highWaterBytes: number) {
     this.#socket = socket;
@@ -129,8 +133,8 @@ export class Output {
     // pool.
     if (this.#isEncrypted || !socket.writable) return;
     if (socket.writableLength === 0) this.#recycle(blocks);
-    // The socket is still writing. Add an empty write, whose callback returns the blocks to the pool after the earlier writes finish. For a
-    // single block, skip this cost and leave the block to the garbage collector.
+    // The socket is still writing these blocks. Queue an empty write behind them, whose callback returns them to the pool. A single block
+    // is not worth the extra write, and is left to the garbage collector.
     else if (isCorked) socket.write(NO_BYTES, this.#recycleLater(blocks));
   }
 

@@ -253,8 +253,10 @@ export class Receiver implements FrameSink {
   }
 
   /**
-   * Replenishes the connection's flow-control window as bytes arrive. Waiting until the bytes are consumed would let one paused call block
-   * all others. The memory of paused calls is bounded by their stream windows and `heldBytesMax`.
+   * Replenishes the connection's flow-control window as bytes arrive. If the window were replenished only once a handler had consumed the
+   * bytes, one paused call could block all others.
+   *
+   * Paused calls still cannot buffer without limit: their stream windows and `heldBytesMax` apply.
    */
   #creditConnection(bytes: number): void {
     this.#uncreditedBytes += bytes;

@@ -25,7 +25,8 @@ const SERVED_CALLS_MAX = 64;
 const SERVED_BYTES_MAX = 1024 * 1024;
 
 /**
- * Streaming calls may queue this many times `queueBytesMax`. The factor applies only while at most half of `serverQueueBytesMax` is in use.
+ * Multiplier for the queue limit of streaming calls: they may queue STREAMS_FACTOR * `queueBytesMax` bytes. The limit drops to
+ * `queueBytesMax` when the server has used more than half of `serverQueueBytesMax`.
  */
 const STREAMS_FACTOR = 8;
 
@@ -52,7 +53,10 @@ export class Room {
     this.#memory = memory;
   }
 
-  /** Whether a stream's send queue exceeds the high-water mark. If so, its handler is called back when the queue drains. */
+  /**
+   * Returns true if the call's send queue exceeds the high-water mark. In that case the call is also flagged, so that its handler is called
+   * back when the queue drains.
+   */
   isLong(call: ServerCall): boolean {
     if (call.bytesQueued <= this.#limits.callQueueBytesHigh) return false;
     call.isQueueLong = true;
@@ -60,8 +64,10 @@ export class Room {
   }
 
   /**
-   * Returns true if a streaming call must wait before sending a large message. A call must wait when too much data is queued on the call or
-   * on its connection. In that case, this method also arranges for the call's onDrain callback to run once there is room.
+   * Returns true if a streaming call must wait before sending a large message, because too much data is queued on the call or its
+   * connection.
+   *
+   * If the result is true, the call is also registered as waiting: its onDrain callback runs once there is room.
    */
   isFull(call: ServerCall): boolean {
     if (this.isLong(call)) return true;
@@ -85,7 +91,7 @@ export class Room {
   }
 
   get #hasRoomForResponses(): boolean {
-    // Wait while the server is over its memory limit. Stalled calls are aborted to free memory (see connections.ts).
+    // No response may be built while the server is over its memory limit. Meanwhile, connections.ts frees memory by aborting stalled calls.
     if (this.#memory.bytes > this.#limits.serverQueueBytesMax) return false;
     return this.#bytesQueued - this.#bytesStalled <= this.#limits.queueBytesMax;
   }
@@ -158,8 +164,10 @@ export class Room {
   }
 
   /**
-   * Runs every `tickMs`, and counts how long each call's queued data has been stuck. Returns the calls whose client has read nothing for
-   * `unreadMs`. Open calls with a request stream, such as watches, are never returned.
+   * Counts one more tick for each call whose queued data is stuck. Call this every `tickMs`.
+   *
+   * Returns the calls whose client has read nothing for `unreadMs`. Calls with a request stream, such as watches, are exempt until their
+   * final status is known.
    */
   tick(tickMs: number): readonly ServerCall[] {
     const unread: ServerCall[] = [];

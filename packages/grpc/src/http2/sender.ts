@@ -44,8 +44,8 @@ export interface SenderOwner {
   /** Called after END_STREAM has been written. */
   localClosed(call: ServerCall): void;
   /**
-   * Called after a DATA frame has been written. Clients respond to data with window updates and pings, so the connection must relax its
-   * rate limits for those frames.
+   * Called after a DATA frame has been written. The connection then allows the client extra window updates and pings, which are a normal
+   * response to data.
    */
   dataSent(): void;
   readonly memory: QueuedMemory;
@@ -62,8 +62,8 @@ export class Sender implements CallSender {
   #windowBytes = INITIAL_WINDOW_BYTES;
   #peerInitialWindowBytes = INITIAL_WINDOW_BYTES;
   /**
-   * Upper bound on the `sendCredit` of every call. When the client raises the initial window size, this bound shows whether any stream's
-   * window could overflow.
+   * Upper bound on the `sendCredit` of all calls. When the client raises its initial window size, this bound allows a check for window
+   * overflow without visiting every call.
    */
   #creditHighest = 0;
   #isPumping = false;
@@ -237,8 +237,8 @@ export class Sender implements CallSender {
     this.#peerInitialWindowBytes = bytes;
     let callsVisited = 0;
     if (bytes + this.#creditHighest > WINDOW_BYTES_MAX) {
-      // `#creditHighest` is only an upper bound, because the call that set it may have ended. Compute the exact value before reporting an
-      // overflow.
+      // `#creditHighest` may be too high, because the call that had this much credit may have ended. Recompute the value before reporting a
+      // window overflow.
       this.#creditHighest = calls.highestCredit();
       callsVisited += calls.size;
       if (bytes + this.#creditHighest > WINDOW_BYTES_MAX) throw windowOverflow();

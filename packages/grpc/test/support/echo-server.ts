@@ -9,7 +9,7 @@ export interface EchoServer {
   readonly port: number;
   /** Pending calls to `/test.Echo/Hold`. The test must finish them. */
   readonly held: UnaryCall[];
-  /** Open calls to `/test.Echo/Open` and `/test.Echo/Follow`. The test sends their responses. */
+  /** The calls to `/test.Echo/Open` and `/test.Echo/Follow` that have been opened. The test sends their responses. */
   readonly open: StreamCall[];
   /** Log of call events, such as `cancel client`, oldest first. */
   readonly events: string[];

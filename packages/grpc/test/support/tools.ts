@@ -1,4 +1,4 @@
-/** Programs that tests drive when they are installed (tools/install-test-tools.sh). */
+/** Finds the optional external programs that some tests run. tools/install-test-tools.sh installs them. */
 import { access, constants } from 'node:fs/promises';
 import path from 'node:path';
 import type { TestContext } from 'node:test';

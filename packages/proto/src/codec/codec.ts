@@ -13,8 +13,9 @@ export interface Codec<T> {
   /** Makes a message with every field at its default. */
   create(): T;
   /**
-   * Encodes the message. Later calls do not overwrite the result. Throws RangeError for an out-of-range number or a oneof with two fields
-   * set, and MessageTooLargeError above 2^31 - 1 bytes.
+   * Encodes the message. The returned bytes stay valid after later calls.
+   * @throws RangeError if a number is out of range, or if two fields of a oneof are set.
+   * @throws MessageTooLargeError if the result would exceed 2^31 - 1 bytes.
    */
   encode(message: MessageInit<T>): Uint8Array;
   /** Appends the message to a writer. On error, the writer is left unchanged. */
@@ -58,7 +59,10 @@ function copied(bytes: Uint8Array): Uint8Array {
   return copy;
 }
 
-/** The shared writer is replaced once its buffer exceeds this size, so that one large message does not hold on to the memory. */
+/**
+ * If the shared writer's buffer grows beyond this size, the writer is replaced. Otherwise one large message would keep that memory
+ * allocated forever.
+ */
 const KEPT_WRITER_BYTES_MAX = 1024 * 1024;
 
 /** Encoding and decoding are synchronous, so one reader and one writer serve all codecs. */

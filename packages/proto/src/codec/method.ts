@@ -13,7 +13,7 @@ export interface Method<Request, Response, Kind extends MethodKind = MethodKind>
   readonly kind: Kind;
   readonly request: Codec<Request>;
   readonly response: Codec<Response>;
-  /** The POST paths of the method in the JSON gateway; empty if the gateway does not have the method. */
+  /** The method's HTTP paths in the JSON gateway, all for POST requests. Empty if the gateway does not offer the method. */
   readonly httpPaths: readonly string[];
 }
 

@@ -11,7 +11,7 @@ interface Encoder {
 declare const TextDecoder: new (label: string, options: { fatal: boolean; ignoreBOM: boolean }) => Decoder;
 declare const TextEncoder: new () => Encoder;
 
-/** Throws for invalid UTF-8, and keeps a byte order mark: proto3 requires both. */
+/** A UTF-8 decoder that throws on invalid input and does not strip a byte order mark. Proto3 requires both behaviours. */
 export const UTF8_DECODER: Decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 export const UTF8_ENCODER: Encoder = new TextEncoder();

@@ -42,7 +42,7 @@ export function fromBase64(text: string): Uint8Array | undefined {
 
 function fromOneLine(text: string): Uint8Array | undefined {
   let { length } = text;
-  // Padding is valid only if it completes the last group of four.
+  // Strip the `=` padding only if the text's length is a multiple of four. Otherwise the padding is invalid and is rejected below.
   if (length % 4 === 0 && text.endsWith('=')) length -= text.endsWith('==') ? 2 : 1;
   if (length % 4 === 1) return undefined;
   const bytes = new Uint8Array(Math.floor((length * 3) / 4));

@@ -11,8 +11,8 @@ const OPEN_OBJECT = 0x7b;
 const CLOSE_OBJECT = 0x7d;
 
 /**
- * Returns whether arrays and objects are nested deeper than JSON_DEPTH_MAX. Only counts the brackets outside strings, so the text need not
- * be valid JSON.
+ * Returns whether arrays and objects are nested deeper than JSON_DEPTH_MAX. The function counts brackets instead of parsing, so the text
+ * need not be valid JSON. Brackets inside strings are ignored.
  */
 export function isNestedTooDeep(text: string): boolean {
   if (text.length <= JSON_DEPTH_MAX) return false;

@@ -59,8 +59,8 @@ function exactKind(kind: JsonKind): JsonKind {
 }
 
 /**
- * Formats an integer without exponent notation, capped at `most`. The cap is needed because the largest 64-bit integer, stored as a double,
- * rounds up to a value that is out of range.
+ * Formats an integer in decimal, without an exponent. Values above `most` are written as `most`, because a double rounds the largest 64-bit
+ * integer up to an out-of-range value.
  */
 function text(value: bigint | number, most: bigint): string {
   if (Number.isSafeInteger(value)) return String(value);

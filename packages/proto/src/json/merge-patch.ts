@@ -92,8 +92,8 @@ function jsonIn(bytes: Uint8Array): JsonPlace | undefined {
 }
 
 /**
- * Finds the closing bracket for each opening bracket. Returns undefined if the nesting is too deep, since JSON.parse could then stall for
- * seconds.
+ * Maps the index of each opening bracket to the index of its closing bracket. Returns undefined if the nesting exceeds PATCH_DEPTH_MAX.
+ * Deeper nesting is refused because it could make JSON.parse run for seconds.
  */
 function endsOf(text: string): Int32Array | undefined {
   const ends = new Int32Array(text.length);

@@ -7,7 +7,7 @@
 import { ProtoError } from '../common/error.js';
 import { endOfString, isNestedTooDeep, JSON_DEPTH_MAX } from './depth.js';
 
-/** Prefix that marks an integer quoted by parseJson, so that it is not mistaken for an ordinary string. */
+/** parseJson turns long integers into strings that start with this prefix. The prefix distinguishes them from ordinary strings. */
 export const QUOTED_INTEGER = '\u0000int:';
 
 /** An integer needs at least 16 digits to exceed 2^53. */
@@ -16,7 +16,10 @@ const LONG_INTEGER_AT = /-?\d{16,}(?![\d.eE])/y;
 
 const QUOTE = 34;
 
-/** Parses JSON for Codec.fromJson, with exact integers. An empty text is an empty message, as in etcd. Throws ProtoError. */
+/**
+ * Parses JSON for Codec.fromJson, without rounding large integers. Empty input is treated as `{}`, as in etcd. Throws ProtoError if the
+ * JSON is invalid.
+ */
 export function parseJson(text: string): unknown {
   if (text.trim() === '') return {};
   if (isNestedTooDeep(text)) throw new ProtoError(`syntax error: nested deeper than ${JSON_DEPTH_MAX}`);

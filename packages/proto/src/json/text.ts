@@ -13,7 +13,7 @@ export interface JsonPart {
 
 /** Byte strings up to this length are base64-encoded immediately. Longer ones are encoded when sent. */
 const SHORT_BYTES_MAX = 4096;
-/** Number of buffered characters at which a new part is started. */
+/** Once this many characters are buffered, they become one part of the output, and a new part is started. */
 const PIECE_CHARACTERS = 65_536;
 
 export class JsonText {

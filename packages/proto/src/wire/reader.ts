@@ -1,6 +1,7 @@
 /**
- * Reads protobuf's wire format from untrusted bytes: no read goes beyond the end of its message, and nesting has a limit. A tag is a
- * field's number shifted left by three bits, plus the wire type.
+ * Reads protobuf's wire format from untrusted bytes. No read goes beyond the end of its message, and the nesting depth is limited.
+ *
+ * Each field starts with a tag: `(field number << 3) | wire type`.
  */
 import { ProtoError } from '../common/error.js';
 import { UTF8_DECODER } from '../common/platform.js';
@@ -135,7 +136,7 @@ export class Reader {
     }
   }
 
-  /** Starts to read a nested message. Returns the end of the outer message, which leave() needs. */
+  /** Starts to read a nested message. Returns the end offset of the outer message; pass that offset to leave(). */
   enter(): number {
     const length = this.#length();
     const outer = this.end;

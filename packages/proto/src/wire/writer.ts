@@ -118,15 +118,15 @@ export class Writer {
     if (length > this.#position) throw new RangeError('a writer cannot be truncated to more than its length');
     this.#position = length;
     this.#depth = 0;
-    // Drop the referenced (uncopied) byte strings that start after the new end. A byte string that starts exactly at the new end stays,
-    // because it is the data of the last remaining field.
+    // Drop the references to uncopied byte strings that lie after the new end. Keep a reference at exactly the new end: it holds the data
+    // of the last remaining field.
     for (let last = this.#references.at(-1); last !== undefined && last.at > length; last = this.#references.at(-1)) {
       this.#references.pop();
       this.#referencedBytes -= last.bytes.length;
     }
   }
 
-  /** Leaves room for gRPC's prefix. Returns the start of the message, which endFrame() needs. */
+  /** Leaves room for gRPC's message prefix. Returns the offset at which the message starts; pass that offset to endFrame(). */
   beginFrame(): number {
     this.#reserve(GRPC_PREFIX_BYTES);
     this.#position += GRPC_PREFIX_BYTES;
@@ -248,7 +248,10 @@ export class Writer {
     this.#fillRoom(start, value.length);
   }
 
-  /** Starts a nested message whose estimated size is `hintBytes`. Pass the return value and the same estimate to close(). */
+  /**
+   * Starts a nested message whose estimated size is `hintBytes`. To finish the message, call close() with the returned offset and the same
+   * `hintBytes`.
+   */
   open(tag: number, hintBytes: number): number {
     this.#depth += 1;
     if (this.#depth > MAX_DEPTH) throw new RangeError(`messages are nested deeper than ${MAX_DEPTH}`);
