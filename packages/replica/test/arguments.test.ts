@@ -105,7 +105,7 @@ describe('a signal', () => {
     const read = kv.range({ signal: reading.signal });
     reading.abort();
     await assert.rejects(read, { code: 'cancelled', outcome: 'rejected' });
-    // Once this put is applied, the cancelled writes before it have been applied too.
+    // Writes are applied in order. Wait for one more put, so that any earlier write that was cancelled too late has taken effect.
     await kv.put('last', '');
     assert.equal((await kv.get('signal', { signal: new AbortController().signal }))?.version, 2);
     await assert.rejects(kv.get('a', { signal: as(new AbortController()) }), INVALID);

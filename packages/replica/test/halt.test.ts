@@ -1,4 +1,4 @@
-/** Errors in a member's own code or in its caller's trace callback do not end the process or disturb other members. */
+/** Tests that an error in a member's own code, or in the caller's trace callback, neither ends the process nor disturbs other members. */
 import assert from 'node:assert/strict';
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -66,7 +66,7 @@ describe('an error in a turn', () => {
     const member = await open(options);
     await member.kv.put('a', 'b');
     breakStore(member);
-    // Use create() to reach store.apply(), which this test has made throw. A plain put would not call that method.
+    // This test has made store.apply() throw. Use create() to trigger the error, because a plain put bypasses store.apply().
     await assert.rejects(member.kv.create('c', 'd'), { name: 'QuorateError', outcome: 'unknown' });
     const reason = await member.stopped;
     assert.ok(reason instanceof QuorateError);

@@ -84,7 +84,8 @@ describe('a disk that hangs', () => {
     const taken = createServer();
     await new Promise<void>((resolve) => void taken.listen(0, '127.0.0.1', resolve));
     const { port } = taken.address() as { port: number };
-    // Make the disk hang while the member saves its vote. Only then let the member discover that its port is in use.
+    // Make the disk hang when the member saves its vote. Delay the DNS lookup until then, so that the member fails to listen on its port
+    // while the disk hangs.
     const trace = { event: (name: string): void => void (name === 'role' && hang()) };
     mock.method(dns, 'lookup', (_host: string, ...rest: ((error: null, address: string, family: number) => void)[]) => {
       const answer = (): void => {

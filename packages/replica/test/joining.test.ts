@@ -23,7 +23,7 @@ async function start(options: Partial<OpenOptions>): Promise<Member> {
   return member;
 }
 
-/** Returns a `join` callback that yields any value, as untyped JavaScript could. */
+/** Returns a `join` callback that resolves to `answer`. The answer may have a wrong type, as it could in plain JavaScript. */
 function answering(answer: unknown): NonNullable<OpenOptions['join']> {
   return () => Promise.resolve(answer as undefined);
 }
@@ -102,7 +102,8 @@ describe('a member that joins', () => {
     };
     const expected = { code: 'stopped', outcome: 'rejected', message: 'no more time' };
     await assert.rejects(start({ join, signal: controller.signal }), expected);
-    // No call waits for this promise. Its rejection must not end the process.
+    // The signal is already aborted, so nothing waits for the promise that `join` returns. The rejection of that promise must not end the
+    // process.
     await assert.rejects(start({ join: rejecting, signal: controller.signal }), expected);
   });
 });

@@ -1,4 +1,7 @@
-/** A member that is low on memory refuses new keys before it runs out, and can still restart with its existing keys. */
+/**
+ * Tests a member that is low on memory. It must refuse new keys before memory runs out, and must still be able to restart with its existing
+ * keys.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';

@@ -123,7 +123,8 @@ test('names, and the size of all users and roles, are limited', async (t) => {
   await auth.grantPermission('worker', 'write', { prefix: '0'.padEnd(500_000, 'k') });
   await auth.deleteRole('worker');
   await auth.addRole('worker');
-  // Changes in flight count too, although all of these pass the check against the applied state.
+  // The size limit for users and roles must also hold for concurrent grants. Each grant below would fit if checked alone, but together they
+  // exceed the limit.
   await Promise.all(Array.from({ length: 30 }, (_, n) => grant(n)));
   await Promise.allSettled(Array.from({ length: 60 }, (_, n) => grant(30 + n)));
   assert.ok((await auth.permissionsOf('worker')).length <= 67);

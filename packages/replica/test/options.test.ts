@@ -1,4 +1,4 @@
-/** Options of open(): their effect, and the values that are refused. */
+/** Tests the options of open(): their effects, and which values are refused. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { memberSettings, type OpenOptions } from '../src/arguments/options.js';

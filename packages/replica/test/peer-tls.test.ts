@@ -140,7 +140,7 @@ test('one CA is replaced by another while the members run', async (t) => {
     change();
     await TlsCredentials.reloadAll();
   }
-  // A restart makes new connections, in both directions.
+  // Restart one member, so that its incoming and outgoing connections are set up again with the new certificates.
   const [first, ...others] = members as [Started, Started];
   await first.member.close();
   const again = await start(first.options);

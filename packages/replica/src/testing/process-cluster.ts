@@ -29,7 +29,7 @@ export interface ProcessClusterOptions {
   readonly folder?: string;
   /** Environment variables for all members. They override the harness's defaults. */
   readonly env?: Readonly<Record<string, string>>;
-  /** First HTTP port and first Raft port; further members use the next ones. Default: free ports. */
+  /** HTTP port and Raft port of the first member. Further members use the following port numbers. By default, any free ports are used. */
   readonly basePorts?: { readonly http: number; readonly peer: number };
 }
 

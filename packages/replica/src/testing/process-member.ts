@@ -102,7 +102,7 @@ export class ProcessMember {
         resolve(exit);
       };
       child.once('error', (error) => end({ code: null, signal: null }, String(error)));
-      // 'close' comes after the last line of output.
+      // Wait for 'close' rather than 'exit', because only 'close' comes after the process's last line of output.
       child.once('close', (code, signal) => end({ code, signal }, signal ?? `exit code ${code}`));
     });
   }

@@ -44,7 +44,7 @@ function inRange(key: string, { key: from, rangeEnd }: KeyRange): boolean {
 const byKey = ([left]: [string, ModelValue], [right]: [string, ModelValue]): number => (left < right ? -1 : 1);
 
 export class StoreModel {
-  /** states[r] is the map at revision r. Revision 0 does not exist. */
+  /** states[r] is the key-value map at revision r. Revisions start at 1, so states[0] is a placeholder. */
   states: State[] = [new Map(), new Map()];
   compactRevision = 0;
   timeMs = 0;
@@ -183,7 +183,7 @@ export class StoreModel {
         return this.#extend(operation.lease, Math.max(1, operation.ttlSeconds));
       case 'lease-renew': {
         const { ttlSeconds, ttlMs } = this.#lease(operation.lease);
-        // From cluster version 3 on, a renewal adds 10% of the TTL as slack, capped at one second.
+        // From cluster version 3 on, a renewal grants extra time on top of the TTL: 10% of the TTL, but at most one second.
         const slackMs = this.clusterVersion < 3 ? 0 : Math.min(1_000, 100 * ttlSeconds);
         return this.#extend(operation.lease, ttlSeconds, slackMs, ttlMs);
       }
@@ -253,7 +253,8 @@ export class StoreModel {
     }
     const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = operation;
     const filtered = minModRevision + maxModRevision + minCreateRevision + maxCreateRevision !== 0;
-    // If no sort order is given, etcd applies the limit before sorting.
+    // A request may give a sort target but no sort order. etcd then applies the limit first, and sorts only the keys that remain. A request
+    // with revision filters is sorted first.
     const cutFirst = operation.sortOrder === 'none' && operation.limit > 0 && !filtered;
     const chosen = (cutFirst ? all.slice(0, operation.limit + 1) : all)
       .filter(([, { mod }]) => maxModRevision === 0 || mod <= maxModRevision)
@@ -273,8 +274,8 @@ export class StoreModel {
   }
 
   /**
-   * Checks the revision of a read in a transaction. A negative revision is refused as compacted. The one exception is -1, which is accepted
-   * until the first compaction.
+   * Checks the revision of a read in a transaction. Revision -1 is accepted until the first compaction. In all other cases, a negative
+   * revision is refused as compacted.
    */
   checkNestedRevision(operation: RangeOperation): void {
     if (operation.revision < (this.compactRevision === 0 ? -1 : 0)) {
@@ -362,7 +363,7 @@ export class StoreModel {
   }
 
   #writes(branch: readonly Operation[]): { puts: string[]; deletes: KeyRange[] } {
-    // etcd's duplicate-key check ignores deletes of open-ended ranges.
+    // Skip deletes of ranges that have no upper bound, because etcd ignores them when it checks a transaction for duplicate keys.
     const deletes: KeyRange[] = branch
       .filter((operation) => operation.kind === 'delete')
       .filter(({ rangeEnd }) => rangeEnd !== '\0');
@@ -452,7 +453,8 @@ class Run {
     const hasLease = this.#model.leases.has(operation.lease);
     const lacksLease = update === undefined && operation.lease !== 0n && !hasLease;
     const lacksKey = (operation.ignoreValue || operation.ignoreLease) && !this.#model.latest.has(operation.key);
-    // If both the key and the lease are missing, the error is 'key-not-found' inside a transaction and 'lease-not-found' outside one.
+    // Decide which error wins if both the key and the lease are missing: 'key-not-found' inside a transaction, and 'lease-not-found'
+    // outside.
     if (lacksKey && (depth > 0 || !lacksLease)) {
       throw new Refusal('key-not-found');
     }

@@ -5,8 +5,9 @@ import type { BootAnswer, Booting, BootStep } from '../replica/boot/boot-steps.j
 export type WaitingStep = Exclude<BootStep, { readonly kind: 'breathe' }>;
 
 /**
- * Runs the boot sequence. The `carryOut` callback executes each step, and resumes the sequence by calling next() with the result. Both
- * walkBoot() and next() can throw boot errors.
+ * Runs the boot sequence. `carryOut` must execute each step and then call next() with the step's result.
+ *
+ * A boot error may be thrown by walkBoot() itself or by any call of next().
  */
 export function walkBoot(
   booting: Booting<Booted>,

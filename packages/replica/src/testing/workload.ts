@@ -34,7 +34,7 @@ const DEFAULTS = { clients: 4, keys: 40, thinkMs: 4, requestTimeoutMs: 2000, val
 
 /** Maximum length of a history. Exceeding it indicates a bug in the test. */
 const OPERATIONS_MAX = 2_000_000;
-/** Milliseconds between a refusal and the next request. */
+/** Milliseconds that a client waits before its next request if the last one was not acknowledged. */
 const REFUSED_PAUSE_MS = 10;
 const SWITCH_CHANCE = 0.05;
 const READ_CHANCE = 0.4;
@@ -263,7 +263,9 @@ function outcomeOf(kind: OperationKind, result: HttpResult): OperationOutcome {
   throw new Error(`a ${kind} was answered with ${status}: ${body}`);
 }
 
-/** Reads the value from `{ "key": "value" }`. */
+/**
+ * Returns the key's value from the response to a read, or null if there is none. The response body has the form `{ "<key>": "<value>" }`.
+ */
 function valueOf(key: string, result: HttpResult): string | null {
   if (result.kind !== 'answer' || result.status === 404) return null;
   const value = (JSON.parse(result.body) as Record<string, unknown>)[key];

@@ -1,7 +1,11 @@
 /**
- * The checksummed blocks that make up a snapshot file: `length 4 | checksum 4 | bytes`. The checksum is a CRC-32 of the block's length and
- * bytes. Each CRC is seeded with the previous block's checksum, so the blocks form a chain. A block of length 0 ends the sequence. This
- * end block stores the sum of all block lengths as a u64, so that a missing block is detected.
+ * The checksummed blocks that make up a snapshot file. Each block has this layout:
+ *
+ *     length (4 bytes) | checksum (4 bytes) | data
+ *
+ * The checksum is a CRC-32 of the block's length and data. It is seeded with the previous block's checksum, so the blocks form a chain.
+ *
+ * A block of length 0 ends the sequence. This end block also stores the sum of all block lengths as a u64, to detect missing blocks.
  */
 
 import { readU32, readU64, writeU32, writeU64 } from '../codec/integers.js';

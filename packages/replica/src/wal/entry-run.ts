@@ -8,7 +8,7 @@
 import type { Entry } from '@quorate/raft';
 
 export class EntryRun implements Iterable<Entry> {
-  /** Index of the first entry; meaningless while there is none. */
+  /** Log index of the first entry. The value is meaningless while there are no entries. */
   #first: number;
   #terms: number[];
   #types: Entry['type'][];

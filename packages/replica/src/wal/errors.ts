@@ -1,10 +1,11 @@
 /** Errors for a data folder that cannot be used. Nothing is changed on disk; the repair is left to the operator. */
 
 /**
- * - `corrupt`: durable bytes have changed, or contradict each other;
- * - `version`: written in a format that this program does not read;
- * - `foreign`: belongs to another cluster or member;
- * - `gap`: entries between the snapshot and the start of the log are missing;
+ * The reason why a data folder cannot be used:
+ * - `corrupt`: durable bytes have changed, or contradict each other.
+ * - `version`: a file has a format that this program does not read.
+ * - `foreign`: a file belongs to another cluster or member.
+ * - `gap`: entries between the snapshot and the start of the log are missing.
  * - `missing`: a segment or a snapshot that the log needs is missing.
  */
 export type WalErrorCode = 'corrupt' | 'version' | 'foreign' | 'gap' | 'missing';

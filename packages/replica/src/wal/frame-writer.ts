@@ -7,7 +7,10 @@ import { HARD_STATE_BYTES, putEntry, putHardState, putReset } from './record.js'
 import { SectorWriter } from './sectors.js';
 import { SEGMENT_HEADER_BYTES } from './segment.js';
 
-/** A frame is closed when its payload reaches this size. Recovery therefore needs at most this much memory plus the largest entry. */
+/**
+ * A frame is closed when its payload reaches this size. This bounds the memory that recovery needs for one frame: this size plus the
+ * largest entry.
+ */
 export const FRAME_PAYLOAD_BYTES: number = 256 * 1024;
 const FRAME_OVERHEAD_BYTES: number = FRAME_HEADER_BYTES + 1;
 /** Largest buffer that is kept for the next write. */
@@ -73,7 +76,10 @@ export class FrameWriter {
     this.#recordDone(bytes);
   }
 
-  /** Ends the write. The returned bytes are valid until the next begin(). The `end` field is the segment offset at which they end. */
+  /**
+   * Ends the write and returns its bytes, which are valid until the next begin(). Also returns `end`, the offset in the segment at which
+   * the write ends.
+   */
   finish(): { readonly bytes: Uint8Array; readonly end: number; readonly chain: number } {
     if (this.#frame >= 0) this.#close();
     const { bytes, base, position } = this.#sectors;
@@ -83,7 +89,7 @@ export class FrameWriter {
   #open(): void {
     if (this.#frame >= 0) return;
     this.#frame = this.#sectors.position;
-    // The header is filled in when the payload's checksum is known.
+    // Reserve space for the frame header. The header is filled in later, when the payload's checksum is known.
     this.#sectors.put(this.#scratch, FRAME_HEADER_BYTES);
     this.#sectors.lay();
     this.#payload = this.#sectors.position;

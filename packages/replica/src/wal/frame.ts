@@ -44,7 +44,10 @@ function headerChecksum(platform: Platform, scratch: Uint8Array, sequence: numbe
   return checksum;
 }
 
-/** A buffer for a frame header and the other fields that its checksum covers. */
+/**
+ * Allocates a buffer for computing a frame header's checksum. The checksum covers the header, the segment's sequence number and the frame's
+ * offset.
+ */
 export function frameScratch(): Uint8Array {
   return new Uint8Array(CHECKED_BYTES);
 }

@@ -13,9 +13,9 @@ const TEMPORARY_FILE: string = `${IDENTITY_FILE}.tmp`;
 export const IDENTITY_BYTES_MAX: number = 64 * 1024;
 
 export interface Identity {
-  /** 0 before the member has joined a cluster. */
+  /** The cluster's id, or 0 until the member has joined a cluster. */
   readonly clusterId: number;
-  /** 0 before the member has joined a cluster. */
+  /** The member's id, or 0 until the member has joined a cluster. */
   readonly memberId: number;
   readonly name: string;
   /** Random id that distinguishes this data folder from the member's earlier data folders. */
@@ -55,7 +55,10 @@ function checksum(platform: Platform, identity: Identity): string {
     .padStart(8, '0');
 }
 
-/** The folder's identity; undefined in a new folder. Throws a WalError `version` or `corrupt`. */
+/**
+ * Reads the data folder's identity. Returns undefined for a new folder. Throws a WalError with code `version` or `corrupt` if the identity
+ * file is unusable.
+ */
 export function readIdentity(disk: Disk, platform: Platform): Identity | undefined {
   if (!disk.list('').includes(IDENTITY_FILE)) return undefined;
   const bytes = disk.read(IDENTITY_FILE, 0, IDENTITY_BYTES_MAX);

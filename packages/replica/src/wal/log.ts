@@ -30,8 +30,8 @@ export const SEGMENT_BYTES_DEFAULT: number = 64 * 1024 * 1024;
 /** Size of the first segment. It is small, so that a new member does not have to zero-fill 64 MiB. */
 export const FIRST_SEGMENT_BYTES: number = 4 * 1024 * 1024;
 /**
- * Growth factor from one segment's size to the next, until `segmentBytes` is reached. New segments are filled with zeros, so a larger
- * factor would make a new member write more zeros.
+ * Each segment is larger than the previous one by this factor, until `segmentBytes` is reached. The factor is small because every segment
+ * is filled with zeros before use, and a new member should not have to write many zeros.
  */
 const SEGMENT_GROWTH = 1.25;
 /** Queued batches are combined into one write until the write reaches this size. */
@@ -54,7 +54,7 @@ export interface WalOptions {
   /** Called with the duration of each write, including its sync. */
   readonly onWrite?: ((durationMs: number) => void) | undefined;
   readonly clock?: Clock | undefined;
-  /** True if the identity file shows that this member had a log before, which makes a missing log an error [B35] [B66]. */
+  /** If true, a missing log is an error [B35] [B66]. Set this when the identity file shows that the member had a log before. */
   readonly mustExist?: boolean | undefined;
 }
 
@@ -63,7 +63,7 @@ export interface WalBatch {
   readonly entries: readonly Entry[];
   /** If set, the log is discarded and restarts after this snapshot. The snapshot file must already be durable. */
   readonly reset: { readonly index: number; readonly term: number } | undefined;
-  /** Forces a sync (see Ready.mustSync). A batch that changes more than the commit index is always synced. */
+  /** Forces a sync (see Ready.mustSync). Even without this flag, a batch is synced unless it changes only the commit index. */
   readonly mustSync: boolean;
 }
 
@@ -74,7 +74,7 @@ export interface LogPosition {
 
 export interface SegmentInfo {
   readonly sequence: number;
-  /** segmentPath(sequence), kept because each write needs it. */
+  /** The segment file's path. It is cached here because every write needs it. */
   readonly path: string;
   /** Highest entry index ever written to the segment. Initially the index of the entry that precedes the segment. */
   maxIndex: number;
@@ -97,13 +97,14 @@ export interface WalState {
   readonly hardState: HardState;
   readonly marks: LogMarks;
   /**
-   * A write that repairs the last segment at startup. It writes the end of the log again, because that part may never have been synced.
-   * It then overwrites the remains of any torn write with zeros.
+   * A write that repairs the last segment at startup. The write has two parts:
+   * - the end of the log, unchanged, because those bytes may never have been synced
+   * - zeros that overwrite the remains of any torn write
    */
   readonly rewrite: { readonly offset: number; readonly bytes: Uint8Array };
   /** Path of a segment that was created but never used. */
   readonly unused: string | undefined;
-  /** Position of the snapshot, if the log ends before the snapshot or contradicts it. The log must then restart at this position. */
+  /** The snapshot's position, at which the log must restart. Set only if the log ends before the snapshot or contradicts it. */
   readonly reset: LogPosition | undefined;
   /** Whether the state was loaded from a snapshot file. */
   readonly hasSnapshot: boolean;
@@ -137,11 +138,12 @@ export class Wal {
   /** Preparation of the next segment starts when writes reach this offset. */
   #prepareAtBytes: number;
 
-  /** The last log position and the hard state after all batches that have been encoded. */
+  /** The last log position and the hard state, counting only the batches that have been encoded for writing. */
   #last: LogPosition;
   #hardState: HardState;
   /**
-   * The last log position and the hard state after all batches, even those still queued. The next append is validated against both values.
+   * The last log position and the hard state, counting all appended batches, even those still queued. The next append is validated against
+   * both values.
    */
   #acceptedLast: LogPosition;
   #acceptedHardState: HardState;
@@ -198,8 +200,10 @@ export class Wal {
   }
 
   /**
-   * Calls `done` once all recovered data is durable and crash leftovers are removed, which may be immediately. Until then, appends are
-   * queued and the member must not send messages, because recovery may have read unsynced bytes that can still be lost [B37].
+   * Calls `done` once all recovered data is durable and crash leftovers are removed, possibly immediately. Appends are queued until then.
+   *
+   * The member must not send messages before `done` is called. Recovery may have read unsynced bytes, which another crash could still lose
+   * [B37].
    */
   whenStarted(done: DiskDone): void {
     if (this.#starting !== undefined) this.#starting.push(done);
@@ -229,8 +233,9 @@ export class Wal {
   }
 
   /**
-   * Appends the data of one Ready. `done` callbacks run asynchronously, in append order. After a disk error, every later append fails
-   * synchronously with the same error, and the member must stop.
+   * Appends the data of one Raft Ready batch. `done` callbacks run asynchronously, in append order.
+   *
+   * After a disk error, the member must stop. Every later append then calls `done` synchronously with the same error.
    */
   append(batch: WalBatch, done: DiskDone): void {
     assert(this.#closing === undefined && !this.#closed, 'append to a closed log');
@@ -293,7 +298,7 @@ export class Wal {
     let { index: lastIndex, term: lastTerm } = last;
     for (const entry of entries) {
       const { index, term, data } = entry;
-      // No assert() here: building its text for every entry costs more than the rest of the loop.
+      // Use a plain `if` instead of assert(). Building an assertion message for every entry would cost more than the rest of the loop.
       const follows = entry === entries[0] ? index <= lastIndex + 1 : index === lastIndex + 1;
       const ascends = index <= lastIndex || term >= lastTerm;
       const isSafe = Number.isSafeInteger(index) && Number.isSafeInteger(term) && data.length <= ENTRY_DATA_BYTES_MAX;
@@ -373,17 +378,17 @@ export class Wal {
     const at = { sequence, offset, syncedBytes: this.#syncedBytes, chain: this.#chain };
     this.#writer.begin(at, recordBytes);
     if (offset === 0) this.#writer.segmentHeader(this.#segmentHeader());
-    // Start each segment with the hard state, because the earlier segments will be deleted. This includes a segment in which a crash left
-    // only the header.
+    // Start each segment with a copy of the hard state, because earlier segments will be deleted. Do this also if a crash left the segment
+    // with only its header.
     //
-    // A batch with a reset record is the exception: #encode() writes the hard state after that record. Written any earlier, its commit
-    // index would refer to entries that the log lacks.
+    // If the batch starts with a reset record, #encode() writes the hard state after that record instead. Before the reset, the hard
+    // state's commit index would refer to entries that the log lacks.
     const isReset = gathered[0]?.batch.reset !== undefined;
     if (offset <= SEGMENT_HEADER_BYTES && sequence > 1 && !isReset) this.#writer.hardState(this.#hardState);
     for (const { batch } of gathered) this.#encode(batch);
     const { bytes, end, chain } = this.#writer.finish();
-    // Always sync a segment's first write, which contains the segment header. Recovery refuses a segment without a header if a later
-    // segment file exists.
+    // Always sync a segment's first write, which contains the segment header. If a crash lost the header after the next segment file had
+    // been created, recovery would refuse the log.
     const unsyncedBytes = end - this.#syncedBytes;
     const mustSync = offset === 0 || unsyncedBytes > UNSYNCED_BYTES_MAX || gathered.some((one) => one.mustSync);
     const { clock, onSync, onWrite } = this.#options;
@@ -450,8 +455,10 @@ export class Wal {
   }
 
   /**
-   * Syncs the snapshot directory, because a crash or a failed sync may have left the rename of the newest snapshot file not durable. This
-   * step must run before the log is reset to that snapshot, and before an older snapshot is removed.
+   * Syncs the snapshot directory. The newest snapshot file got its name by a rename, which may not be durable yet after a crash or a failed
+   * sync.
+   *
+   * Run this step before resetting the log to that snapshot, and before removing an older snapshot.
    */
   readonly #syncSnapshots: Step = (next) =>
     this.#disk.syncDirectory(SNAPSHOT_DIRECTORY, (error) => next(error?.code === 'not-found' ? undefined : error));
@@ -529,8 +536,8 @@ export class Wal {
     const { path } = this.#segment();
     const { rewrite, unused } = state;
     return [
-      // Write the end of the log again before syncing. If an earlier sync failed, the OS may have marked the cached pages as clean, and a
-      // new sync alone would skip them.
+      // Write the end of the log again before syncing. After a failed sync, the OS may treat the cached pages as already written, and
+      // another sync would skip them. Rewriting the pages marks them dirty again.
       (next) => this.#disk.write(path, rewrite.offset, [rewrite.bytes], next),
       (next) => this.#disk.sync(path, next),
       ...(unused === undefined ? [] : [(next: DiskDone): void => this.#disk.remove(unused, next)]),
@@ -554,8 +561,8 @@ export class Wal {
   /** Removes segments oldest first, making each removal durable before the next, so that a crash leaves no gap in the log. */
   #removeBefore(index: number, done: DiskDone): void {
     const oldest = this.#segments[0] as SegmentInfo;
-    // Keep the second-to-last segment until the last segment's header and hard state are durable. Otherwise a crash could leave only that
-    // header, and the term and vote would be lost.
+    // Keep the second-to-last segment until the last segment's header and hard state are durable. Until then, the second-to-last segment
+    // holds the only durable copy of the term and vote.
     const isDurable = this.#starting === undefined && this.#syncedBytes > SEGMENT_HEADER_BYTES;
     const removable = this.#segments.length - (isDurable ? 1 : 2);
     if (removable < 1 || oldest.maxIndex > index) {
@@ -564,7 +571,7 @@ export class Wal {
     }
     inOrder(
       [
-        // An earlier attempt may have removed the file and failed afterwards.
+        // Ignore 'not-found': an earlier attempt may have removed the file and then failed to sync the directory.
         (next) => this.#disk.remove(oldest.path, (error) => next(error?.code === 'not-found' ? undefined : error)),
         (next) => this.#disk.syncDirectory(WAL_DIRECTORY, next),
       ],

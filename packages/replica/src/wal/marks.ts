@@ -1,9 +1,9 @@
-/** Maps log indexes to byte offsets, with one sample per 64 KiB, to estimate how much a restart would replay. */
+/** Estimates how many bytes of log a restart would replay. For this purpose, it samples the log's last index once per 64 KiB written. */
 
 export const MARK_SPACING_BYTES: number = 64 * 1024;
 
 interface Mark {
-  /** The log's last index when this sample was taken. The `bytes` field is the total written up to that moment. */
+  /** The log's last index when this sample was taken. `bytes` is the total number of bytes written to the log by then. */
   readonly index: number;
   readonly bytes: number;
 }

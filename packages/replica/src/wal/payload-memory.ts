@@ -1,6 +1,6 @@
 /**
- * Buffer pool for entries read during recovery. Most entries are applied immediately, so even a log of hundreds of megabytes needs memory
- * only for its tail. Reusing buffers also avoids a page fault for each new page.
+ * Buffer pool for entries read during recovery. Most entries are applied immediately, and their buffers are then reused. Even a log of
+ * hundreds of megabytes therefore needs memory only for its tail. Reuse also avoids the page faults that fresh memory would cause.
  */
 import type { Platform } from '../seams/index.js';
 
@@ -54,7 +54,7 @@ export class PayloadMemory {
 
   #next(length: number): Block {
     if (length > BLOCK_BYTES_MAX) return { bytes: this.#platform.allocate(length), lastIndex: 0 };
-    // Discard free blocks that are too small. They date from before the block size grew.
+    // Reuse a free block if one is large enough. Free blocks that are too small are discarded along the way.
     for (let free = this.#free.pop(); free !== undefined; free = this.#free.pop()) {
       if (free.bytes.length >= length) return free;
     }

@@ -1,6 +1,6 @@
 /**
- * Creates the next segment while the current one still has room, so that no write has to wait for a new file. The file is filled with
- * zeros and synced, and its name is durable, before the log uses it.
+ * Creates the next segment file in advance, so that no write has to wait for a new file. Before the log uses the file, the preparer fills
+ * it with zeros and syncs both the file and its directory.
  */
 import type { Disk, DiskError } from '../seams/index.js';
 import { segmentPath, WAL_DIRECTORY } from './segment.js';
@@ -56,7 +56,7 @@ export class SegmentPreparer {
     else done();
   }
 
-  /** Removes the partial segment when the disk is full, so that the current segment can grow into the remaining space. */
+  /** Removes the partly prepared next segment when the disk is full. The current segment can then grow into the freed space. */
   #giveBack(path: string): void {
     this.#disk.remove(path, (error) => {
       if (error !== undefined && error.code !== 'not-found') this.#failed(error);

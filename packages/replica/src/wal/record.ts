@@ -57,7 +57,7 @@ export interface RecordVisitor {
   reset(index: number, term: number): void;
 }
 
-/** Calls `visitor` for each record of payload[0, end). False if the bytes are not a sequence of records. */
+/** Calls `visitor` for each record in payload[0, end). Returns false if the bytes are not a valid sequence of records. */
 export function decodeRecords(payload: Uint8Array, end: number, visitor: RecordVisitor): boolean {
   let offset = 0;
   while (offset < end) {

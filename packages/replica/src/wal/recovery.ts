@@ -39,7 +39,10 @@ import { firstNonZero } from './zeros.js';
 /** Committed entries, contiguous across batches. An empty batch gives the caller a chance to do other work. */
 export type RecoveredBatch = EntryRun;
 
-/** The caller is done with all entries up to this index, so their memory can be reused. If undefined, no memory is released. */
+/**
+ * The value that the caller passes to the recovery generator's next(). It is the index up to which the caller has finished with the
+ * entries, so that their memory can be reused. Undefined releases none of the yielded entries.
+ */
 export type ReleasedIndex = number | undefined;
 
 const NO_ENTRIES = new EntryRun();
@@ -93,7 +96,7 @@ class Recovery {
   #path = '';
   #unused: string | undefined;
   #chain = 0;
-  /** For the last segment: the offset of the next frame, and the number of leading bytes known to have been synced. */
+  /** Two offsets in the last segment: where the next frame starts, and up to where the data is known to be synced. */
   #offset = 0;
   #syncedBytes = 0;
   #tornTail: TornTail | undefined;
@@ -177,8 +180,8 @@ class Recovery {
   }
 
   /**
-   * Checks that a segment without a header was never used. Throws if the segment contains a frame that was written after a sync. Such a
-   * frame proves that the header was once durable, and that the disk has lost acknowledged data.
+   * Checks that a segment without a header was never used. Throws if any frame in the segment shows that earlier bytes had been synced. The
+   * missing header was then once durable, so the disk has lost acknowledged data.
    */
   *#refuseIfBegun(path: string, sequence: number): Generator<RecoveredBatch, void, ReleasedIndex> {
     const reader = new SegmentReader(this.#disk, this.#platform, path, sequence, this.#memory);
@@ -186,7 +189,10 @@ class Recovery {
     if (proof !== undefined) throw lost(path, 0, proof);
   }
 
-  /** Scans the rest of a segment for signs of data loss (see SegmentReader.searchAfter()). Yields empty batches meanwhile. */
+  /**
+   * Scans the rest of a segment for signs of data loss (see SegmentReader.searchAfter()). Yields empty batches during the scan, so that the
+   * caller can do other work.
+   */
   *#search(reader: SegmentReader, from: number): Generator<RecoveredBatch, SearchResult, ReleasedIndex> {
     const search = reader.searchAfter(from);
     for (let step = search.next(); ; step = search.next()) {
@@ -196,10 +202,10 @@ class Recovery {
   }
 
   /**
-   * Whether the file contains only zeros from `offset` to its end.
+   * Returns true if the file contains only zeros from `offset` to its end.
    *
-   * Recovery asks this when a segment's header is incomplete. Every frame ends with a nonzero byte, so a run of zeros contains no complete
-   * frame. The segment's first write then failed, and nothing in the segment was acknowledged.
+   * Recovery calls this when a segment's header is incomplete. If only zeros follow the header, the segment has no complete frame, because
+   * every frame ends with a nonzero byte. In that case the segment's first write failed, and nothing in the segment was acknowledged.
    */
   #endsWithin(path: string, offset: number): boolean {
     const sizeBytes = this.#disk.size(path);
@@ -275,7 +281,10 @@ class Recovery {
     }
   }
 
-  /** Frees the memory of entries up to `index`. The caller must no longer need them. Entries that have not been yielded yet are kept. */
+  /**
+   * Frees the memory of the entries up to `index`, which the consumer of the recovered entries no longer needs. Later entries are kept,
+   * including those not yet yielded.
+   */
   #release(index: ReleasedIndex): void {
     // Entries covered by the snapshot are never yielded, so their memory can always be released.
     this.#memory.release(Math.max(this.#snapshot.index, index ?? 0));
@@ -314,8 +323,8 @@ class Recovery {
     if (dirtyEnd > this.#offset) {
       this.#tornTail = { file: reader.path, offset: this.#offset, bytes: dirtyEnd - this.#offset };
     }
-    // Write the end of the log again, because the last write may not be durable. Only a later frame can prove that a frame was synced, and
-    // the last frame has no successor.
+    // Schedule a rewrite of the end of the log, which may not be durable yet. A frame is known to be synced only if a later frame's header
+    // says so, and the last frame has no later frame.
     const bytes = new Uint8Array(dirtyEnd - this.#syncedBytes);
     bytes.set(reader.bytes(this.#syncedBytes, this.#offset - this.#syncedBytes));
     this.#rewrite = { offset: this.#syncedBytes, bytes };

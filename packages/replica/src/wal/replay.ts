@@ -1,9 +1,11 @@
 /**
  * Rebuilds the log's state by replaying its records in order.
  *
- * If an entry's index is already in the log, the new entry replaces the old entry and all later entries, so truncated entries never come
- * back [B32]. An entry is final when a recorded commit index covers it. Only final entries are returned, because uncommitted entries may
- * still be replaced. Replay fails if a record contradicts earlier records [B31] [B38] [B44] [B50].
+ * - An entry whose index is already in the log replaces the old entry and all later entries. Truncated entries therefore never come back
+ *   [B32].
+ * - An entry is final once a recorded commit index covers it. takeFinal() returns only final entries, because the others may still be
+ *   replaced.
+ * - Replay fails if a record contradicts earlier records [B31] [B38] [B44] [B50].
  */
 import type { Entry, HardState } from '@quorate/raft';
 import { EntryRun } from './entry-run.js';
@@ -19,11 +21,14 @@ export interface ReplayRefusal {
 export class Replay {
   readonly #snapshot: LogPosition;
   #hardState: HardState = { term: 0, vote: 0, commit: 0 };
-  /** False until replay has seen a hard state record in the oldest segment. Log entries may precede that record: see begin(). */
+  /**
+   * True once replay knows the term and vote. If the oldest remaining segment is not segment 1, they are unknown until its first hard state
+   * record. Entries may precede that record: see begin().
+   */
   #isHardStateKnown = true;
   #lastIndex = 0;
   #lastTerm = 0;
-  /** Term of the entry at the snapshot's index. Undefined while the replayed log ends before that index. */
+  /** Term of the log entry whose index equals the snapshot's index. Undefined until replay has reached that entry. */
   #termAtSnapshot: number | undefined;
   /** Contiguous entries from the snapshot to the end of the log. The first `#taken` entries have already been returned by takeFinal(). */
   #entries = new EntryRun();
@@ -57,8 +62,8 @@ export class Replay {
   /**
    * Starts replay at the oldest remaining segment. The snapshot must cover everything before that segment [B41] [B65].
    *
-   * `isFirst` is true for segment 1. Every later segment begins with a copy of the hard state. The exception is a segment written by
-   * release 0.1.0, where a reset record and entries may precede that copy.
+   * `isFirst` is true if that segment is segment 1, where the term and vote start at 0. Any later segment records the term and vote in a
+   * hard state record. That record normally comes first, but release 0.1.0 may have written a reset record and entries before it.
    */
   begin(position: LogPosition, isFirst: boolean): ReplayRefusal | undefined {
     this.#isHardStateKnown = isFirst;
@@ -92,8 +97,8 @@ export class Replay {
   finish(): { readonly hardState: HardState; readonly reset: LogPosition | undefined } {
     const { index, term } = this.#snapshot;
     const { term: oldTerm, vote, commit } = this.#hardState;
-    // If the snapshot's term is newer than the log's, adopt it with no vote. Had this member voted in that term, the log would contain the
-    // term and the vote.
+    // If the snapshot's term is newer than the log's, adopt that term and clear the vote. This is safe: a vote in that term would have been
+    // recorded in the log, together with the term.
     const raised = term > oldTerm ? { term, vote: 0 } : { term: oldTerm, vote };
     const hardState = { ...raised, commit: Math.max(commit, index) };
     if (this.#termAtSnapshot === term) return { hardState, reset: undefined };
@@ -144,8 +149,8 @@ export class Replay {
     }
     this.#moveTo(index, term);
     if (index <= this.#snapshot.index) return undefined;
-    // Entries that takeFinal() has returned are never truncated here. They are committed, and the check above refuses to replace a
-    // committed entry.
+    // The truncation below cannot remove an entry that takeFinal() has already returned. Returned entries are committed, and the check
+    // above refuses to replace a committed entry.
     const entries = this.#entries;
     if (entries.length > 0 && index < entries.firstIndex + entries.length) entries.truncate(index - entries.firstIndex);
     entries.push(index, term, type, payload, start, end);

@@ -118,7 +118,8 @@ export class SectorWriter {
       bytes.copyWithin(to, from, from + room);
       from += room;
       to += room;
-      // fileBytesMax() reserved space for this marker, so writing it cannot overwrite staged data.
+      // The buffer has a free byte for each marker (see fileBytesMax()), so this marker cannot overwrite data that is still waiting to be
+      // moved.
       bytes[to] = SECTOR_MARKER;
       to += 1;
       room = SECTOR_DATA_BYTES;

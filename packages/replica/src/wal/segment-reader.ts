@@ -23,7 +23,8 @@ export type FrameReading =
 /** Result of scanning a segment past the end of the log. */
 export interface SearchResult {
   /**
-   * Offset of a frame that proves data loss, if there is one. The frame's header says that more data was synced than the log now contains.
+   * Offset of a frame that proves data loss, or undefined if none was found. A frame is proof if its header shows that more data had been
+   * synced than recovery could read.
    */
   readonly proof: number | undefined;
   /** Offset after the last byte that is not zero. */
@@ -113,15 +114,17 @@ export class SegmentReader {
   }
 
   /**
-   * Whether the frame header lies, even partly, in a sector that was not fully written. The check looks for a nonzero byte after the
-   * header. A fully written sector always has one: the sector marker or FRAME_END.
+   * Returns true if any part of the frame header lies in a sector that was not fully written.
+   *
+   * A fully written sector has a nonzero byte somewhere after the header: the sector marker or FRAME_END. This method looks for that byte.
    */
   #isHeaderUnwritten(position: number, payloadStart: number): boolean {
     const sectorEnd = Math.ceil(payloadStart / SECTOR_BYTES) * SECTOR_BYTES;
     const bytes = this.bytes(position, sectorEnd - position);
     const sector = sectorEnd - SECTOR_BYTES;
     if (sector > position && hasUnwrittenPortion(bytes, position, position, sector)) return true;
-    // If the header fills the sector's data area, the only byte after the header is the sector marker. Check that byte.
+    // Look for a nonzero byte after the frame header. If the header ends exactly at the end of the sector's data, only the sector marker
+    // follows it, so check the marker.
     const behind = payloadStart === sectorEnd ? sectorEnd - 1 : payloadStart;
     return firstNonZero(bytes, behind - position, bytes.length) === bytes.length;
   }

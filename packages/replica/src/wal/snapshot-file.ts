@@ -156,7 +156,7 @@ export class SnapshotWriter {
     );
   }
 
-  /** Stops writing and removes the temporary file. Does nothing once finish() has been called, unless finish() failed. */
+  /** Stops writing and removes the temporary file. Does nothing if finish() is in progress or has succeeded. */
   abort(done: DiskDone = () => {}): void {
     if (this.#state !== 'writing') {
       done(undefined);
@@ -277,8 +277,10 @@ export function listSnapshots(disk: Disk): readonly SnapshotFile[] {
 }
 
 /**
- * Removes abandoned temporary files, and all snapshots that are older than the snapshot `keep`. Syncs the directory first, so that the
- * kept snapshot survives a crash. The caller must know that this snapshot is intact, by having written it or read it in full.
+ * Removes abandoned temporary files, and all snapshots older than the snapshot `keep`. The directory is synced first, so that `keep`
+ * survives a crash.
+ *
+ * The caller must be sure that `keep` is intact: either it has written that file, or it has read the whole file.
  */
 export function removeSnapshots(disk: Disk, keep: SnapshotFile | undefined, done: DiskDone = () => {}): void {
   const files = filesUnderWay(disk);

@@ -113,8 +113,8 @@ export class CatchUp {
       joined.set.add(watcher);
       return;
     }
-    // Start the new group (cohort) at a multiple of cohortRevisions. Watchers with similar start revisions can then share the group,
-    // whichever arrives first. Each watcher skips the events before its own start revision.
+    // Round the start of the new cohort (a group of lagging watchers) down to a multiple of cohortRevisions. A watcher that arrives later
+    // with a slightly earlier start revision can then still join. Each watcher skips the events before its own start revision.
     const aligned = watcher.next - (watcher.next % this.#owner.limits.cohortRevisions);
     const set = new WatcherSet(Math.max(aligned, compactRevision, 1), false);
     set.add(watcher);
@@ -122,8 +122,8 @@ export class CatchUp {
   }
 
   /**
-   * Turns a set of lagging watchers into a new catch-up group (cohort). The hub also calls this when all of its up-to-date watchers fall
-   * behind at once.
+   * Turns a set of lagging watchers into a new cohort (a group that catches up together). After installing a snapshot, the hub passes all
+   * of its previously up-to-date watchers here.
    */
   enterSet(set: WatcherSet): void {
     this.#cohorts.push({ number: this.#nextNumber++, set, reading: undefined });
@@ -135,8 +135,8 @@ export class CatchUp {
   }
 
   /**
-   * Lets lagging watchers catch up for about `steps` units of work. However small `steps` is, at least one waiting group of watchers (a
-   * cohort) is served.
+   * Lets lagging watchers catch up for about `steps` units of work. Serves at least one waiting cohort (a group of lagging watchers), even
+   * if `steps` is very small.
    */
   run(steps: number): void {
     const { sliceSteps } = this.#owner.limits;
@@ -145,8 +145,8 @@ export class CatchUp {
       left -= this.#endLost(sliceSteps);
       const [cohort] = this.#cohorts;
       if (cohort !== undefined) {
-        // Keep this group of watchers (cohort) in the list while it is served. A sink may open new watchers meanwhile, and they must be
-        // able to join the group.
+        // Leave this cohort (a group of lagging watchers) in the queue while serving it. An event callback may open new watchers meanwhile,
+        // and they look in the queue for a cohort to join.
         left -= 1 + this.#turn(cohort, sliceSteps);
         this.#cohorts.shift();
         if (cohort.set.size > 0) this.#cohorts.push(cohort);
@@ -183,9 +183,12 @@ export class CatchUp {
   }
 
   /**
-   * Finds a group of lagging watchers (a cohort) to join. The cohort must be at `position` or slightly behind. The gap must be below the
-   * larger of two limits: `cohortRevisions`, and half the distance from `position` to the last published revision. Events that a cohort is
-   * still delivering count as delivered.
+   * Finds a cohort (a group of lagging watchers) that a watcher or another cohort at `position` can join.
+   *
+   * The cohort must be at `position` or slightly behind. A cohort that is in the middle of a delivery is treated as if that delivery had
+   * finished. The gap must be below the larger of two limits:
+   * - `cohortRevisions`
+   * - half the distance from `position` to the last published revision
    *
    * `joining` is the cohort that wants to merge, or undefined if a single watcher wants to join.
    */
@@ -216,8 +219,8 @@ export class CatchUp {
   }
 
   /**
-   * Removes watchers whose next revision was compacted away. A watcher whose next revision equals the compaction revision stays, because
-   * compaction keeps that revision's events [B76]. Events that were read before the compaction are still delivered.
+   * Removes the watchers whose next revision is below the compaction revision. The compaction revision itself keeps its events, so a
+   * watcher at that revision stays [B76]. Events that were read before the compaction are still delivered.
    */
   #dropCompacted({ set }: Cohort): number {
     const { compactRevision } = this.#owner.store();
@@ -250,8 +253,10 @@ export class CatchUp {
   }
 
   /**
-   * Reads a revision that has too many events to fit into memory. Watched key ranges are served in order of their event count, smallest
-   * first, until `eventsPerRevisionMax` is reached. The remaining watchers are closed as if the revision had been compacted.
+   * Reads a revision that has too many events to fit into memory. Serves as many watched key ranges as fit within `eventsPerRevisionMax`,
+   * starting with the ranges that have the fewest events.
+   *
+   * Watchers of the remaining ranges are closed as if the revision had been compacted.
    */
   #readOversized(cohort: Cohort): number {
     const { set } = cohort;
@@ -285,8 +290,8 @@ export class CatchUp {
       return isServed;
     });
     for (const watcher of ended) set.remove(watcher);
-    // Set `cohort.reading` before calling any sink. A sink may open a watcher at this revision, and setting the field keeps that watcher
-    // out of this cohort.
+    // Set `cohort.reading` before calling any sink, because a sink may open a new watcher at this revision. Once the field is set, that
+    // watcher cannot join this cohort, whose events were read without it.
     cohort.reading = { events, through: revision, handed: 0, call: undefined };
     for (const watcher of ended) if (!watcher.isClosed) this.#owner.endCompacted(watcher, revision + 1);
     return eventsPerRevisionMax;
@@ -315,7 +320,10 @@ export class CatchUp {
   }
 }
 
-/** Builds the next batch: whole revisions totalling about `bytesMax`. The last batch covers all revisions up to `reading.through`. */
+/**
+ * Builds the next batch of events. A batch holds whole revisions, totalling about `bytesMax` bytes. The final batch of a history read ends
+ * at `reading.through`.
+ */
 function nextCall(set: WatcherSet, reading: Reading, bytesMax: number): Call {
   const { events, handed } = reading;
   let bytes = 0;

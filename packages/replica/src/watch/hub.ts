@@ -61,9 +61,10 @@ export class WatchHub {
   #isPublishing = false;
   #isGathering = false;
   /**
-   * Watchers that became synced after a command ran but before its events were published. A command may omit events for unwatched keys, so
-   * events that these watchers need may be missing. The map's value is the store's revision when the watcher became synced. Later revisions
-   * have all the events that the watcher needs.
+   * Watchers that became synced after a command ran, but before its events were published. The command may have omitted the events of keys
+   * that nobody was watching yet, so these watchers could miss events.
+   *
+   * Each watcher maps to the store's revision at the time it became synced. Only revisions up to that one can be affected.
    */
   readonly #early = new Map<HubWatcher, number>();
   #isPolling = false;
@@ -132,8 +133,9 @@ export class WatchHub {
   }
 
   /**
-   * The oldest revision still needed by a watcher that is catching up, or undefined if there is no such watcher. The result may be too
-   * low, by at most WatchLimits.cohortRevisions. Paused watchers are ignored.
+   * The oldest revision still needed by a watcher that is catching up, or undefined if none is catching up. Paused watchers are ignored.
+   *
+   * The result is a lower bound: the exact value may be up to WatchLimits.cohortRevisions higher.
    */
   get lowestRevisionNeeded(): number | undefined {
     return this.#catchUp.lowestRevision;
@@ -151,8 +153,10 @@ export class WatchHub {
   }
 
   /**
-   * Opens a watcher. Its sink is never called from within this call. The caller has checked the options: the range is not empty, the start
-   * is 0 or a revision, and the hub is not full.
+   * Opens a watcher. The sink is never called before this method returns.
+   *
+   * The caller must ensure that the key range is not empty, that the start revision is a non-negative integer, and that the hub is not
+   * full.
    */
   watch(options: WatchOptions, sink: WatchSink): Watcher {
     const { key, rangeEnd, startRevision } = options;
@@ -203,8 +207,10 @@ export class WatchHub {
 
   /**
    * Call this after a snapshot has replaced the store. Watchers then read the revisions that they missed from the new store's history
-   * [B73]. All watchers that were up to date catch up as one group, including those with a future start revision [B80]. Events already read
-   * from the old store are still delivered.
+   * [B73].
+   *
+   * - Events that were already read from the old store are still delivered.
+   * - All watchers that were up to date catch up together, as one group. This includes watchers with a future start revision [B80].
    */
   replaced(): void {
     assert(!this.#isPublishing && !this.#isPolling, () => 'the store is replaced from within a sink');
@@ -228,10 +234,11 @@ export class WatchHub {
   }
 
   /**
-   * Lets lagging watchers catch up, and returns true if work remains. `budget` is the approximate number of steps; a step reads one change
-   * or calls one sink. Some work is done however small the budget is.
+   * Lets lagging watchers catch up, and returns true if work remains.
    *
-   * Does nothing if called from a sink, or between gather() and deliver().
+   * `budget` is the approximate number of steps; a step reads one change or calls one sink. Even the smallest budget makes some progress.
+   *
+   * Catching up is skipped if this method is called from a sink, or between gather() and deliver().
    */
   poll(budget: number): boolean {
     if (this.#isPolling || this.#isPublishing || this.#isGathering) return this.#catchUp.hasWork;
@@ -251,8 +258,10 @@ export class WatchHub {
   }
 
   /**
-   * Merges queued batches of events into one. The result stays within JOINED_BYTES_MAX and within the size limits that apply to lagging
-   * watchers. A batch that may omit events (`isPartial`) is never merged.
+   * Returns the next batch of events to deliver, merging queued batches where possible. A merged batch stays within JOINED_BYTES_MAX and
+   * within the size limits for catch-up batches.
+   *
+   * A batch that may omit events (`isPartial`) is never merged.
    */
   #nextPublication(): Publication | undefined {
     const waiting = this.#publications;
@@ -292,8 +301,8 @@ export class WatchHub {
       return;
     }
     const first = events[0]?.keyValue.modRevision;
-    // Revisions must be published without gaps, or all watchers would miss events. The exception is a command that omits the events of
-    // unwatched keys (`isPartial`).
+    // Check that no revision is skipped, because all watchers would miss its events. The check does not apply if `isPartial` is set: the
+    // events of unwatched keys may then have been left out on purpose.
     assert(isPartial || first === this.#frontier + 1, () => `published ${first} after ${this.#frontier}`);
     assert(isPartial || events.at(-1)?.keyValue.modRevision === revision, () => `events end before ${revision}`);
     const late = this.#early.size === 0 ? [] : this.#takeLate(revision, isPartial);
@@ -308,8 +317,11 @@ export class WatchHub {
   }
 
   /**
-   * Removes watchers from the synced set if the published events may be incomplete for them. This happens when a command omitted the events
-   * of unwatched keys, and a watcher became synced just afterwards. The removed watchers catch up from the history.
+   * Removes and returns the synced watchers for which the published events may be incomplete. These watchers must catch up from the
+   * history.
+   *
+   * A command may omit the events of keys that nobody watches. A watcher that became synced between such a command and its publication may
+   * need the omitted events.
    */
   #takeLate(revision: number, isPartial: boolean): readonly HubWatcher[] {
     const late: HubWatcher[] = [];
@@ -346,9 +358,10 @@ export class WatchHub {
   }
 
   /**
-   * Calls a watcher's sink with the undelivered events that pass the watcher's filter. The watcher's `next` revision is advanced before the
-   * call, so no event is repeated, whatever the sink does. A slow watcher is paused instead of having its events buffered, so no buffer can
-   * lose events [B74].
+   * Calls a watcher's sink with the undelivered events that pass the watcher's filter.
+   *
+   * - The watcher's `next` revision is advanced before the call, so no event is repeated, whatever the sink does.
+   * - If the sink is full, the watcher is paused. Its events are not buffered, so no buffer can overflow and lose them [B74].
    */
   #hand(watcher: HubWatcher, { selection }: Match, through: number): void {
     if (watcher.next > through) return;

@@ -5,7 +5,10 @@ import type { KeyRange, StoreEvent } from '../store/index.js';
 export interface WatchOptions extends KeyRange {
   /** First revision to report, past or future. 0 starts at the store's next revision. */
   readonly startRevision: number;
-  /** Whether events must include the key's previous value. Watchers share events, so the value may be present even if this is false. */
+  /**
+   * If true, each event includes the key's previous value. If false, an event may still include that value, because events are shared with
+   * other watchers.
+   */
   readonly previous: boolean;
   readonly noPut: boolean;
   readonly noDelete: boolean;
@@ -33,27 +36,34 @@ export interface WatchSink {
    */
   events(events: readonly WatchEvent[], revision: number): boolean;
   /**
-   * Called before each events() call. Return true to pause the watcher; events() is then not called. Implement this if several watchers
-   * write to one queue, or each of them would add one more batch to the full queue.
+   * Called before each events() call. Return true to pause the watcher; events() is then not called.
+   *
+   * Implement this method if several watchers write to one queue. Without it, each watcher would add one more batch to a queue that is
+   * already full.
    */
   isFull?(): boolean;
   /**
-   * Called when a lagging or paused watcher has caught up to `revision`. Later events are delivered live. May be called from
-   * within resume(). Not called for a watcher that starts synced.
+   * Called when a lagging or paused watcher has caught up to `revision`. Later events are delivered live.
+   *
+   * The call may happen inside resume(). A watcher that is up to date when it is opened gets no initial call.
    */
   caughtUp?(revision: number): void;
   /**
-   * Called when the watcher is closed because its next revision cannot be delivered. That revision either has been compacted or has too
-   * many events to fit in memory. In both cases, the client must read its keys again. The argument is the first revision from which a new
-   * watch can start.
+   * Called when the hub closes the watcher because its next revision cannot be delivered. There are two possible causes:
+   * - The revision has been compacted.
+   * - The revision has too many events to fit in memory.
+   *
+   * The client must then read its keys again. A new watch can start at `compactRevision` or later.
    */
   compacted(compactRevision: number): void;
 }
 
 export interface Watcher {
   /**
-   * Whether the watcher has reached its start revision and receives events live. Send a progress notification only if this is true. A
-   * notification for a whole watch stream must carry the lowest `revision` among the stream's watchers, not the store's revision.
+   * True if the watcher has reached its start revision and receives events live. Send a progress notification only if this is true.
+   *
+   * A progress notification for a whole watch stream must not carry the store's revision. Use the lowest `revision` among the stream's
+   * watchers.
    */
   readonly isSynced: boolean;
   /** Whether the watcher is catching up or paused. WatchSink.caughtUp() is called once it has caught up. */
@@ -68,7 +78,10 @@ export interface Watcher {
 
 /** The owner of the hub. */
 export interface WatchHubOwner {
-  /** Asks the owner to call poll() soon, because there is new work. Any method of the hub or of a watcher may call this. */
+  /**
+   * Asks the hub's owner to call poll() soon, because watchers need to catch up. This callback may run inside any method of the hub or of a
+   * watcher.
+   */
   requestTurn(): void;
   /** Reports an error that a sink has thrown. */
   faulted(error: unknown): void;
@@ -80,8 +93,8 @@ export interface WatchLimits {
   /** Soft limit on the number of changes in one read of the history. The limit is exceeded only to finish a revision. */
   readonly changesPerReadMax: number;
   /**
-   * Maximum number of events kept in memory for one revision. If a revision has more, watchers that do not fit are closed: see
-   * WatchSink.compacted().
+   * Maximum number of events kept in memory for one revision. If a revision has more events, the watchers whose events do not fit are
+   * closed: see WatchSink.compacted().
    */
   readonly eventsPerRevisionMax: number;
   /** Soft limit on the bytes of keys and values per sink call during catch-up. The limit is exceeded only to finish a revision. */

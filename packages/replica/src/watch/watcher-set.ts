@@ -15,7 +15,7 @@ import { EventSelection, filterOf } from './event-selection.js';
 import { RangeIndex } from './range-index.js';
 import type { WatchEvent, Watcher, WatchOptions, WatchSink } from './types.js';
 
-/** The watchers in a WatcherSet that share a key range. They are kept in a Set, which is safe to modify during iteration. */
+/** The watchers of one WatcherSet that watch the same key range. Watchers may be added to or removed from a group during iteration. */
 export class WatchGroup implements KeyRange {
   readonly key: Key;
   readonly rangeEnd: Key | undefined;
@@ -43,12 +43,15 @@ export class HubWatcher implements Watcher, KeyRange {
   readonly key: Key;
   readonly rangeEnd: Key | undefined;
   readonly sink: WatchSink;
-  /** The events to drop: see filterOf(). */
+  /** Bit mask of the event types that the watcher does not want: see filterOf(). */
   readonly filter: number;
   readonly wantsPrevious: boolean;
   /** Lowest revision that the watcher may still receive. It never decreases. */
   next: number;
-  /** The watcher's set. Undefined if the watcher is paused or closed, or is about to end because its next revision is compacted. */
+  /**
+   * The set that contains this watcher. Undefined in three cases: the watcher is paused, is closed, or is about to be closed because of a
+   * compaction.
+   */
   set: WatcherSet | undefined;
   isClosed = false;
   readonly #owner: WatcherOwner;
@@ -66,8 +69,8 @@ export class HubWatcher implements Watcher, KeyRange {
   }
 
   /**
-   * False until the store reaches the watcher's start revision. The watcher therefore gets no progress notification before that revision
-   * [E19] [B80].
+   * True if the watcher receives events live and the store has reached its start revision. Progress notifications require this, so a
+   * watcher gets none before its start revision [E19] [B80].
    */
   get isSynced(): boolean {
     return this.set?.isSynced === true && this.#owner.revision() >= this.#startRevision;
@@ -78,8 +81,9 @@ export class HubWatcher implements Watcher, KeyRange {
   }
 
   /**
-   * The last revision whose events have all been delivered [B72]. This value lags behind the store's revision until every watcher in the
-   * set has been called. The value is capped at the last published revision, even for a watcher with a future start revision.
+   * The last revision whose events have all been delivered [B72]. During a delivery, this value may lag behind the store's revision.
+   *
+   * The value never exceeds the last published revision, even if the watcher starts at a future revision.
    */
   get revision(): number {
     return Math.min(this.position - 1, this.#owner.frontier());
@@ -194,7 +198,10 @@ export class WatcherSet {
     this.#groups.find(key, visit);
   }
 
-  /** Returns each matching group with its events, in order. Groups that match all the events share one EventSelection. */
+  /**
+   * Finds the watch groups whose key ranges match any of the events. Returns each such group with its matching events, in their original
+   * order. Groups that match all the events share one EventSelection.
+   */
   match(events: readonly WatchEvent[]): Match[] {
     const touched: WatchGroup[] = [];
     for (const event of events) {

@@ -39,7 +39,7 @@ export function decodePeerMessage(platform: Platform, frame: Uint8Array, parties
   return message;
 }
 
-/** A copy that can outlive the frame. */
+/** Copies bytes out of a frame, so that they stay valid longer than the frame. */
 export function copyBytes(platform: Platform, bytes: Uint8Array): Uint8Array {
   const copy = platform.allocate(bytes.length);
   copy.set(bytes);
@@ -177,7 +177,7 @@ function readEntries(
     if (position === 0 && term < previousTerm) throw new WireError(`term ${term} follows term ${previousTerm}`);
     const length = reader.varint();
     dataBytes += length;
-    // Check the bound on every iteration, so that the sum remains a safe integer.
+    // Check the total length after each entry, not just at the end. Otherwise corrupt lengths could push the sum beyond 2^53.
     if (dataBytes > reader.remainingBytes) throw new WireError(`entries are longer than their frame`);
     const type = (bits & ENTRY_CONFIG_BIT) === 0 ? 'normal' : 'config';
     entries.push({ index: previousIndex + 1 + position, term, type, data: NO_BYTES });

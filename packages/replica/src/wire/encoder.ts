@@ -178,7 +178,7 @@ function writeRaftFields(writer: ByteWriter, message: Exclude<WireMessage, Appen
   }
 }
 
-/** The number of entries, the table of their headers, and their data. */
+/** Encodes log entries in three parts: the number of entries, a table of entry headers, and the entries' data. */
 function encodeEntries(platform: Platform, writer: ByteWriter, entries: readonly Entry[]): readonly Uint8Array[] {
   writer.varint(entries.length);
   let index = (entries[0] as Entry).index;

@@ -9,8 +9,8 @@ import type { InstallSnapshotMessage, Message, SnapshotMetadata } from '@quorate
 export const REASON_CHARS_MAX = 64;
 
 /**
- * Raft messages that are sent over the network. An install-snapshot message is sent as snapshot-begin plus chunks instead, and the receiver
- * reconstructs the message locally.
+ * Raft messages that are sent over the network as they are. This excludes install-snapshot, which travels as a snapshot-begin message plus
+ * chunks and is rebuilt by the receiver.
  */
 export type WireMessage = Exclude<Message, InstallSnapshotMessage>;
 

@@ -24,14 +24,17 @@ export interface Versions {
 /** Versions that this program supports. */
 export const VERSIONS: Versions = { lowest: 1, highest: 3 };
 
-/** The only protocol version of release 0.1.0. That release cannot parse a newer hello message, and responds by offering version 1. */
+/**
+ * The only protocol version of release 0.1.0. That release cannot parse the handshake of a newer release, and responds by offering version
+ * 1.
+ */
 export const FIRST_VERSION: Versions = { lowest: 1, highest: 1 };
 
 /**
  * Returns the protocol versions to offer after a peer has rejected the first handshake, or undefined if a retry is pointless.
  *
- * A retry helps only if the peer runs release 0.1.0, which cannot parse newer offers. In that case this function returns version 1 alone,
- * if the first offer included version 1.
+ * A retry helps only with a peer that runs release 0.1.0, which cannot parse an offer of newer versions. The second offer is then version 1
+ * alone. There is no retry if the first offer excluded version 1.
  */
 export function nextOffer(offer: Versions, theirs: Versions): Versions | undefined {
   const isFirst = theirs.highest === FIRST_VERSION.highest && offer.highest > FIRST_VERSION.highest;

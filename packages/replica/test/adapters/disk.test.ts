@@ -76,7 +76,7 @@ describe('file disk', () => {
       assert.ok(fstatSync(witness).size > sizeBytes / 2, 'freed in pieces');
       await waitUntil(() => fstatSync(witness).size < sizeBytes / 2, 'half of it freed');
       closeSync(witness);
-      // Close the disk while it is still truncating the file.
+      // Close the disk adapter while it is still truncating the removed file in the background.
       await new Promise<void>((resolve) => disk.close(resolve));
     } finally {
       rmSync(root, { recursive: true });

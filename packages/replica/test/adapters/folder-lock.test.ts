@@ -1,4 +1,6 @@
-/** The folder lock admits one member at a time, even if the holder dies or runs on another machine. */
+/**
+ * Tests that only one member at a time can hold a data folder's lock. This includes cases where the holder dies or runs on another machine.
+ */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -31,13 +33,13 @@ const containerSkip =
   spawnSync(CONTAINER[0] as string, [...CONTAINER.slice(1), 'true']).status === 0 ? false : 'no namespaces here';
 const linuxSkip = fs.existsSync('/proc/self/stat') ? false : 'there is no /proc';
 /**
- * Milliseconds that these tests wait for the holder to renew its lock. Without a renewal they take over the lock, even if the holder may be
- * alive.
+ * Milliseconds to wait for the current lock holder to renew its lock. If no renewal comes in that time, the lock is taken over, even though
+ * the holder may still be alive.
  */
 const STILL_MS = 1_500;
 /**
- * Options for tests that expect to take over the lock immediately. If the code waits for the holder to renew the lock instead, the test
- * times out.
+ * Options for tests that expect to take over the lock immediately. The wait for a renewal is so long that the test times out if the
+ * takeover waits at all.
  */
 const AT_ONCE = { stillMs: 600_000 };
 const SOON = { timeout: 60_000 };
@@ -176,7 +178,7 @@ describe('data-folder lock', () => {
   test('[D2] a container is refused while another one has the folder', { skip: containerSkip }, () =>
     withFolder((folder) =>
       withHolder(folder, CONTAINER, async () => {
-        // In their containers, both processes have process id 1.
+        // The lock holder and this second process run in separate containers, so both have process id 1.
         const second = new Holder(folder, CONTAINER);
         assert.match(await second.line(), /^denied .*pid 1/);
         await second.kill();
@@ -250,7 +252,8 @@ describe('data-folder lock: claims of version 0.1.0', { skip: linuxSkip }, () =>
       await assert.rejects(lockFolder(folder, { stillMs: STILL_MS }), refusedFor(claim.pid));
       clearInterval(writing);
       await lockAndRelease(folder);
-      // The former holder turns out to be alive, and writes through its old file descriptor.
+      // The former lock holder turns out to be alive, and writes through its old file descriptor. That write must not reach the current
+      // log.
       fs.writeSync(fd, 'damage', 0);
       fs.closeSync(fd);
       assert.equal(fs.readFileSync(log, 'latin1'), 'b');
@@ -329,18 +332,20 @@ describe('data-folder lock: a holder on another machine', () => {
       fs.mkdirSync(join(folder, 'wal'));
       const log = join(folder, 'wal', '0000000000000001.log');
       fs.writeFileSync(log, 'old');
-      // This process loses the lock after it has finished copying the log.
+      // First case: this process takes over the lock, and copies the log to shut out the former holder. Right after the copy, this process
+      // loses the lock too.
       const lost = new DiskError('denied', 'lock', folder, 'lost');
       const stopped = new FormerHolders(folder, 'lock-2-1').shutOut(() => {
-        // The old lock file must be gone by now. Otherwise a process on another machine, which has the file cached, could still renew the
-        // lock.
+        // The former holder's lock file must be gone by now. If that holder runs on another machine and has the file cached, it could
+        // otherwise still renew the lock.
         assert.equal(fs.existsSync(taken), false);
         fs.writeFileSync(log, 'new');
         return Promise.reject(lost);
       });
       await assert.rejects(stopped, lost);
       assert.equal(fs.readFileSync(log, 'latin1'), 'new');
-      // Second case: the previous lock holder was paused in the middle of copying the log, and continues after it has lost the lock.
+      // Second case: a process was paused while copying the log, and has lost the lock meanwhile. When it resumes, its writes must not
+      // reach the current log.
       const copy = fs.openSync(`${log}.copy`, 'w');
       await new FormerHolders(folder, 'lock-3-1').shutOut(() => Promise.resolve());
       fs.writeSync(copy, 'old', 0);

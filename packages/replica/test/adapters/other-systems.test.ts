@@ -213,8 +213,8 @@ describe('a disk on other systems', () => {
       assert.equal(await finish((done) => disk.create('log', sizeBytes, done)), undefined);
       fs.linkSync(path.join(folder, 'log'), path.join(folder, 'backup'));
       assert.equal(await finish((done) => disk.remove('log', done)), undefined);
-      // The disk adapter truncates removed files in the background, one after another. To wait until it has handled the first file, remove
-      // a second file and wait for that one to shrink.
+      // Wait until the disk adapter has finished with the removed file `log`. The adapter truncates removed files in the background, in
+      // order. So remove a second file, and wait for that file to shrink.
       assert.equal(await finish((done) => disk.create('next', sizeBytes, done)), undefined);
       const witness = fs.openSync(path.join(folder, 'next'), 'r');
       assert.equal(await finish((done) => disk.remove('next', done)), undefined);

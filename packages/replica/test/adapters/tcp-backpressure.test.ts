@@ -50,8 +50,8 @@ for (const [name, transportOf] of [
   ['TCP', () => Promise.resolve(plainTransport)],
   ['TLS', tlsTransport],
 ] as const) {
-  // The 1-byte case tests a limit below the socket's high-water mark. A socket emits `drain` only after it has reached that mark, so a
-  // sender that stopped writing at the limit would wait forever.
+  // Also test a write limit of 1 byte, far below the socket's high-water mark. A socket emits `drain` only after reaching that mark. A
+  // sender that stopped at the lower limit and waited for `drain` would wait forever.
   for (const handoverBytes of [1, TCP_LIMITS.handoverBytes]) {
     test(`[N1] a backlog arrives whole over ${name} with handoverBytes ${handoverBytes}`, async (t) => {
       const transport = await transportOf(t);

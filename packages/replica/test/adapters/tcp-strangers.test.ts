@@ -58,7 +58,7 @@ async function countsBad(connections: number): Promise<void> {
   );
 }
 
-/** Connects two members. The member `host` then treats the other member as removed from the cluster. */
+/** Connects two members, `host` and `leaving`. Then makes `host` treat `leaving` as removed from the cluster. */
 async function removedWhileConnected(): Promise<{ readonly host: TestMember; readonly leaving: TestMember }> {
   const removed = new Set<number>();
   const host = await other(2, { isRemoved: (id) => removed.has(id), limits: QUICK });

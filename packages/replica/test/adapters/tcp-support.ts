@@ -75,7 +75,7 @@ export class MemberLog {
   readonly received: { readonly from: number; readonly channel: Channel; readonly text: string }[] = [];
   readonly unreachable: number[] = [];
   readonly introduced: PeerAddress[] = [];
-  /** The highest protocol version of each member in `introduced`, at the same index. */
+  /** versions[i] is the highest protocol version of the member introduced[i]. */
   readonly versions: number[] = [];
   readonly refused: Refusal[] = [];
   readonly events: Readonly<Record<string, unknown>>[] = [];
