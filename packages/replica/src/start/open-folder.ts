@@ -38,7 +38,10 @@ export class OpenFolder {
     }
   }
 
-  /** Unlocks the folder only after all disk operations have finished, so that no write lands after another process has taken over. */
+  /**
+   * Waits for all disk operations to finish, and then unlocks the folder. This order keeps a write from landing after another process has
+   * taken over the folder.
+   */
   leave(): Promise<void> {
     return new Promise((resolve) => {
       this.disk.close(() => {

@@ -75,7 +75,10 @@ export async function inspectSnapshot(source: SavedState): Promise<SnapshotSumma
   return { ...ids, index, term, revision, compactRevision, keys, leases, hash, bytes: reader.bytes, hasDigest };
 }
 
-/** Restores a backup into a new data folder. Until the promise resolves, no member owns the folder and its files are safe to delete. */
+/**
+ * Restores a backup into a new data folder. If the restore is interrupted, the folder's files are safe to delete, because no member owns
+ * the folder yet.
+ */
 export async function restore(options: RestoreOptions): Promise<RestoreResult> {
   const plan = planRestore(options);
   const output = new Output();
@@ -101,7 +104,7 @@ export async function restore(options: RestoreOptions): Promise<RestoreResult> {
   return { clusterId: plan.clusterId, memberId: plan.memberId, revision, compactRevision, keys };
 }
 
-/** Validates the restore options against the snapshot as soon as its header has been read. */
+/** A StateCopy that also validates the restore options against the snapshot, as soon as the snapshot's header has been read. */
 class RestoredCopy extends StateCopy {
   readonly #plan: RestorePlan;
   readonly #saved: () => SnapshotHeader | undefined;
@@ -249,8 +252,8 @@ function requireEmpty(dir: string): void {
 }
 
 /**
- * Returns true if `name` is a snapshot folder with only temporary files, which an interrupted restore left behind. Such files are harmless,
- * because the next restore overwrites them.
+ * Returns true if `name` is a snapshot folder that holds only temporary files from an interrupted restore. Such files are harmless, because
+ * the next restore overwrites them.
  */
 function isUnfinished(dir: string, name: string): boolean {
   if (name !== SNAPSHOT_DIRECTORY || !statSync(join(dir, name)).isDirectory()) return false;

@@ -38,7 +38,7 @@ export class SavedStateReader {
     const end = Math.max(0, chunk.length - DIGEST_BYTES);
     const last = Buffer.concat([this.#tail, chunk.subarray(end)]);
     const keep = Math.min(last.length, DIGEST_BYTES);
-    // Hash everything except the last bytes, which may be the digest. Avoid copying the whole chunk.
+    // Hash everything except the last bytes, which may be the digest. The parts are hashed separately to avoid copying the whole chunk.
     if (end > 0) this.#digest.update(this.#tail).update(chunk.subarray(0, end));
     else this.#digest.update(last.subarray(0, last.length - keep));
     this.#tail = last.subarray(last.length - keep);

@@ -104,7 +104,7 @@ class StartListener {
     await this.#listen();
   }
 
-  /** Resolves with the first peer that attempts a member handshake, or with undefined after `forMs`. */
+  /** Waits for a peer to attempt a handshake, and resolves with that peer. Resolves with undefined if none does within `forMs`. */
   async caller(forMs: number): Promise<Caller | undefined> {
     const called = new Promise<Caller>((resolve) => {
       this.#called = resolve;

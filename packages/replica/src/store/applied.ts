@@ -1,6 +1,6 @@
 /**
- * The output of a command: its response and its events. Members may request different amounts of output for the same command, so the
- * requested amount must never affect the store's state.
+ * The output of a command: its response and its events. Members may ask for different amounts of output, for example by turning events off.
+ * That choice must never affect the store's state, or the members would diverge.
  */
 import type { Response, StoreEvent } from './types.js';
 
@@ -8,7 +8,7 @@ export interface Applied {
   readonly response: Response;
   /** The command's changes, in order. Empty if nothing changed or if the store does not collect events. */
   readonly events: readonly StoreEvent[];
-  /** True if the list of events may be incomplete. Events are omitted only for keys that nobody watches (see Store.watchedWithin()). */
+  /** True if `events` may omit some keys of a large deletion. Only keys that nobody watches are omitted (see Store.watchedWithin()). */
   readonly isPartial?: boolean | undefined;
   /**
    * True if the command was applied, but `response` was truncated to the `resultsMax` limit of Store.apply(). Never send a truncated
@@ -16,7 +16,7 @@ export interface Applied {
    */
   readonly hasTooManyResults?: boolean | undefined;
   /**
-   * True if the command had more events than Store.eventsMax, so `events` is incomplete. Watchers must then read this command's changes
+   * True if `events` is incomplete because the command had more events than Store.eventsMax. Watchers must then read this command's changes
    * from the history.
    */
   readonly hasTooManyEvents?: boolean | undefined;

@@ -41,7 +41,7 @@ const KIND_RAISE_REVISION = 11;
 const KIND_AUTH = 12;
 /** The format version that added the `raise-revision` operation. */
 const SECOND_VERSION = 2;
-/** The format version that added authors, puts with an update, and the operations listed in THIRD_KINDS. */
+/** The format version that added authors, puts with a computed value or a TTL (PutUpdate), and the operations in THIRD_KINDS. */
 export const THIRD_VERSION = 3;
 /** Operation kinds that were introduced in format version 3. */
 const THIRD_KINDS: ReadonlySet<Command['operation']['kind']> = new Set(['auth']);
@@ -59,8 +59,9 @@ const COMMAND_HEAD_BYTES = 2;
 const LIMITS_BYTES_MAX = 3 * VARINT_BYTES_MAX;
 
 /**
- * Encodes a command. Throws a StoreCodecError if the result could not be decoded, for example because of an unsafe integer. Lease and
- * alarm commands must not set `limits`, because their timestamp must stay at a fixed offset.
+ * Encodes a command. Throws a StoreCodecError for a command that the decoder would reject, such as one with an unsafe integer.
+ *
+ * Lease and alarm commands must not set `limits`, because the limits would shift the timestamp from its fixed offset.
  */
 export function encodeCommand(platform: Platform, command: Command): Uint8Array {
   try {
@@ -141,8 +142,10 @@ function bytesOfAuthor(platform: Platform, { user, revision }: NamedAuthor): Uin
 }
 
 /**
- * Returns a version 3 copy of an encoded command, with the author appended. The original must have no author. Only the two header bytes are
- * rewritten: after the header, older commands have the same layout as a version 3 command that lacks the TIMED flag.
+ * Returns a copy of an encoded command in format version 3, with the author appended. The original must have no author.
+ *
+ * Converting an older command only requires rewriting its two header bytes. The remaining bytes already match a version 3 command without
+ * the TIMED flag.
  */
 export function withAuthor(platform: Platform, command: Uint8Array, author: NamedAuthor): Uint8Array {
   const suffix = bytesOfAuthor(platform, author);
@@ -254,8 +257,9 @@ export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
 }
 
 /**
- * Decodes the command in a log entry. Returns undefined if the entry is malformed, since no member can apply it. Throws a
- * StoreVersionError if the format is newer, because other members may be able to apply the entry.
+ * Decodes the command in a log entry.
+ * - Returns undefined for a malformed entry, which no member can apply.
+ * - Throws a StoreVersionError for an entry in a newer format. Such an entry must not be skipped, because other members may apply it.
  */
 export function commandIn(platform: Platform, data: Uint8Array): Command | undefined {
   try {

@@ -1,30 +1,37 @@
 /**
  * The sweep: incremental garbage collection of versions that compaction and later writes have made obsolete.
  *
- * A pass visits all keys in order. It detaches compacted versions, moves records out of sparse slabs (slabs.ts), and removes keys that have
- * only a compacted tombstone left. The pass runs in bounded slices, and any command may run in between. Its only state is the current key
- * and, within a long version chain, the current version.
+ * A pass visits all keys in order, and does three things:
+ * - It unlinks compacted versions from their key's chain of versions.
+ * - It moves records out of mostly empty memory blocks (slabs.ts).
+ * - It removes keys that have only a compacted tombstone left.
+ *
+ * The pass runs in bounded slices, and any command may run in between. Its only state is the current key and, within a long chain, the
+ * current version.
  *
  * Readers cannot observe the sweep: they never read below the compacted revision, and they traverse history with Versions.visibleBelow().
- * Chains are trimmed at `trimRevision`, the lowest compacted revision of the store and its frozen views. A view that is never released
- * therefore pins history in memory.
+ * Chains are trimmed at `trimRevision`, the lowest compacted revision of the store and its frozen (read-only) views. A view that is never
+ * released therefore pins history in memory.
  *
  * A reader follows a chain only as far as the newest version at or below its compacted revision. Older versions can therefore be freed as
- * soon as they are detached. If that newest version is a tombstone, the sweep detaches it too. A frozen view may still read the
- * tombstone's revision to learn that the tombstone is compacted. The tombstone is therefore not freed until all current views are
- * released.
+ * soon as they are unlinked.
+ *
+ * If that newest version is a tombstone, the sweep unlinks it too, but frees it only after all current views are released. A view may still
+ * read the tombstone's revision to learn that the tombstone is compacted.
  */
 import { Cursor } from './cursor.js';
 import { KEY_OVERHEAD_BYTES, type Keyspace, VERSION_OVERHEAD_BYTES } from './keyspace.js';
 import type { Key } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
-/** The sweep measures its work in keys visited. Moving this many bytes of records counts as visiting one key. */
+/** Garbage collection measures its work in keys visited. Moving this many bytes of records counts as visiting one key. */
 const MOVED_BYTES_PER_KEY = 4096;
 
 /**
- * Tombstones that cannot be freed yet, because frozen views may still read them. Views are numbered in creation order, and `freezes` is the
- * number of the newest such view. Example: if `freezes` is 3, the tombstones can be freed once views 1 to 3 are released.
+ * Tombstones that cannot be freed yet, because read-only views of the store may still read them.
+ *
+ * Views are numbered in creation order. `freezes` is the number of the newest view that may read the tombstones. Example: if `freezes` is
+ * 3, the tombstones can be freed once views 1 to 3 are released.
  */
 interface Waiting {
   readonly freezes: number;
@@ -33,11 +40,11 @@ interface Waiting {
 
 interface Pass {
   readonly trimRevision: number;
-  /** The key at which the sweep resumes. All smaller keys have been swept. */
+  /** The key at which garbage collection resumes. All smaller keys have been visited. */
   position: Key;
   /**
-   * Where the sweep resumes in the current key's chain of versions. `version` is swept next, and `newer` is the version that links to
-   * `version`.
+   * The position at which garbage collection resumes within the current key's linked list of versions. `version` is the next version to
+   * visit, and `newer` is its predecessor in the list.
    */
   resume: { readonly newer: Version; readonly version: Version } | undefined;
 }
@@ -45,17 +52,20 @@ interface Pass {
 export class Sweeper {
   readonly #keyspace: Keyspace;
   #pass: Pass | undefined;
-  /** The last complete sweep removed the history up to this revision. */
+  /** The last complete garbage collection pass removed the history up to this revision. */
   #trimmedRevision: number;
-  /** Version chains that have been detached from their keys but not yet freed. */
+  /** Linked lists of old versions that have been unlinked from their keys but not yet freed. */
   readonly #detached: Version[] = [];
-  /** Batches of tombstones, oldest first. A batch stays here as long as a frozen view may read it. */
+  /**
+   * Batches of tombstones that are waiting to be freed, oldest first. A batch stays here as long as a read-only view of the store may read
+   * it.
+   */
   readonly #waiting: Waiting[] = [];
-  /** Sequence number (starting at 1) of the oldest frozen view still in use, or Infinity if there is none. */
+  /** Sequence number (starting at 1) of the oldest read-only view of the store that is still in use, or Infinity if there is none. */
   #oldestView = 0;
-  /** Number of freed versions. */
+  /** Number of key versions freed so far. */
   freedTotal = 0;
-  /** Remaining work budget for this slice of the sweep, measured in keys. */
+  /** Remaining work budget of the current garbage collection step, measured in keys. */
   #budget = 0;
 
   constructor(keyspace: Keyspace, trimmedRevision: number) {
@@ -63,15 +73,15 @@ export class Sweeper {
     this.#trimmedRevision = trimmedRevision;
   }
 
-  /** Heads of the version chains that are detached but not yet freed. Used by invariant checks. */
+  /** Heads of the version chains that have been unlinked from their keys but not yet freed. Used by invariant checks. */
   get detached(): readonly Version[] {
     return [...this.#detached, ...this.#waiting.flatMap(({ tombstones }) => tombstones)];
   }
 
   /**
-   * Sweeps about `keysMax` keys. Returns true if more work is ready.
+   * Garbage-collects the old versions of about `keysMax` keys. Returns true if more work is ready.
    * - `trimRevision`: the lowest compacted revision of any reader.
-   * - `oldestView`: the number of the oldest frozen view still in use, counting from 1. Pass Infinity if no view is in use.
+   * - `oldestView`: the number of the oldest read-only view still in use, counting from 1. Pass Infinity if no view is in use.
    */
   sweep(keysMax: number, trimRevision: number, oldestView: number): boolean {
     this.#budget = keysMax;
@@ -98,7 +108,7 @@ export class Sweeper {
     return true;
   }
 
-  /** Continues the sweep's pass over all keys. Returns true when the pass is complete. */
+  /** Continues the garbage collection pass over all keys. Returns true when the pass is complete. */
   #walk(pass: Pass): boolean {
     const { tree, versions } = this.#keyspace;
     const cursor = new Cursor(tree.root, pass.position);
@@ -116,7 +126,7 @@ export class Sweeper {
         cursor.seek(tree.root, key);
         continue;
       }
-      // Most keys need no work: they have a single version, and its memory block (slab) is not being defragmented.
+      // Most keys need no work: the key has a single version, and that version's memory block (slab) is not being defragmented.
       if (versions.previous(head) !== NO_VERSION || versions.slab(head).evacuating) {
         const isDone =
           resume === undefined
@@ -132,7 +142,10 @@ export class Sweeper {
     return true;
   }
 
-  /** Sweeps a chain from the given version towards older ones. Returns false if the budget runs out before the chain is finished. */
+  /**
+   * Garbage-collects a key's chain of versions, from the given version towards older ones. Returns false if the work budget runs out before
+   * the end of the chain.
+   */
   #sweepChain(pass: Pass, before: Version, first: Version): boolean {
     const { versions } = this.#keyspace;
     let newer = before;
@@ -189,15 +202,15 @@ export class Sweeper {
   }
 
   /**
-   * Returns the oldest batch of tombstones that waits to be freed. Returns undefined if there is none, or if a frozen view may still read
-   * the batch.
+   * Returns the oldest batch of tombstones that is waiting to be freed. Returns undefined if there is no batch, or if a read-only view of
+   * the store may still read it.
    */
   #released(): Waiting | undefined {
     const first = this.#waiting[0];
     return first !== undefined && first.freezes < this.#oldestView ? first : undefined;
   }
 
-  /** Frees detached versions until this slice's work budget runs out. */
+  /** Frees the versions that were unlinked from their keys, until the work budget of the current call runs out. */
   #free(): void {
     for (let waiting = this.#released(); waiting !== undefined && this.#budget > 0; waiting = this.#released()) {
       this.#freeVersion(waiting.tombstones.pop() as Version);
@@ -210,7 +223,9 @@ export class Sweeper {
     }
   }
 
-  /** Frees a chain of versions, newest first. If the work budget runs out, the rest of the chain goes back into #detached. */
+  /**
+   * Frees a chain of versions, newest first. If the work budget runs out, the rest of the chain is queued in #detached for a later call.
+   */
   #freeChain(chain: Version): void {
     const { tree, versions } = this.#keyspace;
     let version = chain;

@@ -58,7 +58,7 @@ export function carriesTime(data: Uint8Array): boolean {
   if (isFlagged(data)) return data.length >= FLAGGED_TIME_OFFSET + INT64_BYTES;
   const kind = data[TIME_OFFSET - 1] ?? 0;
   const isTimed = kind >= KIND_LEASE_GRANT && kind <= KIND_LEASE_EXPIRE;
-  // The timestamp has the same offset in version 3 commands, because the author is encoded last.
+  // Lease commands have their timestamp at the same offset in every format version. The author that version 3 adds comes last.
   const isPlain = data[0] === COMMAND_FORMAT_VERSION && data[1] === 0;
   const isAuthored = data[0] === THIRD_VERSION && ((data[1] ?? 0) & LIMITS) === 0;
   return isTimed && (isPlain || isAuthored) && data.length >= TIME_OFFSET + INT64_BYTES;

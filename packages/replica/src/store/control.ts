@@ -63,7 +63,7 @@ export class Control {
   clusterVersion: number;
   /** Cluster time, in milliseconds. */
   timeMs: number;
-  /** The active alarms. The array is replaced rather than modified, because frozen views share it. */
+  /** The active alarms. The array is replaced rather than modified, because read-only views of the store share it. */
   alarms: readonly Alarm[];
   readonly rights: Rights;
 
@@ -147,8 +147,8 @@ export function compareAlarms(left: Alarm, right: Alarm): number {
 }
 
 /**
- * Returns true if any branch of the operation contains a put. Such an operation is rejected during a no-space alarm. Unlike etcd, this
- * function also looks into nested transactions.
+ * Returns true if any branch of the operation contains a put. Such an operation is rejected during a no-space alarm. Puts in nested
+ * transactions count too, which differs from etcd.
  */
 export function mayPut(operation: Operation): boolean {
   switch (operation.kind) {

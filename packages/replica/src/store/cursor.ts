@@ -4,7 +4,7 @@ import { childIndex, lowerBound, Node, opened } from './tree.js';
 import type { Key, KeyRange } from './types.js';
 import type { Version } from './versions.js';
 
-/** Empty placeholder leaf, used when a seek lands in a skipped subtree. */
+/** Empty placeholder leaf. The cursor points to this leaf if the key that it seeks lies in a subtree that it skips. */
 const NO_LEAF: Node = Node.leaf(0, 0, [], []);
 
 export class Cursor {

@@ -1,9 +1,10 @@
 /**
- * Counts the keys that a range had at an earlier revision, without visiting each key. Paginating clients need this: they read every page
- * at the revision of the first page, and each response includes the number of remaining keys.
+ * Counts the keys that a range had at an earlier revision, without visiting each key. Paginating clients need this count: they read every
+ * page at the revision of the first page, and each response includes the number of remaining keys.
  *
- * The tree only has counts for the latest revision. To correct those counts, this cache tracks the keys that were created or deleted
- * after each recently read revision. Each change is processed once, and each read processes a bounded number of changes.
+ * The tree only has counts for the latest revision. For each recently read revision, this cache tracks the keys that were created or
+ * deleted since then. The earlier count is the latest count, corrected by those keys. Each change is processed once, and each read
+ * processes a bounded number of changes.
  */
 import type { Keyspace } from './keyspace.js';
 import { countLatest } from './read-view.js';
@@ -73,7 +74,7 @@ class Differences {
   readonly #deleted: Tree = new Tree();
   /** Cursor at the first unprocessed change. A compaction resets it to undefined. */
   #next: ChangeCursor | undefined;
-  /** Revision of the last change that was looked at. */
+  /** Revision of the most recently processed change. */
   #seenRevision: number;
 
   constructor(keyspace: Keyspace, revision: number) {
@@ -93,7 +94,8 @@ class Differences {
   /** Processes up to `changesMax` more changes. Returns true if none remain. */
   update(changesMax: number): boolean {
     const { changes, tree, versions } = this.#keyspace;
-    // A new cursor starts at the beginning of a revision, so it may repeat some changes. Processing a change twice is harmless.
+    // A new cursor starts at the beginning of a revision, so it may return changes that were already processed. Processing a change twice
+    // is harmless.
     this.#next ??= changes.cursor(this.#seenRevision);
     const next = this.#next;
     for (let seen = 0; next.version !== NO_VERSION; seen++) {
@@ -126,7 +128,7 @@ function exists(version: Version): boolean {
   return version !== NO_VERSION && !isTombstone(version);
 }
 
-/** Dummy value for trees that are used as key sets. */
+/** Dummy value stored under each key of a tree that serves only as a set of keys. */
 const SOME_VERSION = 2 as Version;
 
 function setMember(keys: Tree, key: Key, isMember: boolean): void {

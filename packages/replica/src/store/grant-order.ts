@@ -1,13 +1,13 @@
 /**
- * Keeps leases in grant order, for snapshots. Leases are stored in copy-on-write blocks, so a freeze copies only one pointer per block and
- * takes microseconds even for a million leases.
+ * Keeps leases in grant order, for snapshots. Leases are stored in copy-on-write blocks, so creating a read-only view copies only one
+ * pointer per block. That takes microseconds even for a million leases.
  */
 import type { LeaseInfo } from './types.js';
 
 const BLOCK_LEASES = 256;
 /**
- * A block drops its empty slots once it has this many slots per remaining lease. Otherwise one long-lived lease would keep a full-size
- * block in memory.
+ * A block removes its empty slots once it has this many slots for each remaining lease. Without that, a single long-lived lease would keep
+ * a full-size block in memory.
  */
 const SLOTS_PER_LEASE_MAX = 4;
 
@@ -18,8 +18,8 @@ export class GrantBlock {
   positions: GrantPosition[] = [];
   live = 0;
   /**
-   * The number of freeze() calls made before `infos` was created or last copied. If there has been another call since, a frozen view shares
-   * the array, and a write must copy the array first.
+   * Copy-on-write generation: the number of freeze() calls at the time when `infos` was created or last copied. After a further freeze()
+   * call, a read-only view shares the array, so the next write must copy it.
    */
   edition: number;
 

@@ -1,9 +1,11 @@
 /**
- * Reads the changes to a key range between two revisions, in order. Lagging watchers use this to catch up.
+ * Reads the changes to a key range between two revisions, in order. Lagging watchers use a scan to catch up.
  *
- * A scan returns its events in slices, and remembers only its current revision between slices. So the store may change or be compacted in
- * between, and an abandoned scan needs no cleanup. A slice consists of whole revisions, because a watcher gets the events of a revision
- * at once [E20]. A slice exceeds the requested size only to finish a revision.
+ * A scan returns its events in batches. Between batches it remembers only the revision that it has reached. The store may therefore change
+ * or be compacted between batches, and an abandoned scan needs no cleanup.
+ *
+ * A batch consists of whole revisions, because a watcher must get all events of a revision together [E20]. A batch exceeds the requested
+ * size only to finish a revision.
  */
 import { isInRange } from './cursor.js';
 import { RecordReader } from './record.js';

@@ -36,7 +36,8 @@ export function checkKeyspace(
   const attached = keyspace.leases.attached();
   const marked: Node[] = [];
   checkNode(keyspace.tree.root, undefined, undefined, marked, (key, head) => {
-    // A lazily deleted key may still refer to a lease that has ended. Treat the key as attached, so that the lease check passes.
+    // A lazily deleted key may still name a lease that has already ended. Treat the key as attached to that lease, so that checkLease()
+    // raises no false alarm.
     if (marked.length > 0 && !attached.has(key)) attached.set(key, leaseOf(head, record));
     checkChain(key, head, revision, account);
     checkLease(key, head, attached, account.record);
@@ -134,7 +135,10 @@ function leaseOf(version: Version, record: RecordReader): LeaseId {
   return record.lease;
 }
 
-/** Checks that the key is attached to the lease in its record, then removes the key from `attached`. */
+/**
+ * Checks that the key is attached to the lease that its newest version names. Then removes the key from `attached`, so that the caller can
+ * detect leftover keys.
+ */
 function checkLease(key: Key, head: Version, attached: Map<Key, LeaseId>, record: RecordReader): void {
   record.read(head);
   check(

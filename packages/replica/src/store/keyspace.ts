@@ -24,15 +24,18 @@ export class Keyspace {
   changes: RevisionIndex = new RevisionIndex();
   /** Record reader shared by all callers. Each read overwrites the previous result. */
   readonly record: RecordReader;
-  /** A second record reader, used only by bury(). That method writes a delayed tombstone, and can run while the shared reader is in use. */
+  /**
+   * A second record reader, used only by bury() to write the tombstones of lazy deletions. bury() needs its own reader, because it can run
+   * while the shared reader is in use.
+   */
   readonly #buried: RecordReader;
   /** Estimated memory of keys, values and history, in bytes. */
   bytes = 0;
   /** The part of `bytes` for history: old versions and deleted keys. */
   historyBytes = 0;
   /**
-   * Total bytes that delayed tombstones (see bury()) have added to the memory estimate. Rolling back a transaction must not remove these
-   * bytes from the estimate.
+   * Total bytes that the tombstones of lazy deletions (see bury()) have added to the memory estimate. They are counted separately, because
+   * rolling back a transaction must not remove them from the estimate.
    */
   chargedBytes = 0;
   chargedHistoryBytes = 0;
@@ -93,18 +96,18 @@ export class Keyspace {
   }
 
   /**
-   * Ends each per-key TTL lease that lost its last key in this command (see `leases.left`). Call this after every command, so that empty
-   * leases do not accumulate.
+   * Ends each lease that was created for a key's TTL and lost its last key in this command (see `leases.left`). Call this after every
+   * command, so that empty leases do not accumulate.
    *
-   * A lease is not ended if a range deletion removed its last key. Members detach the keys of a large range at different speeds, so they
-   * would disagree on when the lease ends.
+   * Exception: a lease that a range deletion has emptied is not ended. Members detach the keys of a large range at different speeds, so
+   * they would disagree on when the lease ends.
    */
   endLeft(): void {
     const { leases, tree } = this;
     for (const lease of leases.left) {
       const keys = leases.keysNow(lease);
       for (const key of keys) {
-        // Call find() for its side effect: it detaches the key from its lease if a lazy range deletion has deleted the key.
+        // Call find() only for its side effect. If a lazy range deletion has deleted the key, the lookup detaches the key from its lease.
         tree.find(key);
         if (keys.has(key)) break;
       }
@@ -114,8 +117,9 @@ export class Keyspace {
   }
 
   /**
-   * Creates the delayed tombstone of a key that a large deletion has so far only marked as deleted. The caller inserts the tombstone into
-   * the tree. The tombstone is added to the memory estimates, and stays in them even if the current command is rolled back.
+   * Creates the tombstone for a key that a lazy deletion has so far only marked as deleted. The caller inserts the tombstone into the tree.
+   *
+   * The memory estimates grow by the tombstone's size. Rolling back the current command does not undo that growth.
    */
   bury(key: Key, head: Version, revision: number, order: number): Version {
     this.#buried.read(head);

@@ -3,10 +3,10 @@
  *
  * Deadlines are measured in cluster time (control.ts). The leases form a binary min-heap ordered by deadline, and each lease stores its
  * heap index. A renewal, the most frequent change, therefore takes O(log n). Expired leases are at the top of the heap, so finding them
- * needs no full scan. The heap's order may differ between members, so results are sorted.
+ * needs no full scan. Results are sorted, because the heap's internal order may differ between members.
  *
- * The newest version of each key records the key's lease. Snapshots can therefore omit each lease's set of keys, and the loader rebuilds
- * the sets. At run time, keyspace.ts updates them with every change.
+ * Snapshots omit each lease's set of keys. The loader rebuilds the sets from the keys, whose newest version names their lease. At run time,
+ * keyspace.ts updates the sets with every change.
  */
 import { type FrozenGrants, GrantOrder, type GrantPosition } from './grant-order.js';
 import { SortedKeys } from './sorted-keys.js';
@@ -28,7 +28,7 @@ type AttachedKeys = Omit<SortedKeys, 'add' | 'delete' | 'clear'>;
 const NO_KEYS: AttachedKeys = new SortedKeys();
 
 class Lease {
-  /** The lease's id, TTL and deadline. The object is replaced rather than modified, because frozen views share it. */
+  /** The lease's id, TTL and deadline. The object is replaced rather than modified, because read-only views of the store share it. */
   info: LeaseInfo;
   readonly keys: SortedKeys = new SortedKeys();
   readonly grant: GrantPosition;
@@ -49,11 +49,14 @@ export class Leases {
   readonly #heap: Lease[] = [];
   #attachments = 0;
   /**
-   * Detaches a key from its lease if a lazy range deletion has deleted the key (range-deletion.ts). This callback is defined only while
-   * such deletions are pending.
+   * Callback that detaches a key from its lease if a lazy range deletion (range-deletion.ts) has deleted the key. Undefined while no such
+   * deletion is pending.
    */
   expandAt: ((key: Key) => void) | undefined;
-  /** Per-key TTL leases that lost a key during the current command. Keyspace.endLeft() ends those that have no keys left. */
+  /**
+   * Leases that were created for a key's TTL and lost a key during the current command. Keyspace.endLeft() ends those that have no keys
+   * left.
+   */
   readonly left: LeaseId[] = [];
 
   get size(): number {
@@ -74,8 +77,8 @@ export class Leases {
   }
 
   /**
-   * Returns a lease's keys, or an empty set if the lease does not exist. The set is not copied, because a permission check may read only
-   * its first key.
+   * Returns a lease's keys, or an empty set if the lease does not exist. The result is the lease's own set: a copy would be wasteful,
+   * because a permission check may stop at the first key.
    */
   keysOf(lease: LeaseId): AttachedKeys {
     const keys = this.keysNow(lease);
@@ -108,8 +111,10 @@ export class Leases {
   }
 
   /**
-   * Returns leases that have expired by `timeMs`, sorted by deadline. The search stops after `max` items, counting each lease and each of
-   * its keys as one item. A result that is cut short has at least one lease, but may omit leases with earlier deadlines.
+   * Returns leases that have expired by `timeMs`, sorted by deadline.
+   *
+   * `max` limits the size of the result: each lease counts as one, plus one for each of its keys. A limited result has at least one lease,
+   * but not necessarily the leases that expired first.
    */
   due(timeMs: number, max: number): LeaseId[] {
     const found: LeaseInfo[] = [];

@@ -40,7 +40,7 @@ const KIND_RANGE = 3;
 const KIND_TXN = 4;
 const KIND_COMPACT = 5;
 
-// Flags of operations and compares. UPDATE and RANGE_END can share a bit, because a put has no range end.
+// Flag bits of operations and comparisons. UPDATE and RANGE_END can share a bit, because only a put has UPDATE, and a put has no range end.
 const RETURN_PREVIOUS = 1;
 const IGNORE_VALUE = 2;
 const IGNORE_LEASE = 4;

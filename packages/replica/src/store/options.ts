@@ -3,11 +3,14 @@
 export interface StoreOptions {
   /** Size of each slab (a memory block for values), in bytes; default 1 MiB. It affects only memory layout. */
   readonly slabBytes?: number;
-  /** Maximum operations in a transaction [E10]; default TXN_OPERATIONS_MAX. Only tests set it: all members need the same limit. */
+  /**
+   * Maximum number of operations in a transaction [E10]; default TXN_OPERATIONS_MAX. Only tests may set this option, because all members
+   * need the same limit.
+   */
   readonly txnOperationsMax?: number;
   /**
-   * Memory limit for the results that the store buffers for slow range reads; default 256 MiB. Above the limit, the store stops
-   * buffering. If the history also grows beyond this size, the store aborts the slow reads.
+   * Memory limit in bytes for slow range reads; default 256 MiB. The store buffers the results of such reads until the buffers reach this
+   * size. The store aborts the reads once both the buffers and the history exceed this size.
    */
   readonly slowReadersBytesMax?: number;
   /** If true (the default), apply() returns events. Turn this off while there are no watchers. */

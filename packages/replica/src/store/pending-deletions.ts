@@ -27,8 +27,8 @@ export class PendingDeletions {
         if (scattered.length > SCATTERED_DELETIONS_MAX) scattered.shift()?.expand(Number.POSITIVE_INFINITY);
       } else {
         this.#ranges.push(deletion);
-        // The deleted keys may still be attached to leases. Looking up such a key in the tree detaches it, so give `leases` a callback that
-        // does the lookup.
+        // The deleted keys may still be attached to leases. A tree lookup detaches a deleted key as a side effect, so give `leases` a
+        // callback for looking up its keys.
         leases.expandAt = (key) => tree.find(key);
       }
     }

@@ -1,5 +1,5 @@
 /**
- * Deletes a large range of keys in O(log n): it marks the subtrees between the range's ends instead of touching each key.
+ * Deletes a large range of keys in O(log n). Instead of touching each key, the deletion marks whole subtrees as deleted.
  *
  *     [ m ]            delete [d, r)            [ m ]
  *     /   \            ------------>            /   \
@@ -7,11 +7,12 @@
  *  / | \   / \                               / | \   / \
  * o  o  o o   o                             o  *  * *   o     * is marked: its keys count as deleted, but have no tombstones yet
  *
- * The first search that enters a marked node opens it (opened() in tree.ts). Opening an inner node passes the mark to its children, and
- * opening a leaf writes the tombstones. The deletion is therefore atomic and blocks no reader. Invariants:
+ * The first search that enters a marked node resolves the mark, which is called opening the node (opened() in tree.ts). Opening an inner
+ * node passes the mark to its children, and opening a leaf writes the tombstones. No search can see a key under a mark as live, so the
+ * deletion is atomic without blocking any reader. Invariants:
  *
- * - A marked node already has its new count of live keys. It shares its arrays with the node that it replaced, which older frozen views may
- *   still read.
+ * - A marked node already has its new count of live keys. The node shares its arrays with the node that it replaced, which older read-only
+ *   views may still use.
  * - A node is always opened before a search reads its arrays or a write copies it. Views that share the node therefore also share its
  *   tombstones.
  * - Opening a node does not affect read results. It only updates the memory estimates and detaches keys from their leases.
@@ -67,8 +68,8 @@ export class RangeDeletion implements Mark, LazyDeletion {
   }
 
   /**
-   * Applies the deletion to a subtree that covers the keys in [low, high). Changes the subtree in place, unless a frozen view may share
-   * it. In that case, returns a changed copy.
+   * Applies the deletion to a subtree that covers the keys in [low, high). Returns a changed copy if a read-only view may share the
+   * subtree. Otherwise changes the subtree in place.
    */
   #cut(source: Node, edition: number, low: Key | undefined, high: Key | undefined): Node {
     if (source.live === 0) return source;
@@ -108,8 +109,8 @@ export class RangeDeletion implements Mark, LazyDeletion {
   /** Returns a replacement for `node` in which all keys are marked as deleted. */
   #marked(node: Node, edition: number): Node {
     if (node.live === 0) return node;
-    // The node may still have a pending deletion of a lease's keys. Push that older deletion down first, so that it reaches each leaf
-    // before this deletion does.
+    // An earlier lazy deletion (of a lease's keys) may still be pending on this node. Pass that deletion on to the node's children first,
+    // so that each leaf sees the two deletions in order.
     const { keys, children, versions } = opened(node);
     return new Node(edition, 0, keys, children, versions, this);
   }
@@ -121,8 +122,8 @@ export class RangeDeletion implements Mark, LazyDeletion {
         isTombstone(version) ? version : this.#bury(keys[index] as Key, version),
       );
     } else {
-      // The children get their parent's copy-on-write generation (`edition`), because a frozen view that shares the parent also shares its
-      // children.
+      // Each child inherits its parent's copy-on-write generation (`edition`), because a read-only view that shares the parent also shares
+      // the children.
       node.children = node.children.map((child) => this.#marked(child, node.edition));
     }
     node.keys = keys;
@@ -173,15 +174,17 @@ export class RangeDeletion implements Mark, LazyDeletion {
 }
 
 /**
- * Returns those of a lease's keys that are still live. A lazy range deletion marks whole subtrees as deleted, and detaches their keys from
- * leases only later. This function skips those subtrees, so it stays cheap even after a million keys were deleted. All keys must lie within
- * `span`.
+ * Filters a lease's keys down to those that are still live. All keys must lie within `span`.
  *
- * The function can ignore pending deletions of other leases' keys (scattered-deletion.ts), for two reasons. Those deletions never delete
- * this lease's keys. They also cannot hide a range deletion, which applies a node's pending deletions before changing or marking that node.
+ * A lease can list deleted keys, because a lazy range deletion marks whole subtrees as deleted and detaches their keys only later. This
+ * function skips those subtrees, so it stays cheap even after a million keys were deleted.
+ *
+ * The function can ignore pending deletions of other leases' keys (scattered-deletion.ts), for two reasons:
+ * - Those deletions never delete this lease's keys.
+ * - They cannot hide a range deletion, because a range deletion applies a node's pending deletions before it changes or marks the node.
  */
 export function stillLive(root: Node, keys: readonly Key[], span: KeyRange): readonly Key[] {
-  // Boundaries of the key ranges that contain no live keys: start, end, start, end, and so on.
+  // Start and end keys of the ranges that contain no live keys, in alternation: [start, end, start, end, ...].
   const borders: Key[] = [];
   const visit = (node: Node, low: Key): void => {
     const { children, keys: separators, live } = node;

@@ -4,11 +4,12 @@
  * Each step() visits one key or sorts one result, and `work` accumulates the cost. The caller can pause after any step. To resume in a
  * later event loop turn, call keep() in the turn that created the walk.
  *
- * After keep(), the walk reads from a frozen view, which pins history in memory. If a compaction happens, the store buffers the remaining
- * results (results-ahead.ts) and releases the view.
+ * After keep(), the walk reads from a frozen (read-only) view of the store, which pins history in memory. If a compaction happens, the
+ * store buffers the remaining results (results-ahead.ts) and releases the view.
  *
- *     in the order of keys      visit keys until the limit is reached, then count the others
- *     in another order          visit all keys and select results (selection.ts), sort them, return them
+ * The steps depend on the requested order:
+ * - Key order: visit keys until the limit is reached, then count the remaining keys.
+ * - Any other order: visit all keys to select the results (selection.ts), then sort and return the results.
  */
 import { Cursor, isBeforeEnd } from './cursor.js';
 import { countLatest, type ReadView } from './read-view.js';
@@ -46,7 +47,7 @@ export class RangeWalk {
   #version: Version = NO_VERSION;
   /** Number of keys in the range; undefined until it is known. */
   #knownCount: number | undefined;
-  /** #visited counts the keys visited in the range; #passed counts the keys that also passed the filters. */
+  /** #visited counts the keys visited in the range. #passed counts the visited keys that passed the request's filters. */
   #visited = 0;
   #passed = 0;
   #isAtEnd = false;
@@ -54,7 +55,7 @@ export class RangeWalk {
   #isOver = false;
   /** True if release() was called before the last result was found. */
   #isCutShort = false;
-  /** The version at which an unfinished #versionAt() search resumes. */
+  /** The version at which #versionAt() resumes, if its search of a key's history did not finish in the previous step. */
   #older: Version = NO_VERSION;
   /** Results that readAhead() has buffered and the caller has not consumed yet. */
   #ahead: ResultsAhead | undefined;
@@ -65,8 +66,8 @@ export class RangeWalk {
   #release: (() => void) | undefined;
 
   /**
-   * The caller must have validated the operation's revision. The walk calls `freeze` if it needs `view` beyond this event loop turn.
-   * `freeze` returns a function that releases the view.
+   * The caller must have validated the operation's revision. `freeze` is a callback that keeps `view` valid beyond the current event loop
+   * turn. It returns a function that releases the view.
    */
   constructor(view: ReadView, operation: RangeOperation, freeze: () => () => void) {
     const { countOnly, limit, revision, sortOrder, sortTarget } = operation;
@@ -80,7 +81,8 @@ export class RangeWalk {
     this.#cursor = new Cursor(view.root, operation.key, this.#isLatest);
     if (!this.#isLatest && (countOnly || limit > 0)) this.#knownCount = view.countAt?.(operation);
     this.#isSelecting = !countOnly && (sortTarget !== 'key' || sortOrder === 'descending');
-    // If no sort order is given, etcd takes the first `limit` + 1 keys and sorts only those by `sortTarget`.
+    // Match etcd for a request that has a `sortTarget` but no `sortOrder`: take only the first `limit` + 1 keys in key order, and then sort
+    // those keys by the target.
     const isCutFirst = sortOrder === 'none' && !this.#hasFilters;
     this.#offersMax = isCutFirst ? this.#limit + 1 : Number.POSITIVE_INFINITY;
     const selectedMax = isCutFirst ? this.#offersMax : this.#limit;
@@ -95,8 +97,9 @@ export class RangeWalk {
   /**
    * Keeps this range read valid across event loop turns. Call this in the turn that created the read, and call release() when done.
    *
-   * Pass true if the consumer will call rewind() for a second pass. The store then cannot buffer results ahead, and must keep its history
-   * in memory for the whole first pass. The consumer must therefore not block during that pass.
+   * Set `willRewind` if the consumer will call rewind() to read the results a second time. In that case the consumer must not block during
+   * the first pass, because the store has to keep its history in memory until that pass ends. The store cannot buffer such a read's results
+   * instead.
    */
   keep(willRewind: boolean = false): void {
     this.#release ??= this.#freeze();
@@ -111,7 +114,7 @@ export class RangeWalk {
     this.#releaseView();
   }
 
-  /** Aborts the range read, because its consumer is slow and keeps too much memory in use. Sets `isGivenUp`, which the consumer checks. */
+  /** Aborts the range read, because its slow consumer ties up too much memory. The consumer learns of the abort by checking `isGivenUp`. */
   giveUp(): void {
     if (!this.#mayReadAhead) return;
     this.isGivenUp = true;
@@ -124,8 +127,8 @@ export class RangeWalk {
   }
 
   /**
-   * Buffers upcoming results for the reader. When all results are buffered, the store's view is released. Returns false if read-ahead is
-   * currently disabled.
+   * Computes upcoming results and buffers them for the consumer. Releases the view of the store once all results are buffered. Returns
+   * false if read-ahead is currently disabled.
    */
   readAhead(stepsMax: number): boolean {
     if (!this.#mayReadAhead) return false;

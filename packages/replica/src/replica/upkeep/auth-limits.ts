@@ -1,8 +1,8 @@
 /**
  * Limits the size of users and roles, which live on the heap but are not part of the store's quota.
  *
- * A member checks a change before submitting it, and the leader checks it again together with the changes in flight. The state machine
- * checks nothing, because existing logs must replay with the same results.
+ * A member checks a change before submitting it. The leader checks the change again, together with the other changes in flight. The state
+ * machine does not enforce the limit, because existing logs must replay with the same results.
  */
 import type { AuthChange, AuthState } from '../../store/index.js';
 import { type Failure, failure } from '../common/failure.js';
@@ -37,11 +37,15 @@ export class AuthLimits {
     return failure('configuration-refused', 'rejected', message);
   }
 
-  /** Reserves space for a change that the leader is about to propose at `index`. Returns false if concurrent changes have left no space. */
+  /**
+   * Reserves memory for a change to users or roles that the leader is about to propose at `index`. Returns false if the change does not fit
+   * together with the other changes in flight.
+   */
   reserve(state: AuthState, change: AuthChange, index: number, appliedIndex: number): boolean {
     const bytes = addedBytes(state, change);
     if (bytes === 0) return true;
-    // A reservation at `index` or later belongs to a proposal that was refused or overwritten.
+    // Drop the reservations that are applied already. Also drop those at `index` or later: that index is free again, so their proposals
+    // were refused or overwritten.
     this.#proposed = this.#proposed.filter((one) => one.index > appliedIndex && one.index < index);
     if (this.#proposed.reduce((sum, one) => sum + one.bytes, stateBytes(state) + bytes) > this.#bytesMax) return false;
     this.#proposed.push({ index, bytes });

@@ -16,8 +16,8 @@
 import type { AppendMessage, MemberId } from '@quorate/raft';
 
 /**
- * The commit index notice that is waiting to be sent to one follower. The object is reused, because updating a Map on every write would add
- * garbage collection load (see NumberWindow).
+ * The pending message that tells one follower the new commit index. The object is reused, because updating a Map on every write would
+ * create garbage (see NumberWindow).
  */
 interface Notice {
   message: AppendMessage | undefined;
@@ -48,13 +48,16 @@ export class CommitNotices {
     notice.isOld = false;
   }
 
-  /** Drops a follower's pending commit notice. Call this when another message to that follower carries the commit index. */
+  /**
+   * Drops the delayed message that would tell this follower the new commit index. Call this when another message to the follower carries
+   * that index.
+   */
   supersede(to: MemberId): void {
     const notice = this.#notices.get(to);
     if (notice !== undefined) notice.message = undefined;
   }
 
-  /** Sends a follower's pending commit notice immediately. */
+  /** Immediately sends the delayed message, if any, that tells this follower the new commit index. */
   sendTo(to: MemberId): void {
     const notice = this.#notices.get(to);
     const message = notice?.message;
@@ -63,7 +66,9 @@ export class CommitNotices {
     this.#send(message);
   }
 
-  /** Sends the commit notices that were already waiting at the previous call. Returns true if newer notices are still waiting. */
+  /**
+   * Sends the delayed commit index updates that were already waiting at the previous call. Returns true if newer updates are still waiting.
+   */
   sendOld(): boolean {
     for (const [to, notice] of this.#notices) {
       if (notice.isOld) this.sendTo(to);
@@ -72,7 +77,10 @@ export class CommitNotices {
     return this.hasWaiting;
   }
 
-  /** Sends all pending commit notices when leadership ends. Also clears the per-member state, because the membership may change. */
+  /**
+   * Sends all delayed commit index updates to the followers when leadership ends. Also clears the per-member state, because the membership
+   * may change.
+   */
   sendAll(): void {
     for (const to of this.#notices.keys()) this.sendTo(to);
     this.#notices.clear();

@@ -1,11 +1,13 @@
 /**
- * Spreads the election timeouts of the voters, so that one campaigns first and the others vote for it. Voters that campaign together
- * split the votes, and the next attempt is an election timeout away.
+ * Gives the voters different election timeouts, so that one voter campaigns first and the others vote for it. If several voters campaign at
+ * once, they split the votes, and the next attempt costs another election timeout.
  *
- * After the loss of a leader, each voter waits for the election timeout and then for its own time slot. The slot order changes with each
- * term, because the voter in the first slot may be unable to stay leader. Two voters can still campaign together: each computes its slot
- * from its own applied state, which may lag, and a slot may be shorter than a tick. So only the first election attempt uses slots. Later
- * attempts use random delays, which Raft needs to guarantee progress.
+ * When the leader is lost, each voter waits for the election timeout and then for its own time slot. The slot order changes with each term,
+ * because the voter in the first slot may be unable to stay leader.
+ *
+ * Slots do not always prevent a split vote. A slot may be shorter than a tick, and a voter whose applied state lags may compute the wrong
+ * slot. Slots are therefore used only for the first election attempt. Later attempts use random delays, which Raft needs to guarantee
+ * progress.
  */
 import type { ConfigState, MemberId } from '@quorate/raft';
 import type { RandomStream } from '../../seams/index.js';

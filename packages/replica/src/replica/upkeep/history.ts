@@ -4,10 +4,10 @@
  * In `periodic` mode, a superseded revision stays readable for the retention period, plus at most 10%. In `revision` mode, the configured
  * number of recent revisions is kept. In both modes, revisions are kept while a watch needs them to catch up.
  *
- * A memory budget also limits the history in every mode, even in `off`. To keep the revisions that a watch needs, the history may grow to
- * four times the budget (WATCH_BUDGETS). Otherwise a burst of writes could cancel the watch of a client that pauses for a moment.
+ * A memory budget also limits the history in every mode, even in `off`. The history may grow to four times that budget (WATCH_BUDGETS) to
+ * keep revisions that a watch needs. Without this allowance, a burst of writes could cancel the watch of a client that pauses for a moment.
  *
- * To find the revision to compact at, the leader uses samples that record which revision was current at a given time or history size.
+ * The leader finds the revision to compact at from samples. Each sample records which revision was current at a given time or history size.
  * Every member takes samples, in case it becomes the leader.
  */
 import type { HistoryOptions } from '../common/options.js';
@@ -30,8 +30,9 @@ interface WeightSample {
 }
 
 /**
- * Sampling rates of the history: TIME_SAMPLES samples per retention period, and WEIGHT_SAMPLES samples each time the history grows by its
- * memory budget.
+ * Number of samples that are taken of the history:
+ * - TIME_SAMPLES: samples per retention period.
+ * - WEIGHT_SAMPLES: samples taken while the history grows by the size of its memory budget.
  */
 const TIME_SAMPLES = 10;
 const WEIGHT_SAMPLES = 8;
@@ -41,7 +42,9 @@ export class HistoryKeeper {
   readonly #options: HistoryOptions;
   #times: TimeSample[] = [];
   #weights: WeightSample[] = [];
-  /** The smallest size that the history has had since the last forced compaction. 0 while the history is within its memory budget. */
+  /**
+   * The smallest size of the history since the memory budget last forced a compaction, in bytes. 0 while the history is within that budget.
+   */
   #forcedAtBytes = 0;
 
   constructor(options: HistoryOptions) {
@@ -77,8 +80,9 @@ export class HistoryKeeper {
   }
 
   /**
-   * Lowers the target revision of a forced compaction, so that watches keep the revisions they need. Watches lose this protection once the
-   * history exceeds four times the memory budget (WATCH_BUDGETS).
+   * Lowers the target revision of a compaction that the memory budget has forced, so that watches keep the revisions they need.
+   *
+   * If the watches would prevent the compaction entirely, they are ignored once the history exceeds four times the budget (WATCH_BUDGETS).
    */
   #sparing(view: HistoryView, forced: number, needs: NeededRevisions): number | undefined {
     const { revision: needed = Number.POSITIVE_INFINITY, pausedRevision: paused = Number.POSITIVE_INFINITY } = needs;
@@ -97,7 +101,7 @@ export class HistoryKeeper {
     }
     if (historyMode === 'off') return 0;
     const revision = view.revision - historyRetentionRevisions;
-    // Compact in batches of revisions, because each compaction visits all keys.
+    // Wait until enough old revisions have accumulated, because each compaction visits all keys, however little it removes.
     return revision - view.compactRevision >= Math.max(1, historyRetentionRevisions / TIME_SAMPLES) ? revision : 0;
   }
 
@@ -108,8 +112,8 @@ export class HistoryKeeper {
       this.#forcedAtBytes = 0;
       return undefined;
     }
-    // A compaction frees memory only gradually, so the history stays over its budget for a while. Force another compaction only after the
-    // history has grown again; an earlier one would remove too much.
+    // The history stays over its budget for a while after a compaction, because the memory is freed gradually. A second compaction during
+    // that time would remove too much. So force another one only after the history has grown again.
     this.#forcedAtBytes = Math.min(this.#forcedAtBytes, view.historyBytes);
     if (view.historyBytes < this.#forcedAtBytes + historyBytesMax / WEIGHT_SAMPLES) return undefined;
     const share = 1 - historyBytesMax / 2 / view.historyBytes;

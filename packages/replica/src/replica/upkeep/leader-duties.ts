@@ -104,8 +104,8 @@ export class LeaderDuties {
         this.#succeed(request, operation.member);
         break;
       case 'places':
-        // A `places` request asks where the sender's forwarded commands are in the log. The router answers that request for peers, so the
-        // sender here is the leader itself. A leader forwards no commands, so the answer is empty.
+        // A `places` request asks for the log indexes of the commands that the requester has forwarded. Only the leader's own request gets
+        // here, because the router answers those of other members. A leader forwards no commands, so the answer is empty.
         this.#succeed(request, this.#options.memberId);
         break;
     }
@@ -117,8 +117,8 @@ export class LeaderDuties {
   }
 
   /**
-   * Expires and retries queued admin requests. Call this even on a follower, because a request to transfer leadership stays pending after
-   * the leader steps down.
+   * Times out or retries the queued admin requests. Call this even on a follower, because a request to transfer leadership stays pending
+   * after the leader steps down.
    */
   tick(nowTick: number): void {
     this.#nowTick = nowTick;
@@ -183,8 +183,8 @@ export class LeaderDuties {
   }
 
   /**
-   * Fails a request, unless the cause is temporary, such as a member that has not responded yet. In that case the request is first retried
-   * for up to an election timeout.
+   * Fails a request or schedules a retry. If the cause is temporary, such as a member that has not responded yet, the request is retried
+   * for up to an election timeout before it fails.
    */
   #refuse(request: AdminRequest, plan: { readonly failure: Failure; readonly transient: Transience }): void {
     const { transient, failure: reason } = plan;
@@ -244,7 +244,10 @@ export class LeaderDuties {
     };
   }
 
-  /** Handles a request to remove the leader itself. The leader transfers leadership, then resubmits the request to the new leader. */
+  /**
+   * Handles a request to remove the leader itself. This member first transfers leadership, and then resubmits the request to the new
+   * leader.
+   */
   #handOver(request: AdminRequest): void {
     if (this.#owner.raft.transferLeadership(NO_MEMBER)) {
       this.#handOvers.push(request);
@@ -284,7 +287,8 @@ export class LeaderDuties {
     }
     const applied = (): void => {
       const urls = this.#owner.state().directory.get(publication.id)?.peerUrls.join(',');
-      // Check that the update took effect: the directory ignores it if another member has taken one of the URLs in the meantime.
+      // Check that the update took effect. The member directory ignores the update if another member has taken one of the URLs in the
+      // meantime.
       const isTaken = publication.peerUrls !== undefined && publication.peerUrls.join(',') !== urls;
       if (isTaken) request.done(failure('member-exists', 'rejected', 'another member has one of the URLs'));
       else this.#succeed(request, publication.id);

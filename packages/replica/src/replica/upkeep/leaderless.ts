@@ -38,8 +38,8 @@ export class Leaderless {
   }
 
   /**
-   * Ends the startup period, in which requests wait longer for a leader. A member calls this when it stops, because waiting requests would
-   * delay the stop.
+   * Ends the startup period, in which requests wait longer for a leader. Also called when the member shuts down, so that waiting requests
+   * do not delay the shutdown.
    */
   endStartup(): void {
     this.#patienceTicks = this.#electionTicks;

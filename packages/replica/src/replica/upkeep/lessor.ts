@@ -2,15 +2,18 @@
  * Expires leases. The leader proposes the expiry, and the state machine compares the lease's deadline with the proposal's timestamp. A
  * lease therefore survives if its renewal is applied first.
  *
- * A long gap between ticks means that the leader was paused. Unread renewals may then be waiting in its sockets, so it expires no leases
- * for one election timeout [B71]. A new leader allows the same grace period, so that clients have time to find it. A leader that was
- * deposed during the pause does no harm, because its proposals cannot commit.
+ * The leader expires no leases during a grace period of one election timeout. The grace period starts in two cases:
+ * - The leader was paused, as a long gap between ticks shows. Unread renewals may be waiting in its sockets [B71].
+ * - The leader is new. Clients need time to find it.
  *
- * Only one proposal is in flight at a time, because two would list the same leases. Each batch is proposed as soon as the previous batch
- * is applied, so a mass expiry finishes quickly, in small entries that do not block other requests.
+ * A leader that was deposed during a pause does no harm, because its proposals cannot commit.
  *
- * After all members restart, cluster time continues from the last timestamp in the log, which extends the leases. To limit this extension,
- * the leader makes an empty proposal whenever leases exist and the last timestamp is TIME_MARK_MS old.
+ * Only one proposal is in flight at a time, because two would list the same leases. Each batch is proposed as soon as the previous batch is
+ * applied. A mass expiry thus finishes quickly, in small entries that do not block other requests.
+ *
+ * Cluster time stops while all members are down, and resumes from the last timestamp in the log. Leases gain the time that has passed since
+ * that timestamp. To keep the timestamp recent, the leader makes an empty proposal once the timestamp is TIME_MARK_MS old, provided that
+ * leases exist.
  */
 import type { Clock } from '../../seams/index.js';
 import type { LeaseId, Store } from '../../store/index.js';
@@ -84,11 +87,11 @@ export class Lessor {
 
   #over([first]: readonly LeaseId[]): void {
     this.#isUnderWay = false;
-    // Check that the expiry took effect. The store does not expire leases while a corruption alarm is active.
+    // Check that the first lease of the batch is really gone. The store expires no leases while a corruption alarm is active.
     const hasEnded = first !== undefined && this.#owner.store().lease(first) === undefined;
     const nowMs = this.#owner.clock.nowMs();
-    // Expire the next batch of leases now. Skip this after a change of term or a pause of the process, because the next tick then starts a
-    // grace period.
+    // If this member is still the leader of the same term and was not paused, expire the next batch of leases at once. Otherwise leave the
+    // batch to the next tick, which starts a grace period without expiries.
     if (hasEnded && this.#owner.leaderTerm() === this.#term && !this.#stoodStill(nowMs)) this.#endWhatIsDue(nowMs);
   }
 }

@@ -6,7 +6,9 @@ import type { Entry } from '@quorate/raft';
 import { LOG_MEMORY_BYTES, LOG_MEMORY_BYTES_MAX, LOG_MEMORY_STEP_BYTES } from '../common/limits.js';
 
 export class LogWindow {
-  /** The log is tracked in blocks of `#stepBytesMax` bytes. This array holds the last log index of each full block, oldest first. */
+  /**
+   * The last log index of each full block, oldest first. A block is a run of consecutive log entries that add up to `#stepBytesMax` bytes.
+   */
   readonly #steps: number[] = [];
   #stepBytes = 0;
   readonly #stepBytesMax: number;
@@ -16,7 +18,7 @@ export class LogWindow {
   }
 
   appendedAll(entries: readonly Entry[]): void {
-    // An indexed loop avoids iterator allocations; see Applier.
+    // Use an indexed loop, because for-of allocates an object per entry until V8 has optimised the code.
     for (let at = 0; at < entries.length; at += 1) {
       const { index, data } = entries[at] as Entry;
       this.appended(index, data.length);

@@ -49,9 +49,10 @@ export function publicationOf(publisher: Publisher, directory: Directory): Publi
 }
 
 /**
- * Returns an update that corrects the scheme (http or https) of this member's peer URL. The member directory ignores the whole update if
- * another member already has the corrected URL. To keep that from blocking the other fields, they are published first, in a separate
- * update.
+ * Returns an update that corrects the scheme (http or https) of this member's peer URL.
+ *
+ * The correction is published on its own, after the member's other fields. If another member already has the corrected URL, the member
+ * directory ignores the whole update, and any other fields in it would be lost too.
  */
 function schemePublication(
   { memberId: id, peerAddress, isPeerSecure }: Publisher,

@@ -1,21 +1,23 @@
 /**
  * Enforces the store's quota: once keys, values and history use too much memory, writes that add data are refused.
  *
- * The leader checks the quota before proposing a put, a transaction with a put in any branch, or a new lease, and refuses these commands
- * while the no-space alarm is active.
+ * Three kinds of command add data: a put, a transaction with a put in any branch, and a lease grant. The leader checks the quota before
+ * proposing such a command, and refuses the command while the no-space alarm is active. Deletes, compactions, lease renewals, lease
+ * revocations and alarm commands are always allowed.
  *
- * The first write that exceeds the quota raises that alarm. The leader proposes the alarm before the write, so that the alarm is visible
- * when the client gets the error. The state machine then rejects the write, unless it is a lease grant.
+ * The first write that exceeds the quota raises the alarm. The leader proposes the alarm and then the write, so that the alarm is already
+ * visible when the client gets the error. The state machine rejects that write, unless it is a lease grant.
  *
- * Deletes, compactions, lease renewals, lease revocations and alarm commands are always allowed. The store may exceed the quota by the
- * writes in progress (uncommittedBytesMax in limits.ts).
+ * Writes that are still in progress can take the store beyond the quota. uncommittedBytesMax in limits.ts bounds their size.
  *
- * There are two limits: one for all memory, and one for the part on the JavaScript heap. A store with long keys reaches the heap limit
- * first. If the store is too large for a limit when this member becomes the leader, that limit may be raised, up to a maximum. Otherwise,
- * upgrading from a release with a larger limit would stop all writes.
+ * The quota has two limits: one for all memory, and one for the part on the JavaScript heap. A store with long keys reaches the heap limit
+ * first.
  *
- * The alarm is cleared automatically when usage falls below a fraction of the quota (QUOTA_CLEAR) and the rejected write would fit.
- * Without this margin, the next put would raise the alarm again. An alarm that an operator raised while the store had room is not cleared.
+ * A new leader may raise a limit, up to a maximum, if the store is already too large for that limit. Otherwise, upgrading from a release
+ * with a larger limit would stop all writes.
+ *
+ * The alarm is cleared automatically when usage falls below a fraction of the quota (QUOTA_CLEAR) and the rejected write would fit. Without
+ * this margin, the next put would raise the alarm again. If an operator raised the alarm while the store had room, the alarm stays active.
  */
 import type { Platform } from '../../seams/index.js';
 import { type Alarm, type Command, decodeCommand, type ErrorResponse, mayPut, type Store } from '../../store/index.js';
@@ -33,8 +35,8 @@ export class Quota {
   #bytesMax = 0;
   #heapBytesMax = 0;
   /**
-   * Ids of the members whose no-space alarms may be cleared automatically. An alarm qualifies if it dates from an earlier term, or if it
-   * was active while the store was nearly full.
+   * Ids of the members whose no-space alarms may be cleared automatically. This applies to alarms from an earlier term, and to alarms that
+   * were active while the store was nearly full.
    */
   #mine = new Set<number>();
   /** Size in bytes of the write that triggered the no-space alarm; 0 if this leader has not raised the alarm. */
@@ -65,13 +67,16 @@ export class Quota {
     if (!isFull && !isAlarmed) return 'fits';
     if (!adds(decodeCommand(this.#platform, data).operation)) return 'fits';
     if (isAlarmed) return 'refused';
-    // Count at most half the quota. The no-space alarm is cleared only once this many bytes are free, so a huge write could otherwise keep
-    // the alarm active forever.
+    // Remember the write's size, capped at half the quota. The no-space alarm is cleared only once that many bytes are free. Without the
+    // cap, a huge write could keep the alarm active forever.
     this.#lackedBytes = Math.min(addedBytes, this.#bytesMax / 2);
     return 'full';
   }
 
-  /** Returns an alarm that can be cleared, if any. The leader calls this at every tick. `isNew` is true on the first tick of a term. */
+  /**
+   * Returns a no-space alarm that can now be cleared, if any. The leader calls this at every tick, with `isNew` true on the first tick of
+   * its term.
+   */
   review(store: Store, isNew: boolean): Alarm | undefined {
     if (isNew) {
       this.#makeWay(store);
@@ -100,9 +105,11 @@ export class Quota {
       heapQuotaGrownBytes,
     } = this.#options;
     this.#bytesMax = grown(store.bytes, quotaBytes, quotaGrownBytes);
-    // Raise the heap limit only if the store exceeds it by more than the factor QUOTA_GROWTH. Such a store must have grown under a larger
-    // limit. Without this check, every election would raise the limit further. Eventually a follower would have no room to load a snapshot
-    // beside its old state.
+    // Raise the heap limit only for a store that is more than QUOTA_GROWTH times as large as the limit. Such a store must have been filled
+    // under a higher limit.
+    //
+    // If a merely full store qualified too, every election would raise the limit further. Eventually a follower would lack the memory to
+    // load a snapshot beside its old state.
     const isOversized = store.heapBytes > heapQuotaBytes * QUOTA_GROWTH;
     this.#heapBytesMax = isOversized ? grown(store.heapBytes, heapQuotaBytes, heapQuotaGrownBytes) : heapQuotaBytes;
   }
@@ -118,7 +125,7 @@ function noSpaceAlarms(store: Store): readonly Alarm[] {
   return alarms.length === 0 ? alarms : alarms.filter(({ alarm }) => alarm === 'no-space');
 }
 
-/** Whether the command can add data: a new lease, or a put in any branch. */
+/** True if the command can add data, which means that it grants a lease or has a put in any branch. */
 function adds(operation: Command['operation']): boolean {
   const { kind } = operation;
   return kind === 'lease-grant' || ((kind === 'put' || kind === 'txn') && mayPut(operation));

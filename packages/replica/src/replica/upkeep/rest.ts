@@ -1,6 +1,6 @@
 /**
- * Detects an idle member, which is one that has seen only heartbeats for an election timeout. An idle member runs its ticks in batches,
- * because waking the process costs more than the tick itself.
+ * Detects when a member is idle, meaning that it has seen only heartbeats for an election timeout. An idle member runs its ticks in
+ * batches, because waking the process costs more than the tick itself.
  */
 export interface RestOptions {
   readonly electionTicks: number;
@@ -28,8 +28,8 @@ export class Rest {
    */
   ticksTogether(idleTicks: number): number {
     const { electionTicks, heartbeatTicks } = this.#options;
-    // Defer ticks for at most two heartbeat intervals. The leader's next heartbeat then usually wakes a follower before the follower's own
-    // timer fires.
+    // Defer ticks for at most two heartbeat intervals. That is long enough for the leader's next heartbeat to wake a follower, so the
+    // follower's own timer rarely has to fire.
     return this.#ticks < electionTicks ? 0 : Math.min(idleTicks, 2 * heartbeatTicks);
   }
 }

@@ -1,19 +1,20 @@
 /**
  * Reduces the number of messages for linearizable reads: the leader confirms a read with only the fastest members that form a quorum.
  *
- * Raft sends each round of heartbeats to all members, but needs answers only from a quorum. If the last round reached a quorum without
- * some member's answer, the next heartbeat to that member is called a spare. The leader delays a spare briefly, and drops it if the other
- * members confirm the round in the meantime. In a cluster of three, this halves the number of messages per read. The cost is that a
- * follower that stalls delays one round of reads by 1 to 2 ms.
+ * Raft sends each round of heartbeats to all members, but needs answers only from a quorum. A heartbeat is called a spare if the previous
+ * round reached its quorum without the recipient's answer. The leader delays a spare briefly, and drops it if the other members confirm the
+ * round in the meantime. In a cluster of three, this halves the number of messages per read. The cost: when a follower stalls, one round of
+ * reads is delayed by 1 to 2 ms.
  *
  *     waiting --(two calls of sendOld(), round confirmed)--> dropped
  *     waiting --(two calls of sendOld(), round still open)--> sent
  *
- * Under light load no heartbeat is a spare: there is enough CPU time, and asking every follower gets the earliest possible answer.
- * Members that use TLS are an exception, because each of their messages costs much more.
+ * Under light load, a leader without TLS delays no heartbeats: there is enough CPU time, and asking every follower gets the earliest
+ * answer. With TLS, the leader delays spares even then, because each message costs much more.
  *
- * This is safe, because Raft tolerates late and lost messages. Two kinds of heartbeat are never delayed: the first after a tick, which
- * prevents elections, and any that carries a new commit index.
+ * Delaying is safe, because Raft tolerates late and lost messages. Two kinds of heartbeat are never delayed:
+ * - the first heartbeat after a tick, which keeps followers from starting elections;
+ * - any heartbeat that carries a new commit index.
  */
 import type { HeartbeatMessage, MemberId } from '@quorate/raft';
 
@@ -25,11 +26,14 @@ export interface Rounds {
 }
 
 interface Follower {
-  /** Tick of the last heartbeat that served a read. The next field, `commit`, is the commit index of the last heartbeat of any kind. */
+  /**
+   * `tick` is the tick at which a heartbeat for a read was last issued to this follower. `commit` is the commit index in the follower's
+   * last heartbeat of any kind.
+   */
   tick: number;
   commit: number;
   spare: HeartbeatMessage | undefined;
-  /** Round of the heartbeat that the last sendOld() call left waiting; 0 if there was none. */
+  /** Round number of the heartbeat that was still postponed after the last sendOld() call; 0 if there was none. */
   oldRound: number;
 }
 
@@ -57,7 +61,10 @@ export class SpareHeartbeats {
     });
   }
 
-  /** Tries to postpone a heartbeat. Returns false if the caller must send it now. Nothing is postponed if `asksAll` is true. */
+  /**
+   * Tries to postpone a heartbeat. Returns false if the caller must send the heartbeat now. Set `asksAll` to have every follower's
+   * heartbeat sent without delay.
+   */
   postpone(message: HeartbeatMessage, tick: number, asksAll: boolean): boolean {
     const { to, commit, readContext } = message;
     const follower = this.#followers.get(to);
@@ -76,8 +83,8 @@ export class SpareHeartbeats {
   }
 
   /**
-   * Sends the heartbeats that were already postponed at the previous call, except those whose round has since been confirmed. Returns true
-   * if any heartbeat is still postponed.
+   * Sends the heartbeats that have been postponed since before the previous call. A heartbeat is dropped instead if its round has been
+   * confirmed in the meantime. Returns true if any heartbeat is still postponed.
    */
   sendOld(): boolean {
     const { confirmed } = this.#rounds;

@@ -2,17 +2,19 @@
  * Decides whether a member may keep running. A member must stop if it was removed, or if it has lost the data folder that recorded its
  * votes and acknowledged entries [B35]. founding.ts makes the corresponding checks before a member bootstraps.
  *
- * A peer's report that this member was removed [M7] may be wrong: a peer started with `--force-new-cluster` considers all other members
- * removed, although they keep running. So this member trusts such reports at once only if it knows no voters, or if no quorum is possible
- * without the reporting peers. Otherwise it trusts them after a long time without a leader (REMOVAL_PATIENCE_ELECTIONS). That rule covers
- * a member that was removed while offline, which may reach only one peer that knows of the removal.
+ * Removal [M7]: a peer's report that this member was removed may be wrong. A peer started with `--force-new-cluster` considers all other
+ * members removed, although they keep running. This member therefore trusts such reports only in these cases:
+ * - This member knows no voters.
+ * - No quorum is possible without the reporting peers.
+ * - This member has had no leader for a long time (REMOVAL_PATIENCE_ELECTIONS). This case covers a member that was removed while offline,
+ *   and that can reach only one peer that knows of the removal.
  *
  * Unknown members [M6]: if the member that created a cluster loses its data folder, it can bootstrap the cluster again with the same ids
  * (decision 0010). The new log reuses the old log's indexes and terms for different entries, so the two logs must never mix. A cluster's
  * only voter therefore ignores messages from unknown members. Briefly ignoring a legitimate member is as harmless as losing a message.
  *
- * After that voter has become leader and applied an entry of its term, it knows every past and present member of its cluster. If an
- * unknown member then connects, it must belong to the old cluster, so the voter stops.
+ * After that voter has become leader and applied an entry of its term, it knows every past and present member of its cluster. If an unknown
+ * member then connects, that member must belong to the old cluster, so the voter stops.
  */
 import { type ConfigState, configMembers, type MemberId, type Raft, voteResult } from '@quorate/raft';
 import { type Failure, failure } from '../common/failure.js';
@@ -22,14 +24,14 @@ import type { StateMachine } from '../state/state-machine.js';
 
 export const removed: Failure = failure('removed', 'rejected', 'this member was removed from the cluster');
 
-/** If peers report that this member was removed, it believes them after this many election timeouts without a leader. */
+/** Number of election timeouts without a leader after which this member believes a peer's report that it was removed. */
 export const REMOVAL_PATIENCE_ELECTIONS = 60;
 
 type Self = Pick<ReplicaOptions, 'memberId' | 'folderOfGivenId'>;
 type Applied = Pick<StateMachine, 'appliedIndex' | 'appliedTerm' | 'config' | 'directory'>;
 type Consensus = Pick<Raft, 'role' | 'term'> & { readonly core: Pick<Raft['core'], 'pendingConfigIndex'> };
 
-/** Returns the reason why this member must stop, if any. `met` is the set of peers that have connected since startup. */
+/** Returns the reason why this member must stop, if any. `met` lists the peers that have connected since startup. */
 export function reasonToStop(
   self: Self,
   state: Applied,
@@ -72,8 +74,8 @@ export function impostorOf({ memberId, folderOfGivenId }: Self, directory: Direc
 }
 
 /**
- * True if member `id` is unknown and this member is the only voter. With more voters, an unknown id may be legitimate: another voter
- * could have become leader and added that member.
+ * True if `id` belongs to no known member and the local member is the only voter. With several voters the result is always false, because
+ * another voter could have become leader and added a member with that id.
  */
 export function isStranger(
   id: MemberId,
@@ -84,8 +86,9 @@ export function isStranger(
 }
 
 /**
- * Returns a failure if this member is the only voter but an unknown member of the same cluster has connected. This check is skipped after
- * `--force-new-cluster`, because the original cluster may have added members in the meantime.
+ * Returns a failure if this member is the only voter and an unknown member with the same cluster id has connected.
+ *
+ * After `--force-new-cluster` there is no failure, because the original cluster may legitimately have added members since then.
  */
 function strangerOf(self: MemberId, state: Applied, raft: Consensus, met: Iterable<MemberId>): Failure | undefined {
   const { appliedIndex, appliedTerm } = state;

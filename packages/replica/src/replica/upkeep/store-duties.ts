@@ -1,8 +1,8 @@
 /**
- * Store maintenance that the leader proposes: lease expiry, compactions, alarms, and the cluster's version. All members
- * take samples of the history, and report to the leader which revisions their watchers need.
+ * Store maintenance that the leader proposes: lease expiry, compactions, alarms and cluster version upgrades. Only one proposal of each
+ * kind is in progress at a time.
  *
- * One proposal of each kind is in progress at a time.
+ * Every member, leader or not, also samples the size of its history and reports to the leader which revisions its watchers need.
  */
 import { type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
 import type { Clock, Platform, Tracer } from '../../seams/index.js';
@@ -132,8 +132,11 @@ export class StoreDuties {
   }
 
   /**
-   * On the leader: rejects commands that add data while the no-space alarm is active. When a command first exceeds the quota, this method
-   * proposes the alarm and lets the command through. The state machine then applies the alarm before the command (see quota.ts).
+   * Checks a command against the quota, on the leader. Rejects a command that adds data while the no-space alarm is active, and a change to
+   * users or roles that exceeds their own memory limit.
+   *
+   * The first command to exceed the quota is not rejected here. Instead, this method proposes the alarm, which the state machine applies
+   * before that command (see quota.ts).
    */
   checkQuota(data: Uint8Array): ErrorResponse | undefined {
     const store = this.#owner.store();

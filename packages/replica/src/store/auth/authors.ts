@@ -31,7 +31,7 @@ interface Block {
 
 export class Authors {
   readonly #platform: Platform;
-  /** Completed blocks of author entries. The array is replaced rather than modified, because frozen views share it. */
+  /** Completed blocks of author entries. The array is replaced rather than modified, because read-only views of the store share it. */
   #full: readonly Block[] = [];
   /** The newest block. Its bytes are at the start of the `#room` buffer. */
   #newest: Block | undefined;
@@ -39,7 +39,7 @@ export class Authors {
   /** Starting revision and user name of the newest entry. */
   #revision = 0;
   #user = NOBODY;
-  /** Maps each user name to its number in the newest block. */
+  /** Maps each user name to the number that represents the user in the newest block of author entries. */
   #numbers = new Map<string, number>();
 
   constructor(platform: Platform) {
@@ -110,7 +110,7 @@ export class Authors {
     return this.#newest === undefined ? this.#full : [...this.#full, this.#newest];
   }
 
-  /** Loads the blocks from a snapshot of a store at `revision`. Throws a StoreCodecError for invalid blocks. */
+  /** Loads the blocks of author entries from a snapshot that was taken at `revision`. Throws a StoreCodecError for invalid blocks. */
   static load(platform: Platform, blocks: readonly Uint8Array[], revision: number): Authors {
     const authors = new Authors(platform);
     if (blocks.length > BLOCKS_MAX) throw new StoreCodecError(`${blocks.length} blocks of authors`);
@@ -119,8 +119,8 @@ export class Authors {
         throw new StoreCodecError('a block of authors is too short');
       }
       if (index > 0) authors.#begin();
-      // Recording starts with a change by a named user, so the oldest entry must have a user name. The exception is a full list (BLOCKS_MAX
-      // blocks), whose original first block may have been dropped.
+      // The oldest entry must have a user name, because recording starts with a change by a named user. This rule does not apply once there
+      // are BLOCKS_MAX blocks, because the first block may have been dropped by then.
       authors.#take(block, revision + 1, blocks.length === BLOCKS_MAX);
     }
     return authors;
@@ -149,9 +149,9 @@ export class Authors {
 
 /** The decoded author entries of one block, in order. */
 interface Entries {
-  /** First revision of each entry. */
+  /** The first revision that each author entry covers. */
   readonly starts: readonly number[];
-  /** User number of each entry. */
+  /** For each author entry, the number that identifies its user within the block. */
   readonly numbers: readonly number[];
   /** User names, indexed by user number. */
   readonly users: readonly string[];

@@ -199,7 +199,7 @@ export function readRights(reader: ByteReader, revision: number): LoadedRights {
   try {
     return { state: decodeAuthState(platform, stateBytes), authors: Authors.load(platform, blocks, revision) };
   } catch (error) {
-    // The whole section has arrived, so report truncation as corruption: waiting for more bytes would not help.
+    // Report truncated data as corruption. The whole section has already arrived, so waiting for more bytes would not help.
     throw error instanceof StoreTruncatedError ? new StoreCodecError('users are incomplete', { cause: error }) : error;
   }
 }

@@ -68,8 +68,8 @@ export class Judge {
   /** Returns an error code if the request is denied, or undefined if it is allowed. `author` is undefined for an anonymous caller. */
   refusalOf(author: Author | undefined, demand: Demand): AuthErrorCode | undefined {
     const state = this.#state;
-    // Lease expiry is always allowed. Only cluster members propose an expiry, and such a proposal may already be in flight when
-    // authentication is enabled.
+    // Lease expiry is always allowed, because only cluster members can propose it. An expiry may also already be in flight at the moment
+    // when authentication is turned on.
     if (!state.isEnabled || author === SYSTEM || demand.kind === 'lease-expire') return undefined;
     if (author === undefined || author.user === '') return 'user-empty';
     const user = state.users.get(author.user);
@@ -123,7 +123,7 @@ export class Judge {
       case 'put': {
         const { key, lease, returnPrevious, update } = operation;
         const at = { key, rangeEnd: undefined };
-        // A put that computes its value (such as an increment) also needs read permission, because the response reveals that value.
+        // A put that computes its value (such as an increment) needs read permission as well, because the response reveals the new value.
         const reads = returnPrevious || update?.computation !== undefined;
         return (
           ranges.write.covers(at) &&
@@ -146,7 +146,7 @@ export class Judge {
   }
 
   #coversLease(ranges: PermittedRanges, lease: LeaseId): boolean {
-    // Fast path: permissions usually cover the lease's whole key span, so the keys need not be checked one by one.
+    // Fast path: if the permissions cover a range that contains all of the lease's keys, the keys need not be checked one by one.
     const span = this.#leases.span(lease);
     if (span === undefined || ranges.covers(span)) return true;
     for (const key of this.#leases.keysOf(lease)) if (!ranges.covers({ key, rangeEnd: undefined })) return false;

@@ -29,7 +29,7 @@ export interface Role {
   readonly permissions: readonly Permission[];
 }
 
-/** Users, roles and auth settings. Treat the object as immutable, because frozen views of the store share it. */
+/** Users, roles and auth settings. Treat the object as immutable, because read-only views of the store share it. */
 export interface AuthState {
   readonly isEnabled: boolean;
   /** Auth revision: starts at 1 and increases with every change except enabling authentication. */
@@ -65,7 +65,10 @@ export const SYSTEM = 'system';
 
 export type Author = NamedAuthor | typeof SYSTEM;
 
-/** Sets a command's author to SYSTEM if the command has none. Does nothing while authentication is disabled, to keep commands short. */
+/**
+ * Returns the command with SYSTEM as its author, unless the command already has an author. While authentication is disabled, no author is
+ * added, which keeps commands short.
+ */
 export function bySystem<Command extends { readonly author?: Author | undefined }>(
   { isEnabled }: AuthState,
   command: Command,
