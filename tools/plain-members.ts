@@ -1,9 +1,10 @@
 /**
- * Turns the `#private` members of classes into ordinary properties, for the bundles of the programs.
+ * Turns the `#private` members of classes into ordinary properties, to speed up the bundled command-line programs.
  *
- * V8 looks up a private member through a symbol that it first loads from the class's scope, and checks the receiver before each call of a
- * private method. Until V8 has optimized a function, that costs several times as much as an ordinary property. The libraries keep their
- * private members, because other programs see their objects.
+ * Until V8 has optimized a function, a private member costs several times as much as an ordinary property. V8 must first load the member's
+ * symbol from the class's scope, and it checks the receiver before each call of a private method.
+ *
+ * The bundled libraries keep their private members, because users' code has access to the libraries' objects.
  */
 import { type ESTree, parseSync, Visitor } from 'rolldown/utils';
 
@@ -15,7 +16,10 @@ interface Edit {
 
 interface ClassScope {
   readonly names: ReadonlySet<string>;
-  /** Appended to each name, so that a subclass does not overwrite a member of its superclass. */
+  /**
+   * Suffix for the class's private names once they become ordinary properties. It keeps a subclass from overwriting a same-named member of
+   * its superclass.
+   */
   readonly suffix: string;
 }
 
@@ -41,8 +45,10 @@ function assignedFields(node: ESTree.Class): ReadonlySet<string> {
 }
 
 /**
- * Returns the private field declarations that can be removed because the constructor always assigns the field. A declaration first stores
- * `undefined` in the field, which keeps V8 from treating the field as a constant of a known type.
+ * Returns the private field declarations that are redundant because the constructor always assigns the field.
+ *
+ * Removing them makes the code faster. A declaration first stores `undefined` in the field, which keeps V8 from treating the field as a
+ * constant of a known type.
  */
 function redundantFields(node: ESTree.Class): readonly ESTree.PropertyDefinition[] {
   const assigned = assignedFields(node);
@@ -56,7 +62,9 @@ function redundantFields(node: ESTree.Class): readonly ESTree.PropertyDefinition
   );
 }
 
-/** Returns the module's code with `$name` in place of `#name`. A module that uses `#name in object` stays as it is. */
+/**
+ * Returns the module's code with each private name `#name` replaced by `$name`. A module that uses `#name in object` is returned unchanged.
+ */
 export function withPlainMembers(code: string, file: string): string {
   const edits = new Map<number, Edit>();
   const scopes: ClassScope[] = [];

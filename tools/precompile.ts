@@ -46,8 +46,8 @@ async function scriptOf(folder: string): Promise<string> {
 }
 
 /**
- * Compiles all functions eagerly, using V8's `--no-lazy` flag, and returns the code cache. The flag is reset before the cache is created,
- * because V8 rejects a cache that was made under different flags.
+ * Compiles all functions eagerly, using V8's `--no-lazy` flag, and returns the code cache. The flag is turned off again before the cache is
+ * created, because V8 only loads a cache that was made under the flags in effect at load time.
  */
 function compile(source: string): Buffer {
   setFlagsFromString('--no-lazy');

@@ -1,13 +1,13 @@
 /**
  * Checks the layout of the sources:
- * - A package's folders, called rooms, are ordered. A room may import only from earlier rooms.
+ * - A package's folders (called rooms here) have a fixed order. A folder may import only from earlier folders.
  * - There are no import cycles, not even through type-only imports.
- * - A package imports only packages that its manifest names.
+ * - A package imports only the packages that its package.json names.
  */
 import path from 'node:path';
 import { read, sources } from './files.js';
 
-/** Each package's folders ("rooms") in dependency order; `.` is `src/` itself. */
+/** Each package's source folders, in dependency order. `.` stands for `src/` itself. */
 const ROOMS: Readonly<Record<string, readonly string[]>> = {
   client: ['common', 'arguments', 'transport', '.', 'browser'],
   grpc: ['common', 'hpack', 'grpc', 'http2', '.'],
@@ -68,7 +68,10 @@ const WITHOUT_CIRCLES = ['client', 'grpc', 'proto', 'raft', 'recipes', 'replica'
   (name) => `packages/${name}`,
 );
 
-/** Maps each side-effect-free folder to the folders and packages that it may import. Node.js modules are never allowed. */
+/**
+ * Allowed imports of the folders that must be free of side effects: maps each folder to other folders and packages. Node.js modules are
+ * never allowed.
+ */
 const PURE: Readonly<Record<string, readonly string[]>> = {
   'packages/raft/src': [],
   'packages/proto/src': [],
@@ -89,8 +92,8 @@ const PURE: Readonly<Record<string, readonly string[]>> = {
 };
 
 /**
- * Maps a folder to a package from which the folder may import only types. These folders store or send Raft's data, but need none of Raft's
- * code.
+ * Maps a source folder to the package from which it may import only types. The listed folders store or send Raft's data, but need none of
+ * Raft's code.
  */
 const TYPES_ONLY: Readonly<Record<string, string>> = {
   'packages/replica/src/wal': '@quorate/raft',
@@ -134,7 +137,7 @@ function* pureProblems(): Generator<string> {
 function* orderProblems(): Generator<string> {
   for (const [name, rooms] of Object.entries(ROOMS)) {
     const folder = `packages/${name}/src`;
-    // A folder that is not listed in ROOMS counts as part of its parent folder, if that parent is listed.
+    // A folder that ROOMS does not list is treated as part of its parent folder, provided that ROOMS lists the parent.
     const roomOf = (file: string): string => {
       const own = path.posix.relative(folder, path.posix.dirname(file)) || '.';
       const around = path.posix.dirname(own);

@@ -23,8 +23,8 @@ const FILES_AT_ONCE = availableParallelism() + 3;
 /** Timeout for one test file, in milliseconds. A file that exceeds it fails without stopping the run. */
 const FILE_TIMEOUT_MS = 600_000;
 /**
- * Path fragments that identify the long-running tests, in the order in which those tests start. Tests that mostly wait start first, along
- * with some CPU-bound tests. Short CPU-bound tests come last, to keep all processors busy.
+ * Path fragments that identify the long-running tests, in the order in which those tests start. Tests that spend most of their time waiting
+ * come first, along with some CPU-bound tests. Short CPU-bound tests come last, to keep all processors busy.
  */
 const LONG = [
   '/processes/',
@@ -47,8 +47,8 @@ const LONG = [
 ];
 
 /**
- * Folders whose test files share processes, with the number of processes for each folder. Sharing saves time, because most files take
- * longer to load the code than to test it. Folders whose tests wait a lot get several processes.
+ * Maps each folder whose test files share processes to its number of processes. Sharing saves time, because most test files take longer to
+ * load the code than to test it. Folders whose tests wait a lot get several processes.
  */
 const SHARED: Readonly<Record<string, number>> = {
   'packages/client/dist/test': 1,

@@ -92,7 +92,7 @@ test('writes of unknown outcome that are seen, or may have been, do not add up',
     const unknown = { outcome: 'unknown', invokedMs: ms, endedMs: ms + 1 } as const;
     history.push(put(`u${i}`, unknown), remove(unknown), swap(`u${i}`, `s${i}`, unknown));
     const found = i % 3 === 0 ? null : i % 3 === 1 ? `u${i}` : `s${i}`;
-    // Add four concurrent reads that last long enough to overlap the reads of the next iteration.
+    // Add four concurrent reads. They last long enough to overlap the reads that the next loop iteration adds.
     for (let reader = 0; reader < 4; reader += 1) history.push(get(found, { invokedMs: ms + 2, endedMs: ms + 15 }));
     history.push(put(`k${i}`, { invokedMs: ms + 3, endedMs: ms + 14, existed: i % 2 === 0 }));
   }

@@ -1,4 +1,7 @@
-/** Checks that every mutant still applies to the code, and that every known bug has either a mutant or a reason for having none. */
+/**
+ * Checks that every mutant (a patch that injects a bug) still applies to the code. Also checks that every known bug has a mutant, or a
+ * stated reason for having none.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';

@@ -12,7 +12,8 @@ import { installerEnvironment } from '@quorate/replica/testing';
 const MODULES = fileURLToPath(new URL('../../../../node_modules', import.meta.url));
 const INSTALL_MS_MAX = 300_000;
 /**
- * A recent Node.js major version and the oldest supported version. The test picks the first entry that differs from the running version.
+ * Node.js major versions to compare against: a recent one, and the oldest that is supported. The test uses the first entry that differs
+ * from the running version.
  */
 const MAJORS = [24, 20];
 

@@ -1,6 +1,6 @@
 /**
- * Connects a client process to the simulated cluster, through one member at a time. It implements the parts of the MemberDoor interface
- * that a Store needs.
+ * Connects a client process to the simulated cluster, through one member at a time. Implements those methods of MemberDoor (a Store's
+ * interface to a member) that a Store needs.
  *
  * If a call times out or the member dies, the call's outcome is unknown, and the next call chooses a member afresh. Watches resume after
  * the last revision that they reported.
@@ -69,8 +69,8 @@ export class Connection
 
   execute({ operation }: Command, done: Answer<Response>): void {
     const isWrite = operation.kind === 'put' || operation.kind === 'txn';
-    // Make each write unique in the log, so that the `at most once` check can detect duplicates. To do so, add a unique number to the
-    // `keysMax` limit. The limit is far too high to have any other effect.
+    // Make each write's bytes unique, so that the simulator can detect a write that enters the log twice. A unique number is added to the
+    // `keysMax` limit for this purpose. The limit is far too high to have any other effect.
     const limits = { keyBytesMax: NO_LIMIT, valueBytesMax: NO_LIMIT, keysMax: NO_LIMIT + this.#owner.nextNumber() };
     const data = encodeCommand(this.#world.platform, { operation, limits: isWrite ? limits : undefined });
     this.#ask(

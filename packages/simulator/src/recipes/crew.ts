@@ -29,13 +29,13 @@ export interface Setting {
   /** Whether fault injection has ended and the program should finish. */
   readonly isOver: boolean;
   /**
-   * Whether all clocks run at nearly the same speed. If they do not, a lock holder may not notice in time that its lease has expired. Only
-   * fencing then stops its writes.
+   * Whether all clocks run at nearly the same speed. If not, a lock holder may notice too late that its lease has expired, and only fencing
+   * stops the holder's writes.
    */
   readonly areClocksRight: boolean;
 }
 
-/** A program that each process runs in a loop. After faults stop, it must complete once without a StoreError. */
+/** A program that each client process runs in a loop. After faults stop, the program must complete once without a StoreError. */
 export type Program = (store: Store, setting: Setting) => Promise<void>;
 
 export interface Crew {
@@ -46,8 +46,8 @@ export interface Crew {
 }
 
 /**
- * Maximum clock drift that leases tolerate, as a fraction. Within this limit, a lock holder notices the loss of its lease before anyone
- * else can get the lock.
+ * Maximum clock drift that leases tolerate, as a fraction. Up to this drift, a lock holder notices that it has lost its lease before
+ * another process can get the lock.
  */
 export const RIGHT_CLOCK = 0.004;
 /** Mean milliseconds between faults injected into client processes. */
@@ -148,8 +148,8 @@ export class Processes implements Guests {
         await this.#crew.program(store, this.#setting);
         isDone = this.#setting.isOver;
       } catch (error) {
-        // Log store errors and retry, as a real program would. Rethrow errors about invalid requests, and errors that do not come from the
-        // store.
+        // After a store error, log it and retry, as a real program would. Two kinds of error are rethrown instead: invalid requests, and
+        // errors that do not come from the store.
         if (!(error instanceof StoreError) || error.kind === 'invalid') throw error;
         this.#world.log.note('client', store.processName, `${error.code}: ${error.message}`);
         await this.#setting.sleep(store, AGAIN_MS);

@@ -115,7 +115,10 @@ export function rateLimit(setting: Setting): Crew {
   };
 }
 
-/** Checks the cache recipe. When its current() method returns, the cache must contain every write that was acknowledged before the call. */
+/**
+ * Checks the cache recipe. When the cache's current() method returns, the cache must contain every write that was acknowledged before the
+ * call.
+ */
 export function cache(setting: Setting): Crew {
   let runs = 0;
   return {

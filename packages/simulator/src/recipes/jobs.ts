@@ -42,8 +42,8 @@ export function queue(setting: Setting): Crew {
       for (let id = 0; id < jobs; id += 1) {
         const name = String(id);
         require(done.has(name), 'queue', () => `job ${name} was never done`);
-        // Each job must be either queued or recorded as done. A job that ran to its end is still queued if its process died before
-        // recording that.
+        // Each job must be either queued or recorded as done, but not both. Even a finished job may still be queued: its process may have
+        // died before recording the job as done.
         require(left.has(name) !== ended.has(name), 'queue', () => `job ${name} is both done and waiting, or neither`);
       }
     },

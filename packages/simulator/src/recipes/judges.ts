@@ -6,7 +6,10 @@ interface Held {
   readonly signal: AbortSignal;
 }
 
-/** Checks that at most `places` processes hold a lock or semaphore at once. A process stops counting when its abort signal fires. */
+/**
+ * Checks that at most `places` processes hold a lock or semaphore at once. A process no longer counts as a holder once its abort signal
+ * fires.
+ */
 export class Holders {
   readonly #rule: string;
   readonly #places: number;

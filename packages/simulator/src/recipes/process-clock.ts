@@ -40,7 +40,10 @@ export class ProcessClock implements MovableClock {
     };
   }
 
-  /** Waits for the given time instead of advancing the clock, because only the simulation itself can advance time. */
+  /**
+   * Waits until `byMs` milliseconds have passed. Despite its name, this method does not move the clock, because only the simulation can do
+   * that.
+   */
   advance(byMs: number): Promise<void> {
     return new Promise((resolve) => void this.after(byMs, resolve));
   }

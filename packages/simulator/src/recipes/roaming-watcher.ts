@@ -7,7 +7,7 @@ import type { World } from '../world/world.js';
 
 /** Milliseconds between checks that the member is still alive. */
 const LOOK_MS = 100;
-/** Probability that the watch moves to another member, each time the current member is checked (every LOOK_MS). */
+/** Probability that the watch moves to another member. The choice is made every LOOK_MS. */
 const MOVE_CHANCE = 0.02;
 
 interface Open {
@@ -28,7 +28,8 @@ export class RoamingWatcher implements Watcher {
   #isClosed = false;
 
   constructor(world: World, random: Stream, options: WatchOptions, sink: WatchSink) {
-    // A recipe always reads before it watches, and starts the watch from a revision that it has learned. So the start revision is never 0.
+    // Revision 0 would mean an unknown start. A recipe never passes 0, because it always reads first and then watches from a revision that
+    // it has seen.
     if (options.startRevision === 0) throw new Error('assertion failed: a recipe watches from an unknown revision on');
     this.#world = world;
     this.#random = random;

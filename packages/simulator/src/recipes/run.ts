@@ -2,9 +2,10 @@
  * Runs client recipes, such as locks and queues, on simulated clusters with leader changes. Each run tests one recipe, in a scenario
  * generated from the seed.
  *
- * Three to five processes run the same program (crew.ts). After the faults have ended, every program must succeed once more. In a quarter
- * of the runs, clocks may drift more than leases tolerate. Only fencing then protects against former lock holders, so the checks that rely
- * on timing are skipped.
+ * Three to five processes run the same program (crew.ts). After the faults have ended, every program must succeed once more.
+ *
+ * In a quarter of the runs, clocks may drift more than leases tolerate. A process may then act on a lock that it has already lost, and only
+ * fencing stops its writes. These runs skip the checks that rely on timing.
  */
 import { slicedWork } from '@quorate/replica/internal';
 import { type RunOptions, type RunResult, runInSteps } from '../swarm/run.js';
@@ -45,8 +46,8 @@ const CREWS: Readonly<Record<RecipeName, (setting: Setting) => Crew>> = {
 export const RECIPE_NAMES = Object.keys(CREWS) as readonly RecipeName[];
 
 /**
- * Minimum election timeout in milliseconds. A shorter timeout would mean shorter ticks, and a run lasting many lease TTLs would then have
- * too many ticks to simulate.
+ * Minimum election timeout in milliseconds. A run must last many lease TTLs. A shorter timeout would mean shorter ticks, and so too many
+ * ticks to simulate.
  */
 const ELECTION_MS_MIN = 100;
 const PLAN_CHANCE = 0.5;

@@ -101,7 +101,10 @@ export function election(setting: Setting): Crew {
   };
 }
 
-/** Ignores a conflict at the barrier, which is expected if the other processes have moved on or died. Rethrows other errors. */
+/**
+ * Ignores a `conflict` error from a barrier, and rethrows other errors. A conflict is expected if the other processes have already left the
+ * barrier or died.
+ */
 function unlessAlone(error: unknown): undefined {
   if (!(error instanceof StoreError) || error.kind !== 'conflict') throw error;
 }

@@ -23,8 +23,8 @@ const TYPES = ['read', 'write', 'readwrite'] as const;
 const ENDS = [undefined, ...AUTH_KEYS.slice(1), '\0'] as const;
 
 /**
- * Probability that a member proposes a request even though its own permission check has failed. The request can still succeed: the log may
- * already grant the permission in an entry that the member has not applied yet.
+ * Probability that a member proposes a request even though the member's local permission check has failed. The request can still succeed,
+ * because a log entry that the member has not applied yet may grant the permission.
  */
 const UNJUDGED_CHANCE = 0.3;
 /** Probability that the root user is the author of an auth change. Otherwise the author is SYSTEM, meaning the member itself. */
@@ -140,7 +140,9 @@ export class Administrator extends Person {
   }
 }
 
-/** A client that writes as a random user. As in production, the member checks permissions before it proposes the command. */
+/**
+ * A client that writes as a random user. As in production, the receiving member checks the user's permissions before proposing the command.
+ */
 export class Writer extends Person {
   readonly #number: number;
   #writes = 0;

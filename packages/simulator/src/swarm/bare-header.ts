@@ -1,9 +1,11 @@
 /**
- * Fault plan that checks that a member does not lose its hard state when it deletes old log segments.
+ * Fault plan: a member must not lose its hard state (term, vote and commit index) when it deletes old log segments.
  *
- * The member loses power during the first write to a new segment, which may leave only the segment's header on disk. The older segments
- * then hold the only copy of the hard state. After restarting, the member receives heartbeats but no appends. It takes an overdue
- * snapshot, which allows it to delete those older segments. The plan then crashes the member again to see whether the hard state survived.
+ * 1. The member loses power during the first write to a new segment, which may leave only the segment's header on disk. The older segments
+ * then hold the only copy of the hard state.
+ * 2. The member restarts, and receives heartbeats but no appends.
+ * 3. The member takes an overdue snapshot, which allows it to delete the older segments.
+ * 4. The plan crashes the member again, to see whether the hard state survived.
  */
 import type { Member } from '../world/member.js';
 import type { Plan, Stage } from './stage.js';
@@ -12,12 +14,11 @@ export function* bareHeader(stage: Stage): Plan {
   const before = yield* stage.scene(2);
   if (before === undefined) return;
   const { world, random } = stage;
-  // Force an election so that the victim casts its first vote. The plan then checks that this vote survives the crashes.
+  // Force an election, so that the member under test (`victim`) casts a vote. The plan then checks that this vote survives the crashes.
   const [victim, next] = before.others as [Member, Member];
   before.leader.administer({ kind: 'transfer', target: next.memberId }, () => {});
   yield* stage.until(() => stage.isSucceeded(before.term), 2);
-  // Stall the victim's snapshot write, so that the snapshot never completes. The victim then still has to take a snapshot after its
-  // restart.
+  // Stall the snapshot write of `victim`, so that the snapshot never completes. A snapshot is then still due when `victim` restarts.
   let isDue = false;
   stage.watch(victim, (name, data) => {
     if (name !== 'snapshot-begin') return;

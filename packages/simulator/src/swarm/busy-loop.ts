@@ -1,14 +1,15 @@
 /**
- * The leader's application blocks the event loop while the other members elect a new leader. The blocking work is either one long call or
- * many short calls. When the loop resumes, the old leader receives a read before any timer fires or any peer message arrives.
+ * Fault plan: the application that embeds the leader blocks the event loop, while the other members elect a new leader. The blocking work
+ * is either one long call or many short calls. When the loop resumes, the old leader receives a read before any timer fires or any peer
+ * message arrives.
  */
 import type { Member } from '../world/member.js';
 import { linksBetween } from './cuts.js';
 import type { Plan, Stage } from './stage.js';
 
 /**
- * Probability that the plan makes a random follower start an election, each time the plan checks for a new leader. Such an election can
- * succeed only after the other voters have stopped waiting for the old leader.
+ * Probability that a random follower is told to start an election, each time the fault plan checks for a new leader. The election can
+ * succeed only after the other voters have timed out on the old leader.
  */
 const CAMPAIGN_CHANCE = 0.5;
 
@@ -30,9 +31,7 @@ export function* busyLoop(stage: Stage): Plan {
   yield* stage.sleep(stage.random.between(0, stage.electionMs));
 }
 
-/**
- * Simulates a busy event loop: blocks the leader repeatedly for `ticks` ticks, with short breaks in between. Every tick then fires late.
- */
+/** Simulates a busy event loop: for `ticks` ticks, blocks the leader repeatedly with only short breaks. Every tick then fires late. */
 function workInPieces(stage: Stage, leader: Member, ticks: number): void {
   const { schedule, scenario } = stage.world;
   const { life } = leader;

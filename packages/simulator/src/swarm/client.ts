@@ -17,14 +17,14 @@ import { TimeLimit } from './time-limit.js';
 const CALL_MS_MAX = 2;
 const SWITCH_CHANCE = 0.2;
 /**
- * Some puts also read their key at a random revision. This is the number of revisions to choose from. Example: a client that has seen
- * revision 100 chooses from 95 to 103.
+ * Number of revisions that a put chooses from when it also reads its key at a random revision. Example: a client that has seen revision 100
+ * chooses from the 9 revisions 95 to 103.
  */
 const LOOK_BACK = 9;
 /** Probability that a client picks a member that considers itself the leader, even if it has been deposed. */
 const LEADER_CHANCE = 0.4;
 /**
- * Probability that a client only reads. The first client is exempt.
+ * Probability that a client only reads. The first client is never read-only.
  *
  * Read-only clients can catch an isolated leader that serves stale reads. A client that also writes would miss the bug, because its next
  * write to that leader would hang.
@@ -222,7 +222,7 @@ export class Client {
         `a put that reads ${key} at ${at} was answered by ${response.kind}, ${inner?.kind}`,
       );
     }
-    // The read was validated before the transaction's write, but the response reports the revision after the write. Subtract 1 to get the
+    // The response reports the revision after the transaction's write. Subtract 1, because the store validated the read against the
     // revision before the write.
     const store = { revision: response.revision - 1, compactRevision: 0 };
     this.#past.view(`${via}, within a put,`, key, at, store, inner);

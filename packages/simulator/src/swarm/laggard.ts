@@ -41,7 +41,7 @@ function* crashInstalling(stage: Stage, _scene: Scene, victim: Member): Plan {
 }
 
 /**
- * Fault plan: a follower's disk hangs while the follower resets its log after installing a snapshot. The leader is then cut off, and the
+ * Fault plan: a follower installs a snapshot, and its disk hangs during the log reset that follows. The leader is then cut off, and the
  * follower starts elections.
  */
 function* campaignInstalling(stage: Stage, { leader, others }: Scene, victim: Member): Plan {
@@ -85,7 +85,7 @@ function* stallWhileItTakes(stage: Stage, victim: Member): Generator<void, boole
   return isTaking;
 }
 
-/** Replays all of the snapshot's frames after the follower has installed it. */
+/** Replays all frames of a snapshot transfer after the follower has installed that snapshot. */
 function* repeatInstalled(stage: Stage, _scene: Scene, victim: Member): Plan {
   let isInstalled = false;
   stage.watch(victim, (name) => {

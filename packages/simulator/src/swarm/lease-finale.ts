@@ -1,7 +1,10 @@
 /**
  * Checks lease expiry after faults stop. One lease is renewed continuously. All others must expire within their TTL plus a margin, despite
- * repeated leadership transfers. This catches two kinds of bug: a new leader restarts the TTLs, or the cluster's clock loses a little time
- * with each renewal.
+ * repeated leadership transfers.
+ *
+ * The check catches two kinds of bug:
+ * - A new leader restarts the TTLs.
+ * - The cluster's clock loses a little time with each renewal.
  */
 import { encodeCommand, type LeaseId } from '@quorate/replica/internal';
 import type { Oracle } from '../checks/oracle.js';
@@ -12,7 +15,7 @@ import type { World } from '../world/world.js';
 const KEPT: LeaseId = 999n;
 /** TTL in seconds of the one lease that is kept alive throughout the check. */
 const KEPT_SECONDS = 60;
-/** Client number under which this check sends its lease requests. */
+/** The client number that the lease expiry check uses for its own requests. */
 const NUMBER = 200;
 const TRANSFERS = 3;
 /**
@@ -74,7 +77,7 @@ export class LeaseFinale {
     leader?.administer({ kind: 'transfer', target: 0 }, () => {});
   }
 
-  /** Keeps this check's one long-lived lease alive: grants it first, and then renews it repeatedly, one request at a time. */
+  /** Keeps one lease alive while the others expire. Grants the lease first, and then renews it repeatedly, one request at a time. */
   #renew(): void {
     const { schedule, scenario, platform } = this.#world;
     if (this.#stopped) return;
@@ -110,8 +113,8 @@ export class LeaseFinale {
         question.answer = result.value;
         end('ok');
       } else if (result.outcome !== 'unknown') end('rejected');
-      // The outcome is unknown, so send no further requests for this lease. Otherwise questions.ts could not match the lease's requests to
-      // log entries.
+      // The outcome is unknown, so send no further requests for this lease. checks/questions.ts matches lease requests to log entries by
+      // their order, which an unknown outcome makes ambiguous.
       else question.outcome = 'unknown';
     });
     if (!isThere) end('rejected');

@@ -35,8 +35,8 @@ export class LeaseHolder {
   }
 
   /**
-   * The leases that the client holds, plus the last two that it released or lost. Leases that it gave up through abandon() are not
-   * included.
+   * The lease ids that the client may use in requests: the leases that it holds, plus a couple that it has recently released or lost.
+   * Leases given up through abandon() are excluded.
    */
   get known(): readonly LeaseId[] {
     return [...this.#held.map(({ lease }) => lease), ...this.#former.slice(-2)];
@@ -74,8 +74,8 @@ export class LeaseHolder {
   }
 
   /**
-   * Stops using a lease and lets it expire. Call this after a request with an unknown outcome, because questions.ts could not match later
-   * requests for that lease to log entries.
+   * Stops using a lease and lets it expire. Call this after a request with an unknown outcome. checks/questions.ts matches lease requests
+   * to log entries by their order, which an unknown outcome makes ambiguous.
    */
   abandon(lease: LeaseId): void {
     this.#held = this.#held.filter((other) => other.lease !== lease);

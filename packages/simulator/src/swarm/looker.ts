@@ -14,7 +14,7 @@ export class Looker {
   readonly #past: PastReads;
   readonly #random: Stream;
   #member: Member | undefined;
-  /** The member process that served the last read. #revision holds the revision of its store at that time. */
+  /** #life is the member process that served the last read. #revision is the store revision that this process had at the time. */
   #life: Life | undefined;
   #revision = 0;
 
@@ -25,8 +25,8 @@ export class Looker {
   }
 
   /**
-   * Makes two independent random choices: whether to read `key` from the member, and whether to request a compaction. `revision` is the
-   * highest revision that the client has seen.
+   * May read `key` from the member, and may request a compaction. Each action is chosen at random, independently of the other. `revision`
+   * is the highest revision that the client has seen.
    */
   act(member: Member, key: string, revision: number): void {
     const { looks, compactions } = this.#world.scenario;

@@ -1,7 +1,8 @@
 /**
- * Injects membership changes and disk losses, but only those from which the cluster can recover. A majority of the voters must keep their
- * disks, or acknowledged data could be lost. Changes therefore happen one at a time, and only when every voter has persisted the current
- * configuration.
+ * Injects membership changes and disk losses, but only those from which the cluster can recover.
+ *
+ * A majority of the voters must keep their disks, or acknowledged data could be lost. To ensure this, only one change or loss is in
+ * progress at a time. Each starts only after every voter has persisted the current configuration.
  */
 import type { ConfigChange, ConfigState, SingleChange } from '@quorate/raft';
 import type { DamageKind } from '../world/damage.js';
@@ -24,7 +25,7 @@ export class Membership {
   #change: { readonly member: Member; readonly isLoss: boolean } | undefined;
   /** True if a removal has an unknown outcome and may still take effect. */
   #isUnsure = false;
-  /** Log index of the last proposed change. The entry committed at this index shows whether the change took effect. */
+  /** Log index of the last proposed configuration change. The entry committed at this index shows whether the change took effect. */
   #proposedAt = 0;
 
   constructor(world: World, random: Stream) {
@@ -39,8 +40,8 @@ export class Membership {
   }
 
   /**
-   * Restarts the member with `forceNewCluster`, so that it forms its own single-member cluster. This counts as a disk loss, because the
-   * original cluster loses the member's data.
+   * Restarts the member with `forceNewCluster`, so that it forms its own single-member cluster. The restart counts as a disk loss, because
+   * the original cluster loses the member's data.
    */
   force(member: Member): void {
     if (!this.mayForce(member)) return;
@@ -52,8 +53,10 @@ export class Membership {
    * Whether the cluster would survive a restart of this member with `forceNewCluster`. This requires mayLose() to be true, and every
    * learner to know the latest configuration.
    *
-   * The restarted member tells all others that they were removed. A learner believes this and stops if, in its outdated configuration, that
-   * member alone is a majority. The log may already have promoted the learner, in which case the cluster has lost two voters.
+   * A learner with an outdated configuration could cost the cluster a second voter:
+   * 1. The restarted member tells all others that they were removed.
+   * 2. The learner believes this and stops, if the restarted member alone is a majority in the outdated configuration.
+   * 3. The latest configuration may already count that learner as a voter.
    */
   mayForce(member: Member): boolean {
     return this.mayLose(member) && this.#isKnown(this.#world.config?.learners ?? []);
@@ -117,7 +120,10 @@ export class Membership {
     this.#propose(leader, { changes, transition, context: NO_CONTEXT });
   }
 
-  /** Demotes the current leader to a learner. The demoted member must keep leading until enough other members have persisted the change. */
+  /**
+   * Demotes the current leader to a learner. Despite the demotion, the member must keep leading until enough other members have persisted
+   * the change.
+   */
   retire(leader: Member): void {
     const { config } = this.#world;
     if (config === undefined || !this.mayLose(leader)) return;
@@ -132,8 +138,8 @@ export class Membership {
       this.#leaveJoint(leader, config);
       if (config.learners.length > 0) this.promote(leader);
     }
-    // Retry at random intervals. Right after the leader's periodic quorum check, all members look inactive, so none can be promoted. With a
-    // fixed interval, every retry could land on that moment.
+    // Retry at random intervals, so that the retries do not keep coinciding with the leader's periodic quorum check. Right after that
+    // check, all members look inactive, and none can be promoted.
     const electionMs = scenario.electionTicks * scenario.tickMs;
     schedule.after(this.#random.between(electionMs / 2, 2 * electionMs), () => this.finishChanges());
   }
@@ -144,8 +150,8 @@ export class Membership {
   }
 
   #propose(leader: Member, change: ConfigChange): void {
-    // Do not propose through a paused leader. The proposal would be delayed until the leader resumes, and by then another member may have
-    // lost its disk.
+    // Do not propose through a paused leader. The change would wait until the leader resumes, and could be unsafe by then because another
+    // member has lost its disk.
     if (leader.isPaused) return;
     const index = leader.reconfigure(change);
     if (index === undefined) return;
@@ -195,8 +201,8 @@ export class Membership {
   }
 
   /**
-   * Whether every voter has persisted the log entry that marks this member as started. Without that entry, a restarted peer cannot tell
-   * whether the member lost its disk or has never run (docs/decisions/0010).
+   * Whether every voter has persisted the log entry that records this member's first start. Without that entry, a restarted peer cannot
+   * tell whether the member lost its disk or has never run (docs/decisions/0010).
    */
   #isKnownToBeStarted({ memberId }: Member, voters: readonly number[]): boolean {
     const replicas = this.#world.members.filter((member) => voters.includes(member.memberId));
@@ -208,8 +214,8 @@ export class Membership {
   }
 
   /**
-   * Whether every voter has persisted a commit index that covers the latest configuration. Until then, wiping a member is unsafe: the
-   * other voters might keep using the old configuration, and wait forever for the wiped member's vote.
+   * Whether each of the given members has persisted a commit index that covers the latest configuration. Until all voters have done so,
+   * wiping a member is unsafe: they might keep using the old configuration, and wait forever for the wiped member's vote.
    */
   #isKnown(voters: readonly number[]): boolean {
     const { rules, members } = this.#world;

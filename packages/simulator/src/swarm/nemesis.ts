@@ -107,7 +107,7 @@ export class Nemesis {
         this.#crash(running);
         break;
       case 'crash-point':
-        // Nothing to do here. At startup, each member randomly picks the operation at which it will crash.
+        // The fault `crash-point` needs no action here. Each member picks a random operation to crash at when it starts.
         break;
       case 'pause':
         victim.pause();
@@ -188,7 +188,7 @@ export class Nemesis {
         this.#membership.promote(victim);
         break;
       case 'readdress':
-        // Do not move a member whose address comes from the initial member list, because only an operator can change such an address.
+        // Skip a member whose address comes from the initial member list, because only an operator can change such an address.
         if (!this.#world.founding.lists(member)) member.move();
         break;
       case 'add':
@@ -280,7 +280,7 @@ export class Nemesis {
     this.#during(() => network.setLatency(scenario.latencyMinMs, scenario.latencyMaxMs));
   }
 
-  /** Records the victim's incoming frames and replays them much later. */
+  /** Records the frames that the given member receives, and replays them much later. */
   #repeatLater(victim: Member): void {
     const { inbox } = victim;
     inbox?.remember();

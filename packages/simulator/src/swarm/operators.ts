@@ -26,8 +26,8 @@ export function* forcedMember(stage: Stage): Plan {
 }
 
 /**
- * Fault plan: all members go down. One member loses its disk and is the first to restart. That member must not bootstrap a new cluster on
- * its own.
+ * Fault plan: all members go down, and one of them loses its disk. That member restarts first, and must not bootstrap a new cluster on its
+ * own.
  */
 export function* lostVolume(stage: Stage): Plan {
   const scene = yield* stage.scene(2);

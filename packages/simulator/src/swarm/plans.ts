@@ -1,6 +1,6 @@
 /**
- * Plans are scripted fault sequences that reach corner cases which random faults seldom hit. A scenario has at most one plan, which it
- * repeats with new random timings, victims and variations. Plans do nothing that random faults could not do.
+ * Fault plans: scripted fault sequences that reach corner cases which random faults seldom hit. Random faults could in principle produce
+ * every such sequence. A scenario has at most one plan, which is repeated with new random timings, target members and variations.
  */
 import { ListedFounding } from '../world/founding.js';
 import type { Member } from '../world/member.js';
@@ -45,7 +45,10 @@ export const PLANS: Readonly<Record<PlanName, (stage: Stage) => Plan>> = {
   'second-machine': secondMachine,
 };
 
-/** Waits until a random moment between two of the leader's quorum checks. This varies how long an isolated leader takes to step down. */
+/**
+ * Waits until a random moment between two of the leader's quorum checks. The random timing varies how long the leader takes to step down
+ * once it is isolated.
+ */
 function* lateInItsCheck(stage: Stage, { leader }: Scene): Plan {
   const share = stage.random.between(0, 0.9);
   const { electionTicks } = stage.world.scenario;
@@ -53,8 +56,8 @@ function* lateInItsCheck(stage: Stage, { leader }: Scene): Plan {
 }
 
 /**
- * Cuts the leader off from the majority, either alone or with a few other voters. The partition ends a random time after a new leader takes
- * over.
+ * Cuts the leader off from the majority. A few other voters may stay on the leader's side. The partition ends a random time after a new
+ * leader takes over.
  */
 function* lonelyLeader(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
@@ -68,8 +71,8 @@ function* lonelyLeader(stage: Stage): Plan {
 }
 
 /**
- * Fault plan: a new leader overwrites the uncommitted entries of an isolated old leader, whose log thereby gets shorter. The old leader
- * then crashes.
+ * Fault plan: a new leader overwrites the uncommitted entries of an old leader that was isolated. The old leader's log gets shorter as a
+ * result, and the old leader then crashes.
  */
 function* cutTail(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
@@ -95,8 +98,10 @@ function* cutTail(stage: Stage): Plan {
 }
 
 /**
- * Fault plan: a leader starts a read, but the followers' acknowledgements are held back. The acknowledgements arrive only after a new
- * leader has been elected and the old leader has started a second read.
+ * Fault plan that tests stale read confirmations:
+ * 1. The leader starts a read, and the followers' acknowledgements are held back.
+ * 2. A new leader is elected, and the old leader starts a second read.
+ * 3. The held acknowledgements reach the old leader.
  */
 function* lateAnswers(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
@@ -116,7 +121,10 @@ function* lateAnswers(stage: Stage): Plan {
   yield* stage.sleep(stage.random.between(0, stage.electionMs / 2));
 }
 
-/** Pauses the leader with writes in flight, until a new leader has compacted the entries that the old leader needs to catch up. */
+/**
+ * Pauses the leader while writes are in flight. The pause lasts until a new leader has compacted away the log entries that the old leader
+ * would need to catch up.
+ */
 function* frozenLeader(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -139,8 +147,8 @@ function* frozenLeader(stage: Stage): Plan {
  * Fault plan that tests reads served under the leader's lease:
  *
  * 1. Wait until all logs are equal, so that any candidate can win an election.
- * 2. Cut the leader off from some voters. The remaining voters keep the leader's lease alive.
- * 3. Just before an election starts, restart the remaining voters, so that they forget the lease.
+ * 2. Cut the leader off from some voters. The voters that stay connected keep the leader's lease alive.
+ * 3. Just before an election starts, restart the connected voters, so that they forget the lease.
  */
 function* votersRestart(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
@@ -307,8 +315,10 @@ function* retiringLeader(stage: Stage): Plan {
 }
 
 /**
- * Fault plan: a founding member loses its disk just after the log entry that marks it as started is committed. The other members then
- * restart, before they have persisted the new commit index. The wiped member must not bootstrap the cluster again.
+ * Fault plan: a founding member must not bootstrap the cluster again after losing its disk.
+ *
+ * The member loses its disk just after the cluster has committed the entry that records the member's first start. The other members then
+ * restart, before they have persisted the new commit index.
  */
 function* forgottenFounder(stage: Stage): Plan {
   stage.quiet();
@@ -327,8 +337,8 @@ function* forgottenFounder(stage: Stage): Plan {
 }
 
 /**
- * Fault plan: the member that created the cluster loses its disk and creates the cluster again, sometimes while isolated. This member must
- * accept nothing from the original cluster's members, and must stop as soon as it has contact with them.
+ * Fault plan: the member that created the cluster loses its disk and creates the cluster again, sometimes while isolated. That member must
+ * accept nothing from the members of the original cluster. It must stop as soon as it has contact with one of them.
  */
 function* forgetfulFounder(stage: Stage): Plan {
   const { founding, members } = stage.world;

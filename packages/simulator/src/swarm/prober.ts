@@ -1,7 +1,9 @@
 /**
- * Sends reads to the members most likely to return stale data. These are members that have just learnt of a leader, and members that are
- * still in an old term when a newer leader commits. Ordinary clients reach such members only by chance. claims.ts checks the answers. A
- * member is also allowed to refuse the read or not to answer.
+ * Sends reads to the members most likely to return stale data, which ordinary clients reach only by chance:
+ * - members that have just learnt of a leader;
+ * - members that are still in an old term when a newer leader commits.
+ *
+ * claims.ts checks that no answer is stale. Refusing the read or not answering is allowed.
  */
 import type { Member } from '../world/member.js';
 import type { World } from '../world/world.js';
@@ -30,7 +32,7 @@ export class Prober {
     }
   }
 
-  /** Schedules a read from the member. The read cannot start at once, because the caller runs inside a member's step. */
+  /** Schedules a read from the member. The read cannot start at once, because this method is called while a member's code is executing. */
   #ask(member: Member | undefined): void {
     if (member === undefined || this.#due.has(member)) return;
     this.#due.add(member);

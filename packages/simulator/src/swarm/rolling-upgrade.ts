@@ -1,6 +1,6 @@
 /**
  * Fault plan: members start on release 0.1.0 and are upgraded one at a time, first to the current release and then to a future one. Some
- * are rolled back, which is allowed until every member has been upgraded.
+ * upgrades are rolled back. A rollback is allowed as long as at least one member has not been upgraded.
  */
 import { require } from '../checks/violation.js';
 import { NEWEST_RELEASE } from '../world/releases.js';

@@ -47,7 +47,7 @@ export interface RunResult {
 
 /** Time limit for recovery after faults stop, in election timeouts. */
 const RECOVERY_ELECTIONS = 200;
-/** Number of snapshot transfers per member that must fit within the recovery time limit. */
+/** The recovery time limit allows for this many snapshot transfers per member. */
 const SNAPSHOTS_EACH = 4;
 /** Number of operations that each member must serve after faults stop. */
 const SERVED_MIN = 4;
@@ -57,8 +57,8 @@ const EVENTS_MAX = 20_000_000;
 const GUESTS_LEAVE_MS = 600_000;
 
 /**
- * The most recent runs, kept alive for speed. V8 discards a function's optimised code when its last closure is collected. Without these
- * references, V8 would recompile the same code after every full GC.
+ * The most recent runs, kept in memory only to speed up later runs. V8 discards a function's optimised code when its last closure is
+ * collected. Without these references, V8 would recompile the same code after every full GC.
  */
 const lastRuns: Run[] = [];
 const LAST_RUNS_MAX = 3;
@@ -92,7 +92,7 @@ export function scenarioOf(seed: number): Scenario {
 }
 
 /**
- * Returns scenario overrides that combine `change` with disabling the faults listed in `without`. The rest of the seed's scenario stays the
+ * Returns the scenario overrides in `change`, extended to disable the faults listed in `without`. The rest of the seed's scenario stays the
  * same.
  */
 export function withoutFaults(seed: number, without: readonly string[], change: Partial<Scenario>): Partial<Scenario> {
@@ -181,8 +181,8 @@ class Run {
   }
 
   /**
-   * Time limit for the cluster to recover, in milliseconds. The limit allows for elections, and for sending a rate-limited snapshot to one
-   * member after another, with retries.
+   * Time limit for the cluster to recover, in milliseconds. The limit leaves time for elections, and for sending rate-limited snapshots to
+   * the members in turn, including retries.
    */
   get #recoveryMs(): number {
     const { historyBytesMax, keys, valueBytesMax, snapshotBytesPerSecondMax } = this.#scenario;
@@ -261,7 +261,7 @@ class Run {
   *#serve(untilMs: number): Steps {
     const world = this.#world;
     const members = this.#members;
-    // Use a long timeout: retries would overload a slow network that replicates one entry at a time.
+    // Give the clients a long timeout. Their retries would otherwise overload a slow network that replicates one entry at a time.
     const timeoutMs = this.#recoveryMs;
     const clients = members.map(
       (member, i) => new Client(world, 100 + i, this.#history, this.#past, { member, timeoutMs }),
@@ -271,7 +271,8 @@ class Run {
     const idle = (): readonly string[] =>
       members.filter((member, i) => !member.removed && (clients[i]?.served ?? 0) < SERVED_MIN).map(({ name }) => name);
     const served = (): boolean => {
-      // Let the clients notice if their member has restarted. A graceful stop that began during fault injection may still be in progress.
+      // Let each client check whether its member has restarted. Restarts are still possible here, because a graceful stop that began during
+      // fault injection may not have finished.
       for (const client of clients) client.look();
       return idle().length === 0;
     };

@@ -28,8 +28,8 @@ export function* secondMachine(stage: Stage): Plan {
     member.resume();
     yield* stage.until(() => hasFolder !== undefined, 8);
   }
-  // Half of the time, resume the old process immediately. The new process has not caught up yet, so this is when the two processes' states
-  // differ most.
+  // Half of the time, resume the paused process right after the takeover. The process that took over has not caught up yet, so the states
+  // of the two processes differ most at this moment.
   yield* stage.sleep(stage.random.chance(0.5) ? 0 : stage.random.between(0, 4 * stage.electionMs));
   member.resumeFormer();
   yield* stage.sleep(stage.random.between(0, 2 * stage.electionMs));

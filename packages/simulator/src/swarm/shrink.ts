@@ -22,8 +22,8 @@ export interface Shrunk<R extends Shrinkable = RunResult> {
 }
 
 /**
- * Searches for a simpler scenario in which a failed run still fails. `given` holds the failed run's scenario overrides. The callback
- * `again` reruns the same seed with other overrides.
+ * Searches for a simpler scenario that reproduces a run's failure. `given` holds the failed run's scenario overrides. The callback `again`
+ * reruns the same seed with other overrides.
  */
 export function shrinkBy<R extends Shrinkable>(
   failed: R,
@@ -44,7 +44,7 @@ export function* simplerRuns<R extends Shrinkable>(
   for (const simpler of simplifications(failed.scenario)) {
     if (tries >= TRIES_MAX) break;
     const simplification = simpler(best.result.scenario);
-    // Skip simplifications of settings that this kind of scenario does not have.
+    // Skip a simplification if it changes a setting that this scenario does not have.
     if (!Object.keys(simplification).every((name) => name in failed.scenario)) continue;
     const change = { ...best.change, ...simplification };
     tries += 1;
@@ -54,7 +54,7 @@ export function* simplerRuns<R extends Shrinkable>(
   return { ...best, tries };
 }
 
-/** Searches for a simpler scenario in which a failed cluster simulation still fails. */
+/** Searches for a simpler scenario that reproduces the failure of a cluster simulation. */
 export function shrink(failed: RunResult, given: Partial<Scenario> = {}): Shrunk {
   return shrinkBy(failed, given, (change) => run({ seed: failed.seed, change }));
 }

@@ -184,7 +184,7 @@ export class Stage {
     });
   }
 
-  /** Calls `step` after each step of the member. */
+  /** Calls `step` each time the member has finished handling an input. */
   follow(member: Member, step: () => void): void {
     member.onStep = step;
     this.undoLater(() => {
@@ -194,7 +194,7 @@ export class Stage {
 
   // ---- queries -----------------------------------------------------------------------------------------------------
 
-  /** Whether a leader of a later term exists and has committed an entry in that later term. */
+  /** Whether some leader has a term higher than `term` and has committed an entry of its own term. */
   isSucceeded(term: number): boolean {
     return this.world.members.some(({ replica }) => {
       const raft = replica?.raft;

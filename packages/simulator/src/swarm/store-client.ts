@@ -34,7 +34,10 @@ export class StoreClient {
   /** Highest revision seen in a response. */
   #revision = 1;
   isIdle = true;
-  /** Number of read requests by outcome. All other requests are recorded by the reference model (checks/oracle.ts). */
+  /**
+   * Number of read requests by outcome. Other kinds of request are not counted here, because the reference model (checks/oracle.ts) records
+   * them.
+   */
   readonly reads = { ok: 0, rejected: 0, unknown: 0 };
 
   constructor(world: World, oracle: Oracle, number: number) {
@@ -148,7 +151,9 @@ export class StoreClient {
     });
   }
 
-  /** Records a request that reached a paused leader, which processes it only after the pause. */
+  /**
+   * Records the arrival of a request at a paused member, such as a paused leader. The member processes the request only after the pause.
+   */
   #noteArrival(question: Question, member: Member): void {
     const { life, replica, isPaused, pausedMs } = member;
     if (life === undefined || replica === undefined || !isPaused) return;

@@ -13,10 +13,12 @@ import {
 } from '@quorate/replica/internal';
 import type { Stream } from '../world/random.js';
 
-/** Key prefix reserved for StoreClients. */
+/** Key prefix reserved for the clients that exercise the full store API (StoreClient). */
 const KEYS = 'e';
 const KEYS_END = 'f';
-/** A read uses a revision close to the last known revision: at most REVISIONS_BACK before it, or REVISIONS_AHEAD after it. */
+/**
+ * A read uses a revision near the last known one: at most REVISIONS_BACK revisions earlier, and at most REVISIONS_AHEAD revisions later.
+ */
 const REVISIONS_BACK = 12;
 const REVISIONS_AHEAD = 2;
 const OPERATIONS_MAX = 3;
@@ -25,8 +27,8 @@ const NESTING_MAX = 2;
 /** Longest time to live of a key, in milliseconds. */
 const TTL_MS_MAX = 3_000;
 /**
- * Start of the range of lease ids for puts with a TTL. Each such put picks a random id from the range for its own lease. If that lease
- * already exists, the key is attached to it.
+ * First id of the range from which puts with a TTL take their lease ids. Each such put picks a random id in the range. If a lease with that
+ * id already exists, the key is attached to the existing lease.
  */
 const FIRST_OWN_LEASE = 1_000_000_000_000n;
 const OWN_LEASES = 1_000;
@@ -55,8 +57,8 @@ export class QuestionDrawer {
   }
 
   /**
-   * Returns a random key selection: a single key, a bounded range or the whole prefix. If `maySeeAll` is set, an open-ended range is
-   * possible too.
+   * Returns a random key range for a request: a single key, a bounded range, or all keys under the store clients' prefix. If `maySeeAll` is
+   * set, an open-ended range is possible too.
    */
   range(maySeeAll: boolean): KeyRange {
     const random = this.#random;

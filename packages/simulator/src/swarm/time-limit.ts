@@ -1,6 +1,6 @@
 /**
- * A client's request timeout. One timer event serves all of the client's requests. Most requests finish in time, so a timer per request
- * would only clutter the event queue.
+ * A client's request timeout. All of the client's requests share one timer event. A timer per request would only clutter the event queue,
+ * because most requests finish in time.
  */
 import type { Schedule } from '../world/schedule.js';
 

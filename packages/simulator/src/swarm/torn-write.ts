@@ -32,8 +32,8 @@ export function* tornWrite(stage: Stage): Plan {
   const { leader, others } = scene;
   const [victim, away, last, witness] = others as [Member, Member, Member, Member];
   stage.cut(linksBetween([victim, away], [leader, last, witness]));
-  // Add filler entries before the demotions. Without them, the victim's first write after reconnecting would contain both the demotions and
-  // a commit index that covers them.
+  // Add filler entries, so that the demotions do not fit into the first write of `victim` after it reconnects. That write would save the
+  // demotions together with a commit index that covers them, but the plan needs the commit index to get lost.
   fill(stage, leader, ENTRIES_BEFORE);
   yield* stage.sleep(stage.electionMs / 4);
   if (!(yield* demote(stage, leader, away))) return;
@@ -41,7 +41,7 @@ export function* tornWrite(stage: Stage): Plan {
   stage.cut(linksBetween([last], [leader, witness]));
   fill(stage, leader, ENTRIES_AFTER);
   yield* stage.sleep(stage.electionMs / 2);
-  // Make the victim's disk hang, so that the entries it receives next pile up into one long write.
+  // Make the disk of `victim` hang, so that the next entries from the leader pile up into one long write.
   victim.disk.hang();
   stage.undoLater(() => victim.disk.resume());
   stage.uncut(linksBetween([victim], [leader]));

@@ -1,6 +1,6 @@
 /**
- * A simulated client that watches a range. It starts at a current, past or future revision and sometimes applies backpressure. When its
- * member crashes, or at random, it resumes on another member after the last revision that it received.
+ * A simulated client that watches a range. The watch starts at a current, past or future revision, and sometimes applies backpressure. The
+ * client moves to another member when its member crashes, and also at random. The watch then resumes after the last revision received.
  */
 import type { StoreEvent, Watcher, WatchOptions } from '@quorate/replica/internal';
 import type { Oracle } from '../checks/oracle.js';
@@ -13,7 +13,7 @@ import { QuestionDrawer } from './store-questions.js';
 
 /** Maximum distance between a watch's start revision and the current revision. */
 const REVISIONS_AWAY = 20;
-/** Probability that a watcher replaces its watch with a new random one. The choice is made periodically. */
+/** Probability, at each periodic check, that a watcher replaces its watch with a new random one. */
 const ANEW_CHANCE = 0.02;
 /** One of the keys written by the single-key clients (client.ts). */
 const REGISTER_KEY = 'k0';
@@ -131,7 +131,10 @@ export class WatchSession {
     return new WatchRecord(this.#name, this.#oracle, options);
   }
 
-  /** Called from within a member's step when the watch delivers events. Records the events, and returns false to apply backpressure. */
+  /**
+   * Records the events that the watch delivers. Returns false to apply backpressure. This callback runs while the member's code is
+   * executing.
+   */
   #told(open: Open, events: readonly StoreEvent[], revision: number): boolean {
     const { member, life, record } = open;
     const { scenario, schedule, isStorm, log } = this.#world;
@@ -152,8 +155,8 @@ export class WatchSession {
   }
 
   /**
-   * Called from within a member's step when the watch fails with a compaction error. The next watch will start no earlier than the
-   * compacted revision.
+   * Handles a watch that has failed with a compaction error. The next watch will start no earlier than the compacted revision. This
+   * callback runs while the member's code is executing.
    */
   #compacted(open: Open, compactRevision: number): void {
     if (open.life.over || open !== this.#open) return;

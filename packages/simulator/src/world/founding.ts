@@ -63,13 +63,13 @@ const ANSWER_LOST_CHANCE = 0.1;
 /** Timeout of a status query, in milliseconds. */
 const ASK_TIMEOUT_MS = 50;
 /**
- * Milliseconds after which a simulated operator rescues a founding member that is stuck in bootstrap, by adding it as a new member. A
- * founder can get stuck if too many other founders have left.
+ * Milliseconds after which a simulated operator rescues a founding member that is stuck in bootstrap. The operator adds the member to the
+ * cluster as a new member. A founding member can get stuck if too many of the other founding members have left.
  *
- * The operator acts only if the cluster has a leader. A cluster without a leader may need the stuck founder for a quorum.
+ * The operator acts only if the cluster has a leader. A cluster without a leader may need the stuck member for a quorum.
  */
 const OPERATOR_MS = 2_000;
-/** Bootstrap delays, shorter than in production because simulated runs are short. */
+/** Delays used during bootstrap. They are shorter than in production, because simulated runs are short. */
 export const FOUNDING_TIMES: NonNullable<BootOptions['times']> = { lastCallMs: 200, pauseMs: 50, pauseMaxMs: 50 };
 
 /** Bootstrap strategy in which all initial members create the cluster together. */
@@ -79,8 +79,8 @@ export class CommonFounding implements Founding {
   readonly #random: Stream;
   readonly #listed = new Map<Resident, FoundingMember>();
   /**
-   * The member processes that are querying their peers during startup. Each maps to the status that it reports to others and the time at
-   * which it began.
+   * Maps each member process that is querying its peers during startup to two values: the status that the process reports to others, and
+   * the time at which it began.
    */
   readonly #asking = new Map<Life, { readonly own: PeerView; readonly begunMs: number }>();
 
@@ -158,10 +158,11 @@ export class CommonFounding implements Founding {
 }
 
 /**
- * Bootstrap strategy in which the first member creates the cluster alone, deriving the ids from its initial member list.
+ * Bootstrap strategy in which the first member creates the cluster alone, deriving the cluster id and member ids from the initial member
+ * list.
  *
- * If that member restarted with an empty data folder, it would create a second cluster with the same ids [M6]. To avoid this, a careful
- * operator makes the member join the existing cluster.
+ * If that member restarted with an empty data folder, it would create a second cluster with the same ids [M6]. The simulated operator
+ * normally prevents this by making the member join the existing cluster.
  */
 export class ListedFounding extends CommonFounding {
   readonly founder: Resident;
@@ -173,8 +174,8 @@ export class ListedFounding extends CommonFounding {
   }
 
   /**
-   * Makes the founding member bootstrap the cluster again after losing its disk. Returns false if that member no longer has its original
-   * id.
+   * Arranges for the founding member to bootstrap the cluster again the next time it starts with an empty disk. Returns false if the member
+   * no longer has its original id.
    */
   forget(): boolean {
     this.#isForgotten = this.founder.memberId === this.list.members[0]?.id;

@@ -1,4 +1,4 @@
-/** The state of one member process, from start to exit. Each restart begins a new Life. */
+/** The state of one member process, from start to exit. Each restart creates a new Life object. */
 import type { MemberId } from '@quorate/raft';
 import type { Driver, MemoryEndpoint, Replica } from '@quorate/replica/internal';
 import type { Inbox } from './inbox.js';

@@ -24,7 +24,7 @@ const MEMBER_OPTIONS: Pick<ReplicaOptions, Same> = {
 };
 
 export interface Place extends Pick<ReplicaOptions, 'initialPeers' | 'peerAddress' | 'versions'> {
-  /** True if the member's id comes from the initial member list, which means that the id existed before the member's data folder did. */
+  /** True if the member's id comes from the initial member list. Such an id is older than the member's data folder. */
   readonly isIdGiven: boolean;
 }
 

@@ -1,13 +1,13 @@
 /**
- * One member of the simulated cluster: a name, a disk that survives crashes, and a series of lives (one per process start).
+ * One member of the simulated cluster: a name, a disk that survives crashes, and a series of processes (one Life object per start).
  *
  *   down -> starting (identity, found or join, recovery) -> up -> down (crash, kill, halt) -> ...
  *
  * All input reaches the replica through enter(). That method drops input for a process that has ended, queues input for a paused process,
  * and runs the checks after each step.
  *
- * An injected crash can happen in the middle of a call into the replica, and the simulator cannot abort that call. Instead, it drops every
- * later frame, disk operation and answer of the process, as if the call had stopped at the crash.
+ * An injected crash can happen in the middle of a call into the replica, and the simulator cannot abort that call. Instead, the simulator
+ * drops every later frame, disk operation and answer of the process, as if the call had stopped at the crash.
  */
 import { type ConfigChange, type MemberId, NO_MEMBER } from '@quorate/raft';
 import {
@@ -78,15 +78,15 @@ export class Member implements Resident {
   onDisk: ((operation: string, path: string, bytes: number) => CrashKind | undefined) | undefined;
   /** If true, incoming appends are held back after the member's next start. */
   holdsAppends = false;
-  /** Called after each step. */
+  /** Called each time the member has finished handling an input. */
   onStep: (() => void) | undefined;
   /** True if the member knows that it was removed from the cluster. */
   removed = false;
   /** The damage that the simulator has done to the disk, if any. A member with a damaged disk may refuse to start. */
   #damage: Damage | undefined;
   /**
-   * True if the member has rejected its data folder, or has stopped after forming a separate cluster. In both cases a simulated operator
-   * then replaces the folder.
+   * True if the member is waiting for a simulated operator to replace its data folder. This happens when the member has rejected the
+   * folder, or has stopped after forming a separate cluster.
    */
   refused = false;
   /**
@@ -233,7 +233,8 @@ export class Member implements Resident {
     life.isPaused = false;
     this.#world.log.note('member', this.name, `resumes, with ${life.backlog.length} inputs waiting`);
     for (const run of life.backlog.splice(0)) run();
-    // Run overdue timers last. When a real event loop is unblocked, it first handles pending input and any work that this input triggers.
+    // Run overdue timers last, to match a real event loop. After being blocked, a real loop first handles pending input and the work that
+    // this input triggers.
     const timers = life.dueTimers.splice(0);
     if (timers.length === 0) return;
     this.#world.schedule.after(this.#world.scenario.turnDelayMs, () => {
@@ -242,8 +243,8 @@ export class Member implements Resident {
   }
 
   /**
-   * Starts a second process for this member on a machine that shares its data folder. The new process takes over the folder if the current
-   * one stops renewing its folder lock for long enough. `done` reports whether the takeover succeeded.
+   * Starts a second process for this member, on another machine that shares the data folder. The second process takes over the folder if
+   * the first stops renewing its folder lock for long enough. `done` reports whether the takeover succeeded.
    */
   startElsewhere(done: (hasFolder: boolean) => void): void {
     const life = this.#life;
@@ -268,7 +269,7 @@ export class Member implements Resident {
     this.start();
   }
 
-  /** Resumes each paused process whose data folder was taken over. Checks that such a process never returns stale data. */
+  /** Resumes each paused process whose data folder was taken over. Then reads from the process, to check that it returns no stale data. */
   resumeFormer(): void {
     const { claims } = this.#world.rules;
     for (const life of this.#formerLives.splice(0)) {
@@ -309,7 +310,7 @@ export class Member implements Resident {
     this.#ended(life);
   }
 
-  /** Like enter(), but avoids allocating a closure for each network frame. Most inputs are frames. */
+  /** Like enter(), but specialised for network frames, which make up most of the input. Avoids allocating a closure per frame. */
   #enterFrame(life: Life, from: MemberId, channel: Channel, frame: Uint8Array): void {
     if (life.isPaused) {
       const kept = frame.slice();
@@ -330,7 +331,7 @@ export class Member implements Resident {
     life.entered = true;
   }
 
-  /** Handles an error thrown during a step. Errors are ignored if the process has already crashed. */
+  /** Handles an error that the member threw while handling an input. The error is ignored if the process has already crashed. */
   #failed(life: Life, error: unknown): void {
     if (!life.over && !(error instanceof FolderRefused)) throw error;
     life.entered = false;
@@ -420,8 +421,8 @@ export class Member implements Resident {
       isForced: this.#isForced,
       halted: (error) => this.#halted(life, error),
       refuse: (error) => this.#refuse(error),
-      // This member is joining the existing cluster, so clear the flag that marks it as part of a separate cluster. An earlier process of
-      // the member may have set the flag and then crashed before forming that cluster.
+      // This member is joining the existing cluster, so it is not part of a separate one. #isStray may still be true if an earlier process
+      // of this member set out to form a separate cluster, but crashed first.
       joining: () => {
         this.#isStray = false;
       },
@@ -449,8 +450,8 @@ export class Member implements Resident {
   }
 
   /**
-   * Aborts the start because the member has rejected its disk. This is allowed only if the simulator damaged the disk. Otherwise the
-   * member has lost data through a bug of its own, and the run fails.
+   * Aborts the start because the member has rejected its disk. If the simulator did not damage the disk, the run fails, because the member
+   * must have lost data through a bug of its own.
    */
   #refuse(error: WalError): never {
     const isDamaged = this.#damage !== undefined;
@@ -552,8 +553,10 @@ export class Member implements Resident {
   }
 
   /**
-   * Call this before each disk or network operation. Crashes the member if its planned crash is due. Returns true if the process has ended,
-   * in which case the caller must skip the operation. `what`, `path` and `suffix` describe the operation in the crash message.
+   * Crashes the member if its planned crash is due. Call this before each disk or network operation.
+   *
+   * Returns true if the process has ended, in which case the caller must skip the operation. `what`, `path` and `suffix` describe the
+   * operation in the crash message.
    */
   #isCrashPoint(life: Life, what: string, path?: string, suffix: string = ''): boolean {
     if (life.over) return true;

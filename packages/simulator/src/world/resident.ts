@@ -45,15 +45,15 @@ export interface Founding {
   /** Whether this member's id and address come from the initial member list. */
   lists(member: Resident): boolean;
   /**
-   * Decides how a member with an empty data folder starts. `isAgain` in the result is true if the member has created the cluster before and
-   * is about to do so again.
+   * Decides how a member with an empty data folder starts. In the result, `isAgain` is true if the member is about to create the cluster
+   * for a second time.
    */
   begin(member: Resident): { readonly beginning: Beginning; readonly isAgain?: boolean };
   /** Whether this member may create the cluster instead of joining. Always false if a cluster already exists. */
   mayFound(member: Resident): boolean;
   /**
-   * Asks the other members for their status during bootstrap. If this member has waited too long, the result is 'give up', meaning that an
-   * operator adds the member to the running cluster.
+   * Asks the other members for their status during bootstrap. The result is 'give up' if this member has waited too long. A simulated
+   * operator then adds the member to the running cluster.
    */
   consult(member: Resident, life: Life, step: Consultation, done: (answer: BootAnswer | 'give up') => void): void;
   /** Stops the given process from answering the status queries that members send each other while they bootstrap the cluster. */
@@ -80,15 +80,15 @@ export interface Surroundings {
   belongs(member: Resident, clusterId: number): void;
   ended(member: Resident): void;
   /**
-   * Collects the peer addresses known to each peer in `reached`. Also queries one more running member (the first one found), as if an
-   * operator had supplied its address.
+   * Returns the peer addresses that the peers in `reached` know. Also includes the addresses known to one more running member, which
+   * simulates a contact address supplied by an operator.
    */
   addressesFor(asking: Resident, reached: readonly PeerAddress[]): readonly PeerAddress[];
   /** Sends a join request to one member, or to two at once. `done` gets undefined on a timeout or refusal. */
   askToJoin(asking: Resident, request: AddRequest, done: (answer: AdminAnswer | undefined) => void): void;
   /**
-   * Whether to drop the response to the member's join request. Without the response, the member learns about the cluster only when a peer
-   * connects to it.
+   * Decides whether the response to the member's join request is lost. Without the response, the member learns about the cluster only when
+   * a peer connects to it.
    */
   losesAnswer(member: Resident): boolean;
   /** Returns a peer that is trying to connect to `member`, if any. */

@@ -1,6 +1,8 @@
 /**
- * Simulates operators who restore a cluster from a backup, running one restore command per member. They sometimes pass inconsistent options
- * by mistake. Before starting the cluster, they repeat the restore for any member whose cluster id differs from the first member's.
+ * Simulates operators who restore a cluster from a backup, running one restore command per member.
+ *
+ * The operators sometimes pass inconsistent options by mistake, which gives members different cluster ids. Before starting the cluster,
+ * they restore every member again whose cluster id differs from the first member's.
  */
 import {
   idsOf,

@@ -150,8 +150,11 @@ const PLAN_CHANCE = 0.5;
 export interface Scenario {
   readonly members: number;
   /**
-   * How the cluster is created. `alone`: one member creates it and the others join. `listed`: like `alone`, but ids are derived from the
-   * initial member list. `together`: all members create it jointly. `restored`: it is restored from a backup.
+   * How the cluster is created:
+   * - `alone`: one member creates the cluster and the others join.
+   * - `listed`: like `alone`, but ids are derived from the initial member list.
+   * - `together`: all members create the cluster jointly.
+   * - `restored`: the cluster is restored from a backup.
    */
   readonly founding: 'alone' | 'listed' | 'together' | 'restored';
   readonly stormMs: number;
@@ -201,7 +204,8 @@ export interface Scenario {
   readonly deletes: number;
   readonly swaps: number;
   /**
-   * Probability that a client, before its next operation, reads a member's local state at the current revision and at a random recent one.
+   * Probability that a client reads a member's local state before its next operation. The client reads twice: at the current revision, and
+   * at a random recent one.
    */
   readonly looks: number;
   /** Probability that a client requests a compaction before an operation. The client compacts at the last revision that it has seen. */
@@ -209,7 +213,10 @@ export interface Scenario {
   /** Probability that a put also reads its key at an earlier revision, in the same transaction. */
   readonly lookBacks: number;
 
-  /** Number of clients that exercise the full store API, on separate keys. If this is 0, the settings below have no effect. */
+  /**
+   * Number of clients that exercise the full store API. They use different keys than the single-key clients. If this number is 0, the
+   * settings below have no effect.
+   */
   readonly storeClients: number;
   readonly storeKeys: number;
   readonly storeThinkMs: number;
@@ -220,7 +227,7 @@ export interface Scenario {
   readonly watchers: number;
   /** Probability that a watcher applies backpressure for a while after a batch of events. */
   readonly slowWatching: number;
-  /** Probability that a watcher switches to another member. The choice is made periodically. */
+  /** Probability, at each periodic check, that a watcher switches to another member. */
   readonly watchMoves: number;
 }
 
@@ -243,8 +250,8 @@ const FORGETFUL_CHANCE = 0.04;
 /** Share of runs that simulate operator actions, such as a rolling upgrade. */
 const OPERATORS_CHANCE = 0.1;
 /**
- * Probability that a run uses the fault plan `torn-write`, which cuts the power during a long log write. Runs that simulate operator
- * actions never use this plan. The plan is slow, because its write must span several log frames.
+ * Probability that a run uses the fault plan `torn-write`, which cuts the power during a long log write. The plan is slow, because that
+ * write must span several log frames. Applies only to runs without operator actions.
  */
 const TORN_CHANCE = 0.05;
 /**
@@ -315,7 +322,10 @@ function withOperators(random: Stream, scenario: Scenario): Scenario {
   };
 }
 
-/** Sets up the plan `torn-write`: a lagging member must catch up without a snapshot, in a write that spans several log frames. */
+/**
+ * Sets up the fault plan `torn-write`. The plan needs a lagging member to catch up from the log rather than from a snapshot, with one write
+ * that spans several log frames.
+ */
 function withLongWrites(random: Stream, scenario: Scenario): Scenario {
   const planned = withPlan(random, { ...scenario, ...NO_STORE_WORK, faults: {} }, 'torn-write');
   const electionMs = planned.electionTicks * planned.tickMs;
@@ -390,8 +400,8 @@ export function drawChanceScenario(random: Stream): Scenario {
 /** Adds clients that exercise the full store API. Only some runs have them, as they are slow and can mask single-key failures. */
 function withStoreWork(random: Stream, scenario: Scenario): Scenario {
   const electionMs = scenario.electionTicks * scenario.tickMs;
-  // Use leases only if the election timeout is long. A run's length is measured in election timeouts, so with short ones the run ends
-  // before any lease expires.
+  // Use leases only if the election timeout is long. A run lasts a given number of election timeouts, so with a short timeout the run would
+  // end before any lease expires.
   const hasLeases = electionMs >= LEASE_ELECTION_MS_MIN && random.chance(0.6);
   return {
     ...scenario,
@@ -435,14 +445,14 @@ export function withPlan(random: Stream, scenario: Scenario, plan: PlanName = ra
     reads: lease ? 'lease' : scenario.reads,
     clockSkew: lease ? 0 : scenario.clockSkew,
     clients: Math.max(scenario.clients, 3),
-    // Use several keys. Fault plans leave many writes unanswered, and on a single key the linearizability check would have too many orders
-    // to try.
+    // Use several keys, because fault plans leave many writes unanswered. If all those writes had the same key, the linearizability check
+    // would have too many orders to try.
     keys: Math.max(scenario.keys, 4),
     ...(needsTrimming ? { thinkMs: electionMs / 64, puts: 4, valueBytesMax: 64 } : {}),
     limits: needsTrimming ? { ...scenario.limits, logMemoryStepBytes: 16 } : scenario.limits,
     snapshotLogBytesMin: needsTrimming ? 1024 : scenario.snapshotLogBytesMin,
-    // The fault plan `bare-header` needs log writes that reach beyond a segment's header sector, and needs the member to start a snapshot
-    // early.
+    // The fault plan `bare-header` has two requirements: log writes must extend beyond the first sector of a segment, and members must
+    // start a snapshot early.
     ...(plan === 'bare-header' ? { segmentBytes: 4 * KiB, valueBytesMax: KiB, historyBytesMax: KiB } : {}),
   };
 }

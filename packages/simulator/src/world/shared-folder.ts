@@ -1,7 +1,7 @@
 /**
- * Simulates a data folder shared by several machines, where the operating system cannot tell whether the folder's owner is alive. The
- * owner therefore renews its lock on the folder periodically. Another process may take over the folder if the renewals stop for long
- * enough.
+ * Simulates a data folder shared by several machines. The operating system cannot tell whether the process that owns such a folder is
+ * alive. The owner therefore renews its lock on the folder periodically. Another process may take over the folder if the renewals stop for
+ * long enough.
  */
 import {
   DiskError,
@@ -19,7 +19,10 @@ import type { Schedule } from './schedule.js';
  * folder.
  */
 const STILL_ELECTIONS = 3;
-/** Number of times that a waiting process checks the owner's lock during the takeover timeout (STILL_ELECTIONS). */
+/**
+ * Number of times that a process checks the owner's lock while waiting to take over the data folder. The wait lasts STILL_ELECTIONS
+ * election timeouts.
+ */
 const LOOKS = 40;
 
 export interface FolderUser {

@@ -86,9 +86,9 @@ export class World implements Surroundings {
   #makeFounding(): Founding {
     const { founding, members } = this.scenario;
     if (founding === 'listed') return new ListedFounding(this, this.members[0] as Member);
-    // A one-member cluster always uses LoneFounding, because CommonFounding relies on peers. After a member loses its disk, only its peers
-    // know that the cluster already exists (docs/decisions/0010). The fault plan `forgetful-founder` covers a sole founder that loses its
-    // disk.
+    // A one-member cluster uses LoneFounding even if the scenario asks for CommonFounding. CommonFounding needs peers: only they can tell a
+    // member that has lost its disk that the cluster already exists (docs/decisions/0010). The fault plan `forgetful-founder` tests the
+    // case of a sole founder that loses its disk.
     return founding === 'alone' || founding === 'restored' || members === 1
       ? new LoneFounding(this)
       : new CommonFounding(this, this.members);
