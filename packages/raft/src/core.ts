@@ -36,8 +36,8 @@ export class Core {
   /** Configuration as of the last applied entry. This differs from Raft thesis 4.1, where a change takes effect when it is appended. */
   config: ConfigState;
   /**
-   * Upper bound on the index of the last configuration change in the log. The leader proposes no new change until this index is applied, so
-   * at most one change is pending.
+   * An index at or after the last configuration change in the log. The leader proposes no new change until this index is applied, so at
+   * most one change is pending.
    */
   pendingConfigIndex = 0;
   /** Index of the last committed configuration entry. */
@@ -56,7 +56,10 @@ export class Core {
    * 5.2).
    */
   electionTimeout = 0;
-  /** With lease reads, this member refuses to vote until now() reaches this time. Leadership transfers are exempt. */
+  /**
+   * Time, as returned by now(), until which this member refuses to vote, so that the leader's read lease stays safe. Votes for a leadership
+   * transfer are still allowed.
+   */
   promisedUntil: number = Number.NEGATIVE_INFINITY;
   /** Votes received in the current campaign. */
   readonly votes: Map<MemberId, boolean> = new Map();
@@ -96,7 +99,10 @@ export class Core {
    * the leader must no longer use its lease.
    */
   leaseBroken = false;
-  /** Maps each member to the first heartbeat round that told it that this leader's removal is committed. Used only by a removed leader. */
+  /**
+   * Used only by a leader that has been removed from the cluster. For each member, holds the number of the first heartbeat round that
+   * announced the committed removal to that member.
+   */
   readonly farewellRounds: Map<MemberId, number> = new Map();
   /** Members that know that this leader's removal is committed, and have saved that fact to disk. */
   readonly farewellKnown: Set<MemberId> = new Set();
@@ -139,8 +145,8 @@ export class Core {
     this.configCommit = this.log.configEntryBetween(this.log.applied, this.log.commit);
     // This member may have granted a lease to a leader just before the restart. Refuse votes until any such lease has expired.
     if (options.reads === 'lease' && hardState.term > 0) this.promise();
-    // At startup, the log may have raised the commit index above the one stored on disk. Record the lower of the two as already reported,
-    // so that the next ready() call reports the increase.
+    // Recovering the log may have raised the commit index above the value stored on disk. In that case, treat the stored value as the last
+    // one reported, so that the next ready() call reports the increase.
     this.hardStateReported = { term: this.term, vote: this.vote, commit: Math.min(hardState.commit, this.log.commit) };
     this.hardStatePersisted = this.hardStateReported;
     this.softStateReported = { role: this.role, leader: this.leader };
@@ -168,7 +174,7 @@ export class Core {
   /**
    * True if this member is a voter and may therefore lead.
    *
-   * Answering vote requests does not depend on this value: the candidate may have a newer configuration in which this member is a voter.
+   * A member answers vote requests even if this value is false, because it may be a voter in the candidate's newer configuration.
    */
   get isVoter(): boolean {
     return isVoter(this.config, this.id);

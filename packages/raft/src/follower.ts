@@ -34,8 +34,8 @@ export function handleAppend(core: Core, message: AppendMessage): void {
     () => `append after ${previousIndex} does not hold the entries up to ${lastNewIndex}`,
   );
   refuseOtherHistory(core, message);
-  // If the append starts below the commit index, skip the log comparison, because this member may have compacted those entries. Acknowledge
-  // the commit index instead: committed entries always match the current leader's log [B20].
+  // The append starts below the commit index, where this member may have compacted its log and cannot compare entries. Just acknowledge the
+  // commit index, which is safe because committed entries always match the leader's log [B20].
   if (previousIndex < log.commit) {
     accept(core, from, log.commit);
     return;
@@ -46,8 +46,8 @@ export function handleAppend(core: Core, message: AppendMessage): void {
     accept(core, from, lastNewIndex);
     return;
   }
-  // Reject the append, with a hint that tells the leader where the logs may match. The leader's entries up to `previousIndex` all have a
-  // term of at most `previousTerm`. The hint therefore skips local entries with a higher term, which cannot match.
+  // Reject the append, with a hint that tells the leader where the logs may match. The hint skips back over local entries with a term above
+  // `previousTerm`. Those entries cannot match, because the leader's entries up to `previousIndex` have no such term.
   const hint = log.lastPositionAtOrBelowTerm(Math.min(previousIndex, log.lastIndex), previousTerm);
   core.sendAfterPersist({
     type: 'append-response',
@@ -62,10 +62,11 @@ export function handleAppend(core: Core, message: AppendMessage): void {
 }
 
 /**
- * Throws a LostEntriesError if the leader's log contradicts an entry that this member has committed. That can happen only if a member lost
- * acknowledged entries from its disk and then voted for this leader.
+ * Throws a LostEntriesError if the leader's log contradicts an entry that this member has committed. That can happen only if some member
+ * lost acknowledged entries from its disk and then voted for this leader.
  *
- * Only the last committed entry in the message's range is compared. Raft's log matching property covers the earlier entries.
+ * One comparison is enough: the last entry that is both committed here and covered by the message. Raft's log matching property then
+ * guarantees that the earlier entries match.
  */
 function refuseOtherHistory({ log }: Core, { previousIndex, previousTerm, entries }: AppendMessage): void {
   const index = Math.min(previousIndex + entries.length, log.commit);
@@ -88,8 +89,8 @@ export function handleHeartbeat(core: Core, message: HeartbeatMessage): void {
   // If a configuration change was just committed, persist the commit index before responding. The change may have removed the leader. A
   // removed leader takes the response as proof that this follower will remember the removal after a crash (transfer.ts).
   const confirmsConfig = core.configCommit > hardStatePersisted.commit;
-  // If no term is on disk yet, persist the term before responding. The response renews the leader's lease, so this member must refuse votes
-  // for a while, even after a restart. A restarted member refuses votes only if it finds a term on disk (see inLease).
+  // If no term is on disk yet, persist the term before responding. After a restart, a stored term is what makes this member refuse votes
+  // for a while (see inLease). The leader relies on that refusal, because this response renews the leader's lease.
   const isForgetful = options.reads === 'lease' && hardStatePersisted.term === 0;
   if (confirmsConfig || isForgetful) core.sendAfterPersist(response);
   else core.send(response);
@@ -107,8 +108,9 @@ export function handleInstallSnapshot(core: Core, message: InstallSnapshotMessag
 /** Returns true if the log and the configuration were replaced. */
 function restore(core: Core, snapshot: SnapshotMetadata): boolean {
   const { log } = core;
-  // Ignore a snapshot at or below the commit index, even if the snapshot's term differs from that of the committed entry. A snapshot with a
-  // different term can only come from another cluster [B23].
+  // Ignore a snapshot at or below the commit index, because this member already has that state.
+  //
+  // Do not compare terms here. Only a snapshot from another cluster could disagree with the term of a committed entry [B23].
   if (snapshot.index <= log.commit) return false;
   if (log.matches(snapshot.index, snapshot.term)) {
     // The log already contains the snapshot's last entry, so keep the log and just commit up to that entry [B5] [B64].
@@ -121,14 +123,14 @@ function restore(core: Core, snapshot: SnapshotMetadata): boolean {
   // The log's configuration entries were just discarded, so adopt the snapshot's configuration [B24].
   core.config = snapshot.config;
   core.pendingConfigIndex = 0;
-  // Record the snapshot's index as that of the last committed configuration. This needs no separate write, because the snapshot itself
+  // Treat the snapshot as the last committed configuration change. The commit index needs no extra disk write, because the snapshot itself
   // makes the configuration durable.
   core.configCommit = snapshot.index;
   core.unreportedSnapshot = snapshot;
   return true;
 }
 
-/** Starts a campaign at the leader's request, or defers the campaign until committed configuration changes are applied. */
+/** Starts a campaign at the leader's request. If a committed configuration change is not applied yet, the campaign waits for that. */
 export function handleTimeoutNow(core: Core): void {
   if (!core.isVoter) return;
   if (core.hasUnappliedConfig) core.campaignOrdered = true;
@@ -151,8 +153,7 @@ export function resumeOrderedCampaign(core: Core): void {
 }
 
 /**
- * Acknowledges all entries up to `index` once they are durable. Consecutive acknowledgements in the same output batch (Ready) are merged
- * into one message.
+ * Acknowledges all entries up to `index` once they are durable. Consecutive acknowledgements between two ready() calls become one message.
  */
 function accept(core: Core, to: MemberId, index: number): void {
   const response: AppendResponseMessage = {

@@ -13,7 +13,7 @@ export {
 export { CheckedRaft as Raft } from './checked-raft.js';
 export { ConfigChangeError, EMPTY_CONFIG } from './config-change.js';
 export { ConfigChangeDecodeError } from './config-change-codec.js';
-// These functions format values as text for logs, tools and tests.
+// These functions format Raft entries, messages and state as text, for logs, tools and tests.
 export {
   describeConfigChange,
   describeEntries,

@@ -24,8 +24,10 @@ function heardFrom(core: Core, progress: Progress): void {
 }
 
 function rejected(core: Core, progress: Progress, message: AppendResponseMessage): void {
-  // The hint says that the follower's entries up to `hintIndex` all have a term of at most `hintTerm`. Skip this leader's entries with a
-  // higher term, because they cannot match. The follower skips entries in the same way, so each round trip goes back by a whole term [B59].
+  // The follower's rejection says that its entries up to `hintIndex` have terms of at most `hintTerm`. Skip back over this leader's entries
+  // with a higher term, because they cannot match.
+  //
+  // The follower skips its own entries in the same way, so each round trip goes back by a whole term [B59].
   const { hintIndex, hintTerm } = message;
   const hint = hintTerm > 0 ? core.log.lastPositionAtOrBelowTerm(hintIndex, hintTerm).index : hintIndex;
   // Ignore a stale rejection [B22].
@@ -37,8 +39,8 @@ function rejected(core: Core, progress: Progress, message: AppendResponseMessage
 
 function accepted(core: Core, progress: Progress, message: AppendResponseMessage): void {
   const { from, index } = message;
-  // Ignore an acknowledgement past the end of this leader's log [B21]. Its sender has committed entries that this leader lacks, which is
-  // possible only if a member's disk lost data. The sender detects the loss and stops (follower.ts).
+  // Ignore an acknowledgement past the end of this leader's log [B21]. It means that the follower has committed entries that this leader
+  // lacks, so some member's disk has lost data. The follower detects the loss and stops itself (follower.ts).
   if (index > core.log.lastIndex) return;
   const news = progress.maybeUpdate(index);
   if (!news && !(progress.match === index && progress.state === 'probe')) return;
@@ -47,7 +49,8 @@ function accepted(core: Core, progress: Progress, message: AppendResponseMessage
       progress.becomeReplicate();
       break;
     case 'snapshot':
-      // Resume sending entries as soon as the leader's log has all that the follower lacks, even if the snapshot in flight has not arrived.
+      // Resume sending entries if the leader's log now holds every entry that the follower lacks. There is then no need to wait for the
+      // snapshot in flight.
       if (progress.match + 1 >= core.log.firstIndex || progress.match >= progress.pendingSnapshot) {
         progress.becomeProbe();
         progress.becomeReplicate();
@@ -70,7 +73,7 @@ export function handleHeartbeatResponse(core: Core, message: HeartbeatResponseMe
   const progress = core.progress.get(from);
   if (progress === undefined || from === core.id) return;
   heardFrom(core, progress);
-  // The follower is alive, but messages in flight may be lost. Send one append as a probe.
+  // The follower is alive, but earlier appends to it may have been lost. Allow one more append, which will reveal any loss.
   progress.probeSent = false;
   if (progress.match < core.log.lastIndex || progress.state === 'probe') core.appendOwed.add(from);
   core.appendsDue = true;
@@ -129,8 +132,10 @@ export function tickLeader(core: Core): void {
 }
 
 /**
- * True if a quorum has answered this leader within an election timeout (check-quorum, Raft thesis 6.2). Otherwise the leader cannot commit
- * and must step down. One extra heartbeat interval is allowed, so that followers can still answer the last heartbeat.
+ * True if a quorum has answered this leader recently (check-quorum, Raft thesis 6.2). A leader without a quorum cannot commit and must step
+ * down.
+ *
+ * "Recently" means one election timeout plus one heartbeat interval. The extra interval gives followers time to answer the last heartbeat.
  */
 function quorumIsActive(core: Core): boolean {
   const { electionTicks, heartbeatTicks } = core.options;
@@ -140,9 +145,9 @@ function quorumIsActive(core: Core): boolean {
 }
 
 /**
- * Steps down and asks the voter with the longest log to campaign, so that the followers need not wait for an election timeout. The request
- * is a `transfer-leader` message, which a member with election priority 0 ignores. A TimeoutNow message would force that member to
- * campaign.
+ * Steps down and asks the voter with the longest log to campaign, so that the followers need not wait for an election timeout.
+ *
+ * The request uses `transfer-leader` instead of `timeout-now`, so that a voter with election priority 0 can decline.
  */
 function resign(core: Core): void {
   const successor = longestVoter(core, () => true);

@@ -52,7 +52,9 @@ export class RaftLog {
   handedToApply: number;
   /** Highest index that Raft has asked its caller to write to disk. */
   handedToWrite: number;
-  /** Highest durable index. It may be below compactedIndex while the log record for an installed snapshot is still being written. */
+  /**
+   * Highest durable index. It can be below compactedIndex after a snapshot is installed, until the log on disk has recorded that snapshot.
+   */
   persistedIndex: number;
   /** The entries that are applied but not compacted yet. */
   #packed: PackedEntries;
@@ -87,8 +89,9 @@ export class RaftLog {
     this.#entries = entries.slice(applied - compacted.index);
     this.applied = applied;
     this.handedToApply = applied;
-    // Correct the commit index that was read from disk. That index can be too high, because it may reach the disk before the entries do. It
-    // can also be too low, because configuration entries in the log can prove a higher commit index (see #provenCommit).
+    // The commit index read from disk may need correcting:
+    // - It is too high if it reached the disk before the entries did.
+    // - It is too low if the log's configuration entries prove that more is committed (see #provenCommit).
     this.commit = Math.max(applied, Math.min(commit, this.lastIndex));
     this.commit = Math.max(this.commit, this.#provenCommit());
     this.handedToWrite = this.lastIndex;
@@ -188,8 +191,10 @@ export class RaftLog {
    * Finds the last position where this log could still match another member's log (Raft paper 5.3). `index` and `term` describe an entry of
    * the other log. The result is the last local entry whose index is at most `index` and whose term is at most `term`.
    *
-   * Leader and follower both call this method, so a mismatch costs one round trip per term instead of one per entry. If the position lies
-   * before compactedIndex, the result has term 0. The logs agree at such a position, because compacted entries are committed.
+   * Leader and follower both call this method, so a mismatch costs one round trip per term instead of one per entry.
+   *
+   * A position before compactedIndex is returned with term 0, because its term is no longer known. The logs agree there anyway, because
+   * compacted entries are committed.
    */
   lastPositionAtOrBelowTerm(index: number, term: number): LogPosition {
     let low = this.compactedIndex;
@@ -293,16 +298,19 @@ export class RaftLog {
   /**
    * Discards all entries. The next entry will follow the last index of `snapshot`.
    *
-   * The snapshot must be ahead of the commit index, and its last entry must not be in the log. Otherwise the reset would discard entries
-   * that the leader may already have counted towards a quorum [B5] [B64].
+   * Two conditions must hold:
+   * - The snapshot is ahead of the commit index.
+   * - The log does not contain the snapshot's last entry.
+   *
+   * Without them, the reset could discard entries that the leader has already counted towards a quorum [B5] [B64].
    */
   reset(snapshot: SnapshotMetadata): void {
     assert(
       snapshot.index > this.commit && !this.matches(snapshot.index, snapshot.term),
       () => `reset to ${snapshot.index}@${snapshot.term} would drop a matching log`,
     );
-    // The entries after the commit index are discarded, but a disk write of them may still be in flight. That write must not advance
-    // persistedIndex past the commit index.
+    // A disk write of the discarded entries may still be in flight. When it completes, that write must not advance persistedIndex past the
+    // commit index.
     this.persistedIndex = Math.min(this.persistedIndex, this.commit);
     this.writes.truncated(this.commit);
     this.#packed = new PackedEntries(snapshot.index);
@@ -344,9 +352,9 @@ export class RaftLog {
   }
 
   /**
-   * Lower bound on the commit index, inferred from the log's entries; 0 if there is none.
+   * Lower bound on the commit index, inferred from the log's configuration entries; 0 if they prove nothing.
    *
-   * A leader appends a configuration change only when the previous one is committed. So all configuration entries but the last are committed.
+   * A leader appends a configuration entry only after the previous one is committed. So the second-to-last one must be committed.
    */
   #provenCommit(): number {
     const newest = this.configEntryBetween(this.commit, this.lastIndex);

@@ -54,7 +54,10 @@ export function appendConfigChange(core: Core, change: ConfigChange): Entry {
   return entry;
 }
 
-/** Leaves a joint configuration as soon as it is committed (Raft thesis 4.3). Does nothing after a `joint-explicit` change. */
+/**
+ * Proposes leaving the joint configuration once that configuration is committed (Raft thesis 4.3). After a `joint-explicit` change, the
+ * application must propose this itself.
+ */
 export function leaveJointIfDue(core: Core): void {
   if (core.role !== 'leader' || !core.config.autoLeave || core.isRetiring || core.transferee !== NO_MEMBER) return;
   if (configChangeRefusal(core, LEAVE_JOINT) === undefined) appendConfigChange(core, LEAVE_JOINT);
@@ -64,7 +67,7 @@ export function leaveJointIfDue(core: Core): void {
 export function applyConfigEntry(core: Core, entry: Entry): ConfigState {
   const { log } = core;
   assert(entry.type === 'config', () => `entry ${entry.index} is not a configuration change`);
-  // Skip this entry if an installed snapshot already covers it. The snapshot's configuration is at least as new.
+  // Skip this entry if an installed snapshot already covers it. The configuration from that snapshot already includes the entry's change.
   if (entry.index <= log.applied) return core.config;
   const skipped = log.configEntryBetween(log.applied, entry.index - 1);
   assert(skipped === 0, () => `configuration entry ${entry.index} applied before ${skipped}`);

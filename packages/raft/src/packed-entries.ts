@@ -28,7 +28,7 @@ const FREE_SLABS_MAX = 64;
 const FREE_CHUNKS_MAX = 64;
 
 class Chunk {
-  // Float64Array can store all safe integers.
+  // Terms and positions can exceed 32 bits. A Float64Array stores any safe integer exactly.
   readonly terms: Float64Array = new Float64Array(CHUNK_ENTRIES);
   readonly positions: Float64Array = new Float64Array(CHUNK_ENTRIES);
   readonly lengths: Float64Array = new Float64Array(CHUNK_ENTRIES);
@@ -40,7 +40,7 @@ class Chunk {
 export class PackedEntries {
   readonly #chunks: Chunk[] = [];
   readonly #freeChunks: Chunk[] = [];
-  /** Index of the first entry in the first chunk. */
+  /** Log index of the first entry in `#chunks[0]`. */
   #chunksFrom: number;
   readonly #slabs: Uint8Array[] = [];
   readonly #freeSlabs: Uint8Array[] = [];

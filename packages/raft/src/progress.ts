@@ -80,14 +80,15 @@ export class Progress {
   /**
    * The commit index last sent to the member, used to avoid sending the same index twice.
    *
-   * The value goes down if an append was rejected or probably lost. A heartbeat can also lower the value, because the commit index in a
-   * heartbeat is capped at the member's match index.
+   * The value can go down in two cases:
+   * - An append was rejected or probably lost.
+   * - A heartbeat carried a lower index. Heartbeats cap the commit index at the member's match index.
    */
   #commitSent = 0;
 
   /**
-   * True if the member has sent a message within the last two election timeouts. This value is steadier than `recentlyActive`, which the
-   * leader clears once per election timeout.
+   * True if the member has sent a message within the last two election timeouts. Unlike `recentlyActive`, this value does not drop to false
+   * each time the leader starts a new election timeout.
    */
   get isActive(): boolean {
     return this.recentlyActive || this.activeBefore;
@@ -103,8 +104,9 @@ export class Progress {
   }
 
   /**
-   * Switches to the `probe` state. The first probe starts after the match index or after the index of the snapshot in flight, whichever is
-   * higher. If sending the snapshot failed, the caller must clear pendingSnapshot first.
+   * Switches to the `probe` state. Probing starts after the match index, or after the snapshot in flight if that is further ahead.
+   *
+   * If sending the snapshot failed, clear pendingSnapshot before this call.
    */
   becomeProbe(): void {
     const snapshot = this.pendingSnapshot;
@@ -149,8 +151,9 @@ export class Progress {
    * Handles the rejection of an append. `rejected` is the append's previousIndex, and `hint` is the highest index at which the logs may
    * match.
    *
-   * Returns false and does nothing if the rejection is stale. Otherwise lowers the next index, but keeps it above the match index. The
-   * caller must then resend the entries, after calling becomeProbe() if the state is `replicate`.
+   * If the rejection is stale, returns false and does nothing. Otherwise lowers the next index, but keeps it above the match index.
+   *
+   * After a true result, the caller must resend the entries. In the `replicate` state, the caller must call becomeProbe() first.
    */
   maybeDecrementTo(rejected: number, hint: number): boolean {
     if (this.state === 'replicate') {
@@ -195,8 +198,9 @@ export class Progress {
   }
 
   /**
-   * True if no append may be sent to the member now. A heartbeat response allows one more append even if the in-flight window is full; that
-   * append has no entries.
+   * True if no append may be sent to the member now.
+   *
+   * A heartbeat response ends a pause caused by a full in-flight window, but only for one empty append.
    */
   isPaused(): boolean {
     return this.state === 'snapshot' || this.probeSent;

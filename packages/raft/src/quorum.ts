@@ -42,8 +42,9 @@ export function committedIndex(config: QuorumConfig, matchOf: (id: MemberId) => 
 }
 
 /**
- * Counts votes for elections, reads and check-quorum. `voteOf` returns undefined for a missing vote. In a joint configuration, winning
- * takes a majority of both the old and the new voters. An empty set of voters always agrees.
+ * Counts the votes for an election, a read confirmation or a leader's quorum check. `voteOf` returns undefined for a missing vote.
+ *
+ * In a joint configuration, winning takes a majority of both the old and the new voters. An empty set of voters counts as agreeing.
  */
 export function voteResult(config: QuorumConfig, voteOf: (id: MemberId) => boolean | undefined): VoteResult {
   const incoming = majorityVote(config.voters, voteOf);

@@ -1,4 +1,4 @@
-/** Checks the settings of the core. */
+/** Validates the settings of the Raft core. */
 import { shown } from './checks.js';
 import type { RaftConfig } from './types.js';
 

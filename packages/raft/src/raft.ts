@@ -156,9 +156,9 @@ export class Raft {
   }
 
   /**
-   * Starts an election immediately, beginning with a pre-vote. Returns false and does nothing in these cases:
-   * - This member cannot lead now.
-   * - Lease reads are on, the leader's lease has not expired, and the cluster has more than one voter.
+   * Starts an election immediately, beginning with a pre-vote. Returns false and does nothing in either of these cases:
+   * - This member cannot lead now, for example because it is not a voter.
+   * - With lease reads, the current leader's lease has not expired. A single-voter cluster is exempt from this rule.
    */
   campaign(): boolean {
     const { core } = this;
@@ -169,8 +169,9 @@ export class Raft {
   }
 
   /**
-   * Number of upcoming ticks in which no timeout fires, or 0 if no leader is known. The caller may postpone this many tick() calls, but
-   * must make them before giving Raft any other input.
+   * Number of upcoming ticks in which no timeout fires, or 0 if no leader is known.
+   *
+   * The caller may postpone this many tick() calls. The caller must catch up on the postponed calls before giving Raft any other input.
    */
   get idleTicks(): number {
     const { core } = this;
@@ -190,8 +191,8 @@ export class Raft {
   }
 
   /**
-   * Reports that the disk writes of every output batch (Ready) up to this id are durable. The caller must have sent those batches'
-   * messagesAfterPersist. Ids must increase from call to call.
+   * Reports that the disk writes of every output batch (Ready) up to this id are durable. Send the `messagesAfterPersist` of those batches
+   * before this call. Ids must increase from call to call.
    */
   persisted(readyId: number): void {
     const { core } = this;
@@ -219,7 +220,7 @@ export class Raft {
     return applyConfigEntry(this.core, entry);
   }
 
-  /** Reports that the member is unreachable. */
+  /** Tells the leader that it cannot reach the given follower. */
   reportUnreachable(id: MemberId): void {
     handleUnreachable(this.core, id);
   }
@@ -230,8 +231,9 @@ export class Raft {
   }
 
   /**
-   * Drops the entries up to `index` from memory, except those that are not yet applied or not yet durable. If an active follower is
-   * receiving a snapshot, the entries after that snapshot are kept too.
+   * Drops the entries up to `index` from memory, but keeps:
+   * - entries that are not yet applied or not yet durable;
+   * - entries after a snapshot that an active follower is still receiving.
    */
   compact(index: number): void {
     const { core } = this;
@@ -243,8 +245,8 @@ export class Raft {
   }
 
   /**
-   * Returns the lowest match index of any active member, ignoring members that are receiving a snapshot. Returns Infinity if no member
-   * qualifies. Only meaningful on the leader.
+   * The lowest match index among the active members that are not receiving a snapshot, or Infinity if there are none. Only meaningful on
+   * the leader.
    */
   get slowestMatch(): number {
     let slowest = Number.POSITIVE_INFINITY;
@@ -330,7 +332,8 @@ export class Raft {
     const { core } = this;
     if (core.role !== 'leader') return 'not-leader';
     if (core.transferee !== NO_MEMBER || core.removalInLog || core.isRetiring) return 'transferring';
-    // If no data is uncommitted, accept a proposal of any size. Otherwise a proposal larger than uncommittedBytesMax could never succeed.
+    // If nothing is uncommitted, accept a proposal of any size. Without this exception, a proposal larger than uncommittedBytesMax could
+    // never succeed.
     const full = core.uncommittedBytes > 0 && core.uncommittedBytes + bytes > core.options.uncommittedBytesMax;
     return full && bytes > 0 ? 'full' : undefined;
   }
@@ -347,8 +350,8 @@ export class Raft {
         becomeFollower(core, message.term, NO_MEMBER);
         return true;
       case 'pre-vote-response':
-        // Step down only if the pre-vote was rejected, because only a rejection carries the sender's real term. A granted pre-vote just
-        // echoes the term that this member proposed.
+        // Step down only if the pre-vote was rejected. A rejection carries the sender's real term, whereas a granted pre-vote just echoes
+        // the term that this member proposed.
         if (!message.granted) becomeFollower(core, message.term, NO_MEMBER);
         return true;
       case 'append':

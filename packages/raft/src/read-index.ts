@@ -51,7 +51,7 @@ export function readsAskable(core: Core): boolean {
   return core.reads.waiting.length > 0 && core.hasCommittedInTerm;
 }
 
-/** Confirms all waiting reads with a single heartbeat round, or with the lease if it is valid. */
+/** Confirms the leadership for all waiting reads with a single heartbeat round. While the leader's lease is valid, no round is needed. */
 export function askReads(core: Core): void {
   if (!readsAskable(core)) return;
   const { reads, log } = core;

@@ -76,8 +76,10 @@ export function takeReady(core: Core): Ready {
     messages: messages.length > 0 ? messages : NO_MESSAGES,
     messagesAfterPersist: messagesAfterPersist.length > 0 ? messagesAfterPersist : NO_MESSAGES,
     readStates: readStates.length > 0 ? readStates : NO_READ_STATES,
-    // A new term or vote always needs an fsync [B54]. A new commit index needs an fsync only if it commits a configuration change. Such a
-    // change may remove the leader, and the other members must remember that removal after a crash (transfer.ts).
+    // A new term or vote always needs an fsync [B54].
+    //
+    // A new commit index needs an fsync only if it commits a configuration change. The change may remove the leader, and the remaining
+    // members must not forget that removal in a crash (transfer.ts).
     mustSync:
       entries.length > 0 ||
       snapshot !== undefined ||

@@ -44,7 +44,8 @@ export function raiseCommit(core: Core, index: number): void {
 }
 
 /**
- * True if makeAppends() would send something to this member. The result must be exact, because hasReady() uses it to report pending output.
+ * True if makeAppends() would send something to this member. Keep the two functions in exact agreement, because hasReady() relies on this
+ * one to report pending output.
  */
 function appendWanted(core: Core, id: MemberId, progress: Progress): boolean {
   if (progress.isPaused()) return false;
@@ -86,7 +87,7 @@ export function sendAppend(core: Core, to: MemberId, progress: Progress): void {
     sendSnapshot(core, to, progress);
     return;
   }
-  // If too many appends are in flight, send an append without entries. The response to it shows whether earlier appends were lost.
+  // If too many appends are in flight, send an empty one. The follower's response then shows whether earlier appends were lost.
   const withheld = progress.state === 'replicate' && progress.inflights.full();
   const entries = withheld ? [] : log.slice(progress.next, options.appendBytesMax);
   const bytes = log.weightBetween(previousIndex, previousIndex + entries.length);

@@ -7,13 +7,13 @@
  *     electionTicks later     if this member still leads, it gives up the transfer and accepts writes again
  *
  * A removed leader must not leave at once, because the others may not know yet that the removal is committed. In a two-member cluster, the
- * remaining member would wait forever for the removed leader's vote [B12].
+ * remaining member would wait forever for the removed leader's vote [B12]. So the leader leaves in steps:
  *
- * - The removed leader keeps leading as a non-voter. It refuses writes, and its heartbeats announce that the removal is committed.
- * - A member answers such a heartbeat only after persisting the commit index (follower.ts). Once a quorum of the new configuration has
+ * - The leader keeps leading as a non-voter. Its heartbeats announce that the removal is committed.
+ * - The leader refuses writes and appends nothing. A longer log would keep it from voting for any other member.
+ * - A member persists the commit index before answering such a heartbeat (follower.ts). Once a quorum of the new configuration has
  *   answered, no crash can undo the removal.
- * - The leader appends nothing after its removal. If its log were longer than the others' logs, it could not vote for any of them.
- * - Finally it orders the voter with the longest log to campaign, and steps down.
+ * - Finally, the leader orders the voter with the longest log to campaign, and steps down.
  */
 
 import type { Core } from './core.js';
@@ -73,7 +73,7 @@ export function abortTransfer(core: Core): void {
   core.transferElapsed = 0;
 }
 
-/** Called for a heartbeat response. If this leader has been removed, records whether the sender has learned of the removal. */
+/** Handles a heartbeat response at a leader that has been removed from the cluster. Records whether the sender knows of the removal. */
 export function acknowledgeFarewell(core: Core, from: MemberId, round: number): void {
   if (!core.isRetiring) return;
   const farewellRound = core.farewellRounds.get(from);

@@ -30,7 +30,10 @@ export interface HardState {
   readonly term: number;
   /** The candidate that this member voted for in `term`, or NO_MEMBER if it has not voted. */
   readonly vote: MemberId;
-  /** Highest index known to be committed. Losing this value in a crash is safe, but slows the restart. */
+  /**
+   * Highest index known to be committed. Losing this value in a crash normally only slows the restart. The exception is the commit of a
+   * configuration change, which must be synced (see ready.ts).
+   */
   readonly commit: number;
 }
 
@@ -54,7 +57,7 @@ export interface ConfigState {
   readonly votersOutgoing: readonly MemberId[];
   /** Voters of the old configuration that become learners when the joint configuration ends. */
   readonly learnersNext: readonly MemberId[];
-  /** True if the leader ends the joint configuration as soon as it is committed. */
+  /** True if the leader automatically leaves the joint configuration once that configuration is committed. */
   readonly autoLeave: boolean;
 }
 
@@ -139,7 +142,7 @@ export interface VoteMessage extends MessageBase {
   readonly type: 'vote' | 'pre-vote';
   readonly lastIndex: number;
   readonly lastTerm: number;
-  /** True if the campaign is part of a leadership transfer. Voters then ignore their lease (Raft thesis 3.10). */
+  /** True if the campaign is part of a leadership transfer. Voters may then vote despite the current leader's lease (Raft thesis 3.10). */
   readonly transfer: boolean;
 }
 
@@ -220,9 +223,9 @@ export interface ReadState {
 export interface Ready {
   /** Sequence number, starting at 1. Pass it to persisted(). */
   readonly id: number;
-  /** Undefined if unchanged. */
+  /** The new role and leader, or undefined if both are unchanged. */
   readonly softState: SoftState | undefined;
-  /** Undefined if unchanged. */
+  /** The new term, vote and commit index, or undefined if all are unchanged. */
   readonly hardState: HardState | undefined;
   /** Entries to write to the log. If the first index exists already, they replace that entry and all after it. */
   readonly entries: readonly Entry[];
@@ -232,7 +235,7 @@ export interface Ready {
   readonly messages: readonly Message[];
   readonly messagesAfterPersist: readonly Message[];
   readonly readStates: readonly ReadState[];
-  /** True if the write must be synced. False if at most the commit index changed, and that change can safely be lost in a crash. */
+  /** True if the write needs an fsync. False if losing the write in a crash is harmless, because at most the commit index has changed. */
   readonly mustSync: boolean;
 }
 
@@ -251,7 +254,7 @@ export type ProposeResult =
  */
 export type ProposeRefusal = 'not-leader' | 'transferring' | 'full' | 'config-pending' | 'config-invalid';
 
-/** Replication to one member, as the leader sees it (Raft thesis 10.2.1). The states are those of etcd-io/raft. */
+/** The leader's view of replication to one member (Raft thesis 10.2.1). The values of `state` are the same as in etcd-io/raft. */
 export interface ProgressStatus {
   readonly member: MemberId;
   readonly match: number;
@@ -276,7 +279,7 @@ export interface RaftStatus {
   readonly commit: number;
   readonly applied: number;
   readonly config: ConfigState;
-  /** Empty unless this member leads; sorted by member. */
+  /** Replication progress of each member, sorted by member id. Empty unless this member is the leader. */
   readonly progress: readonly ProgressStatus[];
 }
 
@@ -340,8 +343,9 @@ export interface RaftConfig {
    */
   readonly now?: () => number;
   /**
-   * Election priority from 0 to 255. A member with priority 0 never campaigns on its own. A leader never steps down just because another
-   * voter has a higher priority: the application must start the transfer.
+   * Election priority from 0 to 255. A member with priority 0 never campaigns on its own.
+   *
+   * Priorities do not make a leader step down. To move leadership to a voter with a higher priority, the application must start a transfer.
    */
   readonly priority: number;
 }

@@ -123,7 +123,7 @@ test('functions on configurations refuse wrong arguments, and encode only what t
       ['configMembers', { ...EMPTY_CONFIG, learners: [value] }],
     ];
     for (const [name, ...values] of calls) {
-      // An empty list is valid.
+      // Skip the case where the value is an empty array used as the voter list, because that input is valid.
       if (Array.isArray(value) && values.includes(config)) continue;
       assert.throws(() => any[name]?.(...values), RangeError, `${name}(${inspect(values)})`);
     }

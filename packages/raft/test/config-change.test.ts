@@ -38,7 +38,7 @@ const change: fc.Arbitrary<ConfigChange> = fc.record({
   transition: fc.oneof({ weight: 3, arbitrary: fc.constant('auto' as const) }, fc.constantFrom(...TRANSITIONS)),
   context: fc.constant(new Uint8Array()),
 });
-/** A simple configuration with at least one voter. */
+/** Generates a configuration that is not joint and has at least one voter. */
 const stableConfig: fc.Arbitrary<ConfigState> = fc
   .array(fc.constantFrom('voter', 'learner', 'absent'), { minLength: MEMBER_MAX, maxLength: MEMBER_MAX })
   .map((roles) => {

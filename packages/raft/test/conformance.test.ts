@@ -54,8 +54,8 @@ interface QuorumCase {
 }
 
 /**
- * Parses a quorum test case. The arguments `cfg` and `cfgj` are the two voter sets of a joint configuration. The case lists one vote or
- * index per distinct voter, starting with the voters in `cfg`.
+ * Parses a quorum test case. Its arguments `cfg` and `cfgj` are the two voter sets of a joint configuration. Another argument lists one
+ * vote or index per voter: first for the voters in `cfg`, then for those only in `cfgj`.
  */
 function readQuorumCase({ args, command, input }: DataDrivenCase): QuorumCase {
   assert.equal(input, '', 'quorum cases have no input');
@@ -106,7 +106,7 @@ function runCommitted(testCase: DataDrivenCase): string {
   assert.equal(committedIndex(swapped(config), matchOf), committed, 'the halves are alike');
   if (!joint) {
     assert.equal(committedIndex({ voters: config.voters, votersOutgoing: config.voters }, matchOf), committed);
-    // A voter that is behind the commit index has no influence on the result, so moving that voter further back must change nothing.
+    // Check that a voter behind the commit index does not affect the result: reset that voter's index to 0 and expect the same result.
     for (const voter of config.voters.filter((member) => matchOf(member) < committed)) {
       assert.equal(
         committedIndex(config, (member) => (member === voter ? 0 : matchOf(member))),
@@ -166,7 +166,7 @@ function readChanges(input: string): SingleChange[] {
 class ConfigChangeHarness {
   #config = EMPTY_CONFIG;
   #progress = new Map<MemberId, Progress>();
-  /** Number of commands so far, which etcd's test uses as the last log index. A new Progress starts at this index. */
+  /** Number of commands run so far. Like etcd's test, this test uses the count as the last log index, at which a new Progress starts. */
   #lastIndex = 0;
 
   run(testCase: DataDrivenCase): string {

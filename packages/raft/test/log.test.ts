@@ -7,8 +7,8 @@ import { RaftLog } from '../src/log.js';
 
 const DATA = new Uint8Array(1);
 /**
- * Unusual data sizes for test entries. Each map key is an entry number modulo 40. Some sizes are near 4,096 bytes, the largest size that
- * the log copies into its own buffers.
+ * Unusual data sizes for test entries, keyed by entry number modulo 40. The sizes near 4,096 bytes test a boundary: the log copies data up
+ * to that size into its own buffers.
  */
 const ODD_SIZES: ReadonlyMap<number, number> = new Map([
   [3, 0],
@@ -72,8 +72,8 @@ class Model {
   entries: Entry[] = [];
   disk: Entry[] = [];
   /**
-   * Disk writes in flight. Each write overwrites the log on disk, starting at the write's first entry. After a snapshot is installed, the
-   * write replaces the whole log.
+   * Disk writes in flight. Each write replaces the log on disk from the write's first entry onwards. The write that records a snapshot
+   * replaces the whole log.
    */
   writes: { readonly id: number; readonly entries: readonly Entry[] }[] = [];
   term = 1;
@@ -81,7 +81,9 @@ class Model {
   applied = 0;
   compacted = 0;
   lastId = 0;
-  /** Slices returned by the log, each with a copy for checking that the slice never changes. */
+  /**
+   * Slices that the log has returned, each paired with a copy. Comparing the two shows whether the log modified a slice after returning it.
+   */
   readonly held: { readonly read: readonly Entry[]; readonly was: readonly Entry[] }[] = [];
 
   run(step: Step): void {
@@ -123,7 +125,8 @@ class Model {
   }
 
   #append(back: number, count: number, newTerm: boolean): void {
-    // Generate only appends that a real leader could send: they overwrite neither committed entries nor entries from the leader's own term.
+    // Generate only appends that a real leader could send. Such an append never overwrites a committed entry or an entry from that leader's
+    // term.
     const previousIndex = Math.max(this.commit, this.entries.length - back);
     if (newTerm) this.term += 1;
     const previousTerm = this.entries[previousIndex - 1]?.term ?? 0;

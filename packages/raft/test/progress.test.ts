@@ -13,7 +13,7 @@ interface Start {
   readonly bytesMax?: number;
 }
 
-/** Returns a Progress in the given state. In the `replicate` state, it has one message in flight if `next > match + 1`. */
+/** Returns a Progress in the given state. A `replicate` Progress with `next > match + 1` starts with one message in flight. */
 function progressAt(start: Start): Progress {
   const { state = 'probe', match = 0, next = match + 1, messagesMax = 8, bytesMax = 1_000 } = start;
   const progress = new Progress({

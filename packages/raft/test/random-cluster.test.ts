@@ -106,7 +106,8 @@ class Run {
   }
 
   /**
-   * Ticks all members. In runs without lease reads, one member skips most ticks, so that as a leader it is slow to notice its replacement.
+   * Ticks all members, except that one slow member skips most ticks. As a leader, the slow member notices late that it has been replaced.
+   *
    * Runs with lease reads have no slow member, because leases need clocks that advance at the same rate.
    */
   #ticks(): void {
@@ -199,7 +200,7 @@ class Run {
       this.cluster.heal();
       return;
     }
-    // Isolate the leader in half of the cases, because most safety rules concern a leader that does not know that it is cut off.
+    // Half of the time, isolate the leader. Most safety rules concern a leader that has been cut off without knowing it.
     const leader = this.cluster.up.find(({ raft }) => raft.role === 'leader');
     if (leader !== undefined && random.chance(50)) this.cluster.isolate(leader.id);
     else this.cluster.cut(1 + random.below(MEMBERS_MAX), 1 + random.below(MEMBERS_MAX));

@@ -34,7 +34,7 @@ const FOUNDING = { index: 1, term: 1 } as const;
 const SETTINGS_DEFAULT: Omit<RaftConfig, 'id'> = {
   electionTicks: 10,
   heartbeatTicks: 1,
-  // Always pick the longest election timeout, so that members campaign only on request or after about 2 x electionTicks.
+  // Always pick the longest election timeout (about 2 x electionTicks), so that a test controls when members campaign.
   random: (bound) => bound - 1,
   appendBytesMax: 1_048_576,
   inflightMessagesMax: 256,
@@ -156,7 +156,7 @@ export class Cluster {
     this.network.push({ message: { type: 'install-snapshot', from, to, term, snapshot: state.metadata }, state });
   }
 
-  /** Drops a message. The sender is notified only if the message is a snapshot. */
+  /** Drops a message. For a snapshot message, also tells the sender that the transfer failed. */
   lose(message: Message): void {
     const sender = this.members.get(message.from);
     if (message.type !== 'install-snapshot' || sender?.up !== true) return;
@@ -198,13 +198,13 @@ export class Cluster {
     return ready;
   }
 
-  /** Requests a read. False if the member knows no leader. */
+  /** Requests a linearizable read. Returns false if the member knows no leader or has too many reads pending. */
   read(id: MemberId, context: number): boolean {
     this.#readFloors.set(`${id}:${context}`, this.#commitMax);
     return this.member(id).run((raft) => raft.readIndex(context));
   }
 
-  /** Delivers messages and processes Readys until the cluster is idle. Returns the number of messages delivered. */
+  /** Delivers messages and processes each member's Raft output until the cluster is idle. Returns the number of messages delivered. */
   settle(rounds: number = 1_000): number {
     let delivered = 0;
     for (let round = 0; round < rounds; round++) {
@@ -233,7 +233,8 @@ export class Cluster {
     for (; this.#commitMax < raft.commit; this.#commitMax++) {
       const { log } = raft.core;
       const index = this.#commitMax + 1;
-      // The entry must still be in the log: this check sees each newly committed entry before a snapshot can replace it.
+      // The entry must still be in the log, because this check runs after every input, before a snapshot can replace a newly committed
+      // entry.
       assert(
         index > log.compactedIndex,
         () => `C4 ${index} was committed by nobody, but n${raft.id} has a snapshot of it`,

@@ -18,7 +18,7 @@ import type {
   SnapshotMetadata,
 } from '../types.js';
 
-/** Snapshot of the state machine: the applied entries in the notation of describe.ts. */
+/** Snapshot of the test state machine, which is a list of the applied entries, formatted as text by describe.ts. */
 export interface MachineState {
   readonly metadata: SnapshotMetadata;
   readonly history: readonly string[];
@@ -91,7 +91,7 @@ export class TestMember {
     this.#received.clear();
   }
 
-  /** Runs one input and checks the invariants before and after it. */
+  /** Passes one input to the Raft core, and checks the invariants of the resulting state and of the state change. */
   run<T>(input: (raft: Raft) => T): T {
     const before: RaftSnapshot = snapshotState(this.raft);
     const result = input(this.raft);

@@ -35,7 +35,8 @@ export function parseDataDriven(text: string): DataDrivenCase[] {
     const fence = lines.indexOf(FENCE, place);
     if (fence < 0) throw new Error(`line ${line}: no ${FENCE} after the command`);
     const inputLines = lines.slice(place + 1, fence);
-    // A blank line ends a test case. So if a blank line comes before the next `----`, this case is missing its own `----` line.
+    // A test case's input cannot contain a blank line. If it seems to, the case lacks its `----` line, and the one found belongs to a later
+    // case.
     if (inputLines.includes('')) throw new Error(`line ${line}: no ${FENCE} before a blank line`);
     const input = inputLines.join('\n');
     const output = readOutput(lines, fence + 1);

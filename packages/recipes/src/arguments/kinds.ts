@@ -1,5 +1,7 @@
 /**
- * Argument validators. Each returns the value, or throws an `invalid` StoreError with the argument's name, value and allowed values.
+ * Argument validators. Each returns the valid value, or throws a StoreError of kind `invalid`. The error's message gives the argument's
+ * name, its value and the allowed values.
+ *
  * Client packages also use these validators, and rethrow the messages in their own error class.
  */
 import type { inspect } from 'node:util';
@@ -116,8 +118,8 @@ export function isBytes(value: unknown): value is Bytes {
 const BYTES = 'a string or a Uint8Array, such as a Buffer';
 
 /**
- * Validates a string or byte array, and returns its bytes without copying an array. Encode the request before returning control to the
- * application, which could otherwise modify the array first.
+ * Validates a string or byte array, and returns its bytes. A byte array is not copied, so the application can still modify it. The caller
+ * must therefore encode its request before returning control to the application.
  */
 export const sharedBytes: Check<Uint8Array> = (name, value) => {
   if (typeof value === 'string') return encoder.encode(value);
@@ -132,7 +134,7 @@ export const sharedBytes: Check<Uint8Array> = (name, value) => {
   );
 };
 
-/** Whether the array's buffer was transferred to another thread. Such an array looks empty, so as a prefix it would select every key. */
+/** True if the array's buffer was transferred to another thread. Such an array looks empty, and an empty prefix would select every key. */
 function isDetached(array: Uint8Array): boolean {
   try {
     array.values();
@@ -170,8 +172,8 @@ export function textOf(value: Uint8Array): string {
 /**
  * Validates the options and returns a copy. `owner` is the function name for error messages.
  *
- * An option that is set to undefined stays in the copy and normally means "use the default". For an option that selects keys, such as
- * `prefix`, undefined can be an error instead (selection.ts).
+ * Options set to undefined stay in the copy. Undefined normally means "use the default", but selection.ts may reject it for options that
+ * select keys, such as `prefix`.
  */
 export function optionsOf<Options extends object>(owner: string, given: unknown, table: Table<Options>): Options {
   const taken: Record<string, unknown> = {};

@@ -80,8 +80,10 @@ export const SELECTION: Table<SelectionOptions> = { key: bytes, prefix: bytes, f
 const FIELDS = Object.keys(SELECTION) as readonly Field[];
 
 /**
- * Converts validated options to a key range. `withoutFields` decides what happens if none of `key`, `prefix`, `from` and `to` is given: the
- * function either selects every key or throws.
+ * Converts validated options to a key range.
+ *
+ * `withoutFields` applies if the options select no keys, that is, if they have no `key`, `prefix`, `from` or `to`. With 'every key', the
+ * result covers all keys. With 'refused', the function throws.
  */
 export function rangeOf(owner: string, options: SelectionOptions, withoutFields: 'every key' | 'refused'): KeyRange {
   const given = FIELDS.filter((field) => field in options);

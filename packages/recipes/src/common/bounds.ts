@@ -21,8 +21,9 @@ export function budget(clock: Clock, { deadlineMs, signal }: Bounds): () => Boun
 }
 
 /**
- * Runs `work`, but rejects on timeout or abort, without cancelling the work. The `outcome` argument goes into that error, to tell the
- * caller whether the request may have been applied.
+ * Runs `work`, and rejects on timeout or abort. The work itself is not cancelled.
+ *
+ * The timeout or abort error includes `outcome`, which tells the caller whether the request may have been applied.
  */
 export async function bounded<Result>(
   clock: Clock,

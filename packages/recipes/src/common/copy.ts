@@ -1,7 +1,7 @@
 /** Deep copies of application data. */
 import { tagOf } from './json.js';
 
-/** Whether the value is an object literal, from any realm, or has no prototype. */
+/** True for a plain object: an object literal (even one from another realm, such as node:vm) or an object without a prototype. */
 function isPlain(value: unknown): value is Record<string, unknown> {
   if (tagOf(value) !== 'Object') return false;
   const prototype: unknown = Object.getPrototypeOf(value);
@@ -24,8 +24,8 @@ export function copyOf<Type>(value: Type, copies: Map<unknown, unknown> = new Ma
   } else if (!(copy instanceof Uint8Array)) {
     for (const [field, item] of Object.entries(copy)) Reflect.set(copy, field, copyOf(item, copies));
   }
-  // The `copies` map exists only to detect cycles, so remove the finished copy from it. Two fields that refer to the same object then get
-  // separate copies.
+  // Remove the finished copy from `copies`, because the map exists only to detect cycles. As a result, an object that two fields share is
+  // copied twice.
   copies.delete(value);
   return copy as Type;
 }

@@ -29,7 +29,7 @@ export type ErrorKind =
   | 'no-space'
   | 'cancelled';
 
-/** The precise cause of an error. `kind` groups these codes. */
+/** The precise cause of an error. Each code belongs to one broad category, the error's `kind`. */
 export type AnyErrorCode =
   | ErrorKind
   | 'invalid-argument'

@@ -1,7 +1,10 @@
 /** JSON serialization that rejects values which JSON.stringify() would silently turn into null or {}. */
 import { invalid } from './errors.js';
 
-/** Returns the built-in type name of a value, such as `Map`. Unlike `instanceof`, this works across realms. */
+/**
+ * Returns the built-in type name of a value, such as `Map`. Unlike `instanceof`, this also works for values from another realm, such as a
+ * node:vm context.
+ */
 export function tagOf(value: unknown): string {
   return Object.prototype.toString.call(value).slice(8, -1);
 }
@@ -9,7 +12,7 @@ export function tagOf(value: unknown): string {
 const SERIALIZABLE = new Set(['Object', 'Array', 'Number', 'String', 'Boolean']);
 
 /**
- * Returns a description of a value that JSON cannot represent, such as "an invalid Date". Returns undefined for all other values.
+ * Describes a value that JSON cannot represent, for example as "an invalid Date". Returns undefined if JSON can represent the value.
  * `original` is the value before toJSON() was called.
  */
 function lossOf(original: unknown, value: unknown): string | undefined {

@@ -1,4 +1,7 @@
-/** The type used for bytes in results. Node.js uses Buffer; browsers use a Uint8Array with Buffer's toString(), equals() and compare(). */
+/**
+ * The byte array type used in results. In Node.js it is Buffer. In browsers it is a Uint8Array that adds Buffer's toString(), equals() and
+ * compare().
+ */
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });

@@ -51,8 +51,8 @@ export interface Linked {
 /**
  * Returns a signal that aborts when any source signal does.
  *
- * Each read of the `aborted` property checks the sources again. This matters after a process pause, when a lease may have expired before
- * the timer that aborts its signal has fired.
+ * Each read of the `aborted` property checks the sources again, instead of waiting for their abort events. A lease's signal needs this
+ * after a process pause: the lease may already have expired although its timer has not fired yet.
  */
 export function linked(...given: readonly (AbortSignal | undefined)[]): Linked {
   const controller = new AbortController();

@@ -29,7 +29,8 @@ export async function barrier(store: BasicStore, name: string, options: BarrierO
     isPatient: turn.waitMs !== 0,
   };
   return await patiently(store, nameOf('name', name), turn, async (signal, waits) => {
-    // If `waitMs` runs out, fail with `conflict`, even if the store has not responded yet.
+    // Mark this process as waiting before its first request. If `waitMs` runs out, the error is then `conflict` even if the store has not
+    // responded yet.
     if (turn.deadlineMs === undefined) waits(MISSING);
     for (;;) {
       const arrival = { ...turn, waitMs: Infinity, deadlineMs: Infinity, signal };
@@ -46,8 +47,9 @@ interface Round {
 }
 
 /**
- * Waits until enough processes have arrived, and removes this process's key on failure.
- * Returns false if the key was lost, in which case the process must rejoin the barrier.
+ * Waits until enough processes have arrived at the barrier. On failure, deletes the key that marks this process's arrival.
+ *
+ * Returns false if that key has disappeared in the meantime. The process must then rejoin the barrier.
  */
 async function pass(store: BasicStore, place: Turn, round: Round, signal: AbortSignal): Promise<boolean> {
   const { name } = place;

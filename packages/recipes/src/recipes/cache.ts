@@ -124,8 +124,8 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
       ...call,
     });
     const lastPut = keyValues[0]?.modRevision ?? 0;
-    // The cache is also up to date if it has seen the latest put and has as many keys as the store. After that put it can have missed only
-    // deletions, and a missed deletion would leave it with more keys.
+    // The cache is up to date if it has reached the store's revision. It is also up to date if it has seen the latest put and has as many
+    // keys as the store. Any later change would be a deletion, and a cache that missed a deletion would have more keys than the store.
     const isCurrent = (): boolean =>
       this.#revision >= revision || (this.#revision >= lastPut && this.#keys === count && this.#revision > 0);
     while (!isCurrent()) {
