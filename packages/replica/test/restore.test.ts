@@ -242,8 +242,8 @@ describe('a restored folder', () => {
     const left = folder();
     async function* source(): AsyncGenerator<Uint8Array> {
       yield whole.subarray(0, -1);
-      // Copy the folder now, to simulate a process that was killed during the restore. Skip the lock file, because its owner is still
-      // running.
+      // Copy the folder in mid-restore, to simulate a process that was killed at this point. Leave out the lock file, because it names this
+      // test process, which is still alive.
       cpSync(dir, left, { recursive: true, filter: (file) => !path.basename(file).startsWith('lock-') });
       yield whole.subarray(-1);
     }

@@ -39,7 +39,7 @@ test('an aborted range reads no further', async () => {
   await nextPass();
   caller.abort();
   for (const { status } of await Promise.allSettled(ranges)) assert.equal(status, 'rejected');
-  // Check that the cancelled tasks have left the queue. If any were still queued, this new task would have to wait for their turns.
+  // Check that the cancelled tasks have left the queue: a new task must finish at once, without waiting behind them.
   const passes = await passesUntil(slicedWork.run(() => false));
   assert.ok(passes <= 2, `${passes} passes for others`);
   await member.close();

@@ -254,7 +254,7 @@ describe('a static cluster', () => {
         now.map(({ name }) => name),
         ['node1'],
       );
-      // The member is already the only one in its cluster, so the `force` option must make no difference to a restart.
+      // The `force` option makes a member the only one in its cluster. This member already is, so the option must have no effect.
       for (const force of [true, false]) {
         await cluster.stop('node1');
         const again = await cluster.start('node1', { force });

@@ -1,4 +1,4 @@
-/** An operator can cap the cluster version to keep a downgrade possible, and lift the cap later. */
+/** Tests that an operator can cap the cluster version to keep a downgrade possible, and can lift the cap later. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

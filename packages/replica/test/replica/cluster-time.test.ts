@@ -74,7 +74,7 @@ class Model {
     this.#times[by]?.follow(stamp.stateMs, by === this.#leader && stamp.term === this.#term);
   }
 
-  /** Appends a timestamped command. The leader first applies all entries from earlier terms. */
+  /** Appends a timestamped command to the model's log. Before that, the leader applies all entries from earlier terms. */
   #stamp(): void {
     const earlier = this.#log.findLastIndex(({ term }) => term < this.#term) + 1;
     while ((this.#applied[this.#leader] ?? 0) < earlier) this.#apply(this.#leader);
@@ -118,8 +118,8 @@ describe('ClusterTime', () => {
     time.follow(1_000, false);
     clock.now += 5_000;
     assert.equal(time.nowMs, 6_000);
-    // The next leader sends the timestamp 1,000 again. A leader does so if it timestamps a command within a millisecond of applying the
-    // previous command.
+    // A new leader repeats the timestamp 1,000. This can happen if it timestamps a command within a millisecond of applying the previous
+    // one.
     time.follow(1_000, false);
     assert.equal(time.nowMs, 1_000);
   });

@@ -10,16 +10,15 @@ function ticksOf({ replica }: VirtualMember): number {
 }
 
 /**
- * Counts the event loop iterations that pass before the member processes its pending writes. `first` writes arrive in the first iteration.
- * One more write arrives in each of the next `further` iterations.
+ * Counts the event loop iterations that pass before the member processes its pending writes. The parameter `first` is the number of writes
+ * in the first iteration. After that, one write arrives per iteration, for `further` iterations.
  */
 function roundsUntilTurn(first: number, further: number, roundMs: number): number {
   const cluster = new VirtualCluster(1);
   const member = cluster.theLeader;
   const replica = member.replica ?? assert.fail();
   const write = (): unknown => member.execute(putOf('key', Buffer.from('value')));
-  // Under light load, the member processes each input at once. Send two writes together, so that the member switches to batching its
-  // inputs.
+  // First send two writes together, to make the member start batching its inputs. Under lighter load, it would process each input at once.
   const answers = [write(), write()] as { result?: unknown }[];
   cluster.until(() => answers.every(({ result }) => result !== undefined));
   member.turnDelayMs = roundMs;

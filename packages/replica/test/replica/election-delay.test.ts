@@ -7,9 +7,10 @@ import { randomOf } from './virtual-cluster.js';
 const config = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
 /**
- * Returns 50 pairs of election delays for two voters that have been assigned the same time slot. Voters normally get different slots,
- * computed from their position in the voter list and the term of their last applied entry. Here the terms are chosen so that the slots
- * collide.
+ * Returns 50 pairs of election delays for two voters that campaign in the same time slot.
+ *
+ * A voter's slot depends on its position in the voter list and on the term of its last applied entry. Slots normally differ, but the terms
+ * here are chosen to make them collide.
  */
 function draws(electionTicks: number, hasLeader: boolean): readonly (readonly [one: number, other: number])[] {
   const random = randomOf(1);

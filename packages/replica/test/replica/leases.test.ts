@@ -8,8 +8,8 @@ import { ELECTION_MS, VirtualCluster, type VirtualMember } from './virtual-clust
 
 const LEASE: LeaseId = 77n;
 /**
- * PROMPT_MS is how long a lease may outlive its deadline: one tick plus one round trip. LATE_MS is the same limit after a leader change,
- * when leases get an extra grace period.
+ * PROMPT_MS is how long a lease may outlive its deadline: one tick plus one round trip. After a leader change, leases get an extra grace
+ * period, and the limit is LATE_MS instead.
  */
 const PROMPT_MS = 100;
 const LATE_MS = 2 * ELECTION_MS + PROMPT_MS;
@@ -240,7 +240,7 @@ describe('leases that expire together', () => {
       assert.equal(leader.put('other', 'x').kind, 'put');
       slowestMs = Math.max(slowestMs, cluster.nowMs - askedMs);
     }
-    // The leader must expire the batches of leases back to back. Waiting for a tick between batches would exceed this time limit.
+    // The leader expires leases in batches. It can meet this time limit only if it does not wait for a tick between batches.
     assert.ok(cluster.nowMs - beganMs < 500, `${cluster.nowMs - beganMs} ms`);
     assert.ok(slowestMs < 50, `a put took ${slowestMs} ms`);
     assert.equal(leader.store.keyCount, 1);

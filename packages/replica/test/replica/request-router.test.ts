@@ -49,8 +49,8 @@ function leader(propose: () => number): RequestRouterOwner['raft'] {
 }
 
 /**
- * Returns the leader's replies to a forwarded request. In this test the forwarding member receives no log entries, so it cannot compute the
- * response itself. The leader therefore has to send the full response.
+ * Forwards a request to the leader, and returns the leader's replies. The replies contain the full response, because the forwarding member
+ * in this test gets no log entries from which to compute the response itself.
  */
 function answerOf(valueCount: number, kind: keyof typeof FORWARD_KINDS): readonly ForwardReply[] {
   const sent: PeerMessage[] = [];

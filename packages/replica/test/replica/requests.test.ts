@@ -59,7 +59,7 @@ describe('TakenRequests', () => {
     for (const first of lives) {
       for (let id = first; id < first + 2 * WAITING_REQUESTS_MAX; id++) assert.equal(taken.take(2, id), true);
     }
-    // The old connection may still deliver requests from before the restart. They must be refused.
+    // The sender's old connection may still deliver requests sent before its restart. The receiver must refuse those requests.
     assert.equal(taken.take(2, 1 + WAITING_REQUESTS_MAX), false);
     assert.equal(taken.take(2, 2 ** 49 + WAITING_REQUESTS_MAX), false);
   });

@@ -40,7 +40,7 @@ describe('a snapshot is due', () => {
     const cluster = new VirtualCluster(3, { snapshotLogBytesMin: SNAPSHOT_LOG_BYTES_MIN });
     const leader = cluster.theLeader;
     const found = new Map(cluster.members.map((member) => [member, new Set<number>()]));
-    // Send the writes in batches, so that the log consists mostly of values.
+    // Send the writes in batches, so that the log's size comes mostly from values and not from per-write overhead.
     for (let i = 0; i < 1_000; i += 25) {
       const puts = Array.from({ length: 25 }, (_, n) => leader.execute(putOf(`key${i + n}`, VALUE)));
       cluster.until(() => puts.every(({ result }) => result !== undefined));

@@ -323,8 +323,8 @@ describe('a snapshot that is being sent', () => {
     const outcomes: string[] = [];
     const sent: [number, PeerMessage][] = [];
     const sender = new SnapshotSender({
-      // Set the rate so low that sending one chunk takes longer than the resend interval (RESEND_TICKS). A naive sender would then spend
-      // all its bandwidth on resending chunks to a member that does not answer.
+      // Set the rate so low that sending one chunk takes longer than the resend interval (RESEND_TICKS). At this rate, one unresponsive
+      // member could make a naive sender spend all its bandwidth on resends.
       bytesPerTickMax: CHUNK_BYTES / 40,
       chunkBytes: CHUNK_BYTES,
       firstTransferId: 7,

@@ -13,7 +13,7 @@ function quickCluster(size: number, isPeerSecure?: boolean): VirtualCluster {
   return cluster;
 }
 
-/** Sends the leader a number of concurrent reads (`together`), and returns the milliseconds until all are answered. */
+/** Sends `together` concurrent reads to the leader, and returns the milliseconds until all are answered. */
 function read(cluster: VirtualCluster, together = 2): number {
   let done = 0;
   for (let left = together; left > 0; left--) {

@@ -39,7 +39,7 @@ function stateOf(config: ConfigState, ids: readonly number[] = [1], instance = '
   return { appliedIndex: 9, appliedTerm: 3, config, directory };
 }
 
-/** Whether a member stops when the peers in `reporters` say that it was removed. Uses an election timeout of ten ticks. */
+/** True if a member decides to stop after the peers in `reporters` have told it that it was removed. The election timeout is ten ticks. */
 function isStopped(voters: readonly number[], reporters: readonly number[], leaderlessTicks = 0): boolean {
   return isGivenUp(configOf(voters), new Set(reporters), leaderlessTicks, 10);
 }
@@ -119,8 +119,8 @@ describe('a member that is alone in its cluster', () => {
     member.start();
     cluster.until(() => member.replica !== undefined);
     const replica = member.replica as Replica;
-    // Send an append message from a member with an unrelated log. The message's previous index and term happen to match this member's last
-    // entry.
+    // Send an append from an unknown member, which has an unrelated log. Choose the previous index and term to match the receiver's last
+    // entry, so that the append looks valid.
     const { index: previousIndex, term: previousTerm } = replica.state.position;
     const append = {
       type: 'append',

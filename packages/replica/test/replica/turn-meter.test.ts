@@ -1,4 +1,4 @@
-/** Tests how slow iterations of a member's main loop are reported, and when a member counts as lightly loaded ("quiet"). */
+/** Tests how slow iterations of a member's main loop are reported, and when a member counts as lightly loaded. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { SLOW_TURN_MS, TurnMeter } from '../../src/replica/turn-meter.js';

@@ -27,7 +27,7 @@ export const anyKey = fc.oneof(
   { weight: 1, arbitrary: fc.constant('') },
 );
 
-/** Lease ids. The generated operations often grant the first three. */
+/** Lease ids for generated operations. The first three ids are granted often. */
 const LEASES = [1n, 2n, 9_223_372_036_854_775_807n, -5n, 0n];
 
 const anyValue = fc.oneof(

@@ -1,4 +1,6 @@
-/** Tests permission checks in the store. They apply at every nesting depth, agree on all members, and survive serialization. */
+/**
+ * Tests the store's permission checks. The checks must apply inside nested transactions, agree on all members, and survive serialization.
+ */
 import assert from 'node:assert/strict';
 import { describe, it, test } from 'node:test';
 import * as fc from 'fast-check';
@@ -28,7 +30,7 @@ const HASH = 'hash';
 const TOKEN_KEY = Uint8Array.of(1, 2, 3);
 
 const anyKey = fc.constantFrom(...KEYS);
-/** Ranges that are not empty. */
+/** Generates key ranges that are not empty. */
 const anyRange = fc
   .record({ key: anyKey, rangeEnd: fc.constantFrom(...ENDS) }, { noNullPrototype: true })
   .filter(({ key, rangeEnd }) => rangeEnd === undefined || rangeEnd === '\0' || key < rangeEnd);
@@ -103,7 +105,8 @@ function guarded(permissions: readonly Permission[]): Store {
 }
 
 /**
- * Keys at which permissions are checked. They include every range boundary used in this file, so any other key behaves like one of them.
+ * Sample keys at which permissions are checked. The samples include every range boundary in this file, so checking other keys would add
+ * nothing.
  */
 const POINTS = KEYS.flatMap((key) => [key, `${key}\0`]).concat('e', 'z');
 

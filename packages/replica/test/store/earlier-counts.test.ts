@@ -26,7 +26,8 @@ test('pages at an earlier revision have the count of that revision, whatever is 
     else apply(store, txn([], [put(`a${key()}`, 'v'), del(key()), del(key())]));
   };
   for (let i = 0; i < KEYS; i++) change();
-  // Take the expected counts from frozen views of the store. A frozen view is a reliable reference, because it counts the keys one by one.
+  // Take the expected counts from frozen (read-only) views of the store. A view counts its keys one by one, which makes it a reliable
+  // reference.
   const views = [0, 1, 2].map(() => {
     for (let i = 0; i < 700; i++) change();
     return store.freeze();
@@ -43,7 +44,7 @@ test('pages at an earlier revision have the count of that revision, whatever is 
       }
     }
   };
-  // In the first rounds, there are too many changes since the requested revision for one read to examine.
+  // The first rounds test a limit: so many keys have changed since the requested revision that a single read cannot examine all changes.
   for (let round = 0; round < 20; round++) {
     expectCounts();
     for (let i = 0; i < 50; i++) change();

@@ -42,8 +42,8 @@ const anyOperation: fc.Arbitrary<Command['operation']> = fc.oneof(
   { weight: 4, arbitrary: anyDelete },
   { weight: 1, arbitrary: anyKey.map((key) => del(key)) },
   { weight: 2, arbitrary: fc.array(fc.oneof(anyPut, anyDelete), { maxLength: 3 }).map((all) => txn([], all)) },
-  // Test rollback. The put uses `ignoreValue`, so its key must exist. If the delete has just removed that key, the transaction fails
-  // midway.
+  // Generates transactions that may fail midway, to test rollback. A put with `ignoreValue` fails if the preceding delete has removed its
+  // key.
   {
     weight: 1,
     arbitrary: fc
@@ -108,7 +108,10 @@ function history(store: Store, keys: KeyRange, from: number): string[] {
 class Run {
   store: Store;
   readonly plain: Store;
-  /** Pairs of frozen views: one of the store that deletes ranges lazily, and one of the store that deletes key by key. */
+  /**
+   * Pairs of read-only views. In each pair, `marked` shows the store that deletes ranges lazily, and `plain` the store that deletes key by
+   * key.
+   */
   readonly views: { marked: ReturnType<Store['freeze']>; plain: ReturnType<Store['freeze']> }[] = [];
 
   constructor(content: Uint8Array) {
@@ -229,8 +232,8 @@ test('a large deletion touches a few nodes, and the rest in slices', () => {
     deleted: KEYS / 2,
     previous: [],
   });
-  // The store deletes large ranges lazily. A deleted key counts towards the history size only once its tree node is visited again, and few
-  // nodes have been visited so far.
+  // The history size has barely grown, because the store deletes large ranges lazily. A deleted key counts as history only after the store
+  // next visits the key's tree node.
   assert.ok(store.historyBytes - before < 20_000, `${store.historyBytes - before} bytes`);
   store.checkInvariants();
   apply(store, put(name(8), 'again'));

@@ -13,7 +13,7 @@ import { ALL, apply, del, load, platform, put, range, serialise, sweepAll, txn }
 
 type Operation = Command['operation'];
 
-/** Enough keys for a three-level tree after loading a snapshot. */
+/** Enough keys to give the key tree three levels when the store is loaded from a snapshot. */
 const KEYS = 3600;
 const LEASES = [1n, 2n, 3n, 4n];
 const OPTIONS = { slabBytes: 4096, markedKeysMin: 5 };
@@ -79,8 +79,8 @@ const anyOperation: fc.Arbitrary<Operation> = fc.oneof(
         );
       }),
   },
-  // This transaction fails midway and is rolled back. Before it fails, it may write tombstones for keys that earlier commands deleted
-  // lazily. The rollback must keep those tombstones.
+  // Generates a transaction that fails midway and is rolled back. Its delete may write the tombstones that an earlier, lazy deletion had
+  // postponed. The rollback must keep those tombstones.
   {
     weight: 1,
     arbitrary: fc

@@ -55,8 +55,8 @@ test('a copy keeps a header that earlier releases wrote with other bytes', () =>
   store.apply({ operation: put('key', 'value'), limits: undefined });
   store.raiseClusterVersion(2);
   const stream = Buffer.from(serialise(store.freeze()));
-  // This test needs a snapshot with cluster version 3 in snapshot format 3. The store writes format 4 for that version, so take a snapshot
-  // at version 2 and patch its version byte.
+  // Build a snapshot as earlier releases wrote it: cluster version 3 in snapshot format 3. The store now writes format 4 for cluster
+  // version 3. So take the snapshot at cluster version 2, and patch the cluster version byte to 3.
   stream.writeUInt8(3, stream.indexOf(Buffer.of(3, 2)) + 1);
   stream.writeUInt32LE(crc32(stream.subarray(0, -4)), stream.length - 4);
   const earlier = Uint8Array.from(stream);

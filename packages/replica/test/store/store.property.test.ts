@@ -205,7 +205,8 @@ class Run {
     const encoded = encodeCommand(platform, command);
     const decoded = decodeCommand(platform, encoded);
     assert.deepEqual(decoded, command);
-    // Replay as at startup: plain puts are applied directly from within a larger buffer, and other commands go through apply().
+    // Apply the command as log replay does at startup. A put without options is applied directly from its encoded bytes, which lie inside a
+    // larger buffer. Other commands go through apply().
     const payload = new Uint8Array(encoded.length + 6).fill(0xff);
     payload.set(encoded, 3);
     if (!this.replayed.applyPlainPut(payload, 3, 3 + encoded.length)) this.replayed.apply(command);

@@ -116,7 +116,7 @@ test('[E6] a sort target other than the key ascends when no order is given, and 
     read(store, 'a', '\0', options).keyValues.map(({ key }) => key);
   assert.deepEqual(keys({ sortTarget: 'value' }), ['b', 'c', 'a']);
   assert.deepEqual(keys({ sortTarget: 'value', sortOrder: 'ascending', limit: 2 }), ['b', 'c']);
-  // If the request has no sort order, etcd sorts only the first `limit` + 1 keys.
+  // These requests give a sort target but no sort order. In that case, etcd reads only the first `limit` + 1 keys and sorts just those.
   assert.deepEqual(keys({ sortTarget: 'value', limit: 1 }), ['b']);
   assert.deepEqual(keys({ sortTarget: 'mod', limit: 1 }), ['a']);
   assert.deepEqual(keys({ sortTarget: 'version', limit: 1 }), ['a']);
@@ -194,7 +194,7 @@ test('[E11] a delete without an end does not count, as in etcd: its keys may be 
   copy.checkInvariants();
   for (const each of [store, copy]) assert.deepEqual(history(each, 4), seen);
   apply(store, compact(4));
-  // Within the compaction revision itself, only each key's last change survives.
+  // The store was compacted at revision 4. If a key changed several times in that revision, only its last change survives.
   const compacted = load(serialise(store.freeze()));
   for (const each of [store, compacted]) {
     assert.deepEqual(history(each, 4), ['delete c', 'put b']);
@@ -350,7 +350,7 @@ test('the limit of keys is checked during the transaction, and a refusal undoes 
 test('revisions beyond 32 bits survive commands, snapshots and reads', () => {
   const far = 2 ** 45;
   const source = serialise(open('a').freeze());
-  // Replace the revision in the snapshot's header with `far`, and recompute the checksum.
+  // Patch the snapshot's header to hold the very large revision `far`, and recompute the checksum.
   const head = Uint8Array.from([...source.subarray(0, 5), 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x08, 0x00]);
   const body = source.subarray(7, source.length - 4);
   const sum = platform.crc32(body, platform.crc32(head, 0));

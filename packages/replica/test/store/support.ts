@@ -22,7 +22,7 @@ export const platform: Platform = {
   writeLatin1: (text, into, offset) =>
     Buffer.from(into.buffer, into.byteOffset, into.length).write(text, offset, text.length, 'latin1'),
   allocate: (bytes) => {
-    // Filled with a pattern, so that a byte that was never written is noticed.
+    // Fill the memory with a nonzero pattern, so that tests notice bytes that were never written.
     return new Uint8Array(bytes).fill(0xa5);
   },
 };

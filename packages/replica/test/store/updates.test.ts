@@ -47,7 +47,8 @@ test('a lease that was made for a key ends with the command that takes its last 
   for (const key of ['b', 'c']) store.apply({ operation: put(key, '', { lease: 5n }), limits: undefined });
   store.apply({ operation: del('a'), limits: undefined });
   assert.equal(store.leaseCount, 1, 'other keys have the lease');
-  // The store detaches keys from their lease lazily after a bulk deletion. In this test, deleting two keys counts as a bulk deletion.
+  // This test's store treats deleting two keys as a bulk deletion. After a bulk deletion, the keys are detached from their lease only
+  // lazily.
   store.apply({ operation: txn([], [del('b', 'd'), put('e', '', { lease: 5n })]), limits: undefined });
   store.apply({ operation: del('e'), limits: undefined });
   assert.equal(store.leaseCount, 0);

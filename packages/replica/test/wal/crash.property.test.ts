@@ -94,7 +94,11 @@ class Member {
   #snapshot: LogPosition = ORIGIN;
   /** The log's state after each append, starting with the last append known to be durable. */
   #states: LogState[] = [{ hardState: hardState(0, 0, 0), base: ORIGIN, entries: [] }];
-  /** Indexes into #states. #written is the last acknowledged append. #durable is the last append that was both synced and acknowledged. */
+  /**
+   * Indexes into #states:
+   * - #durable: the last append that was both synced and acknowledged.
+   * - #written: the last append that was acknowledged.
+   */
   #durable = 0;
   #written = 0;
   #fill = 0;
@@ -237,8 +241,8 @@ class Member {
       assert.deepEqual(describeState(found), candidates.map(describeState), 'none of the states that may be');
     assert.equal(recovered.lastIndex, lastOf(found).index);
     this.#wal = undefined;
-    // The reopened log is not durable until it has finished starting. A second crash before then may recover the last durable state or any
-    // later state.
+    // The recovered state is not durable until the reopened log has finished starting. If a second crash happens before then, recovery may
+    // find the last durable state or any later one.
     this.#states = this.#states.slice(this.#durable);
     this.#written -= this.#durable;
     this.#durable = 0;

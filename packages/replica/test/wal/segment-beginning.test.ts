@@ -29,8 +29,10 @@ function isWritten(world: World, offset: number, end: number): boolean {
 }
 
 /**
- * Simulates a power cut before the first write to the second log segment is synced. Returns the simulated environment if only the sector
- * with the segment header survived. Otherwise returns undefined.
+ * Simulates a power cut during the first write to the second log segment, before that write is synced.
+ *
+ * Returns the simulated environment if the segment's header sector is all that survived of the write. Returns undefined for any other
+ * result.
  */
 function onlyHeaderSectorLeft(seed: number): World | undefined {
   const world = new World(seed);
@@ -55,7 +57,7 @@ function worldWithOnlyHeaderSector(): World {
   return assert.fail('no crash left the header alone');
 }
 
-/** Opens the log after a crash that left only the second segment's header. The log continues right after that header. */
+/** Opens the log after a crash that left the second segment with nothing but its header. New records will follow that header. */
 function openBehindHeader(world: World): Recovered {
   const recovered = world.open(OPTIONS);
   assert.deepEqual(recovered.last, FULL);
@@ -107,7 +109,7 @@ describe('write-ahead log: a segment with only the header of its first write', (
 /** Makes the first write to the second segment fail after the given number of bytes. The member then restarts without a power loss. */
 function failedFirstWrite(bytes: number): World {
   const world = new World();
-  // The simulated disk uses its first random number as the number of bytes that the failed write stores. Override that number.
+  // The simulated disk picks at random how many bytes a failed write stores. Rig its first random number to make it pick `bytes`.
   let draw = (bound: number): number => {
     draw = (next) => world.random.integer(next);
     return Math.min(bytes, bound - 1);
@@ -209,8 +211,7 @@ describe('write-ahead log: a sector that reads as zeros', () => {
     let shortened = 0;
     for (let index = 1; index <= 69; index += 1) {
       world.append(wal, { hardState: hardState(1, 1, index - 1), entries: entries(index, index, 1, 100) });
-      // Choose which sectors to damage. After the final write, damage each sector of each segment. After earlier writes, damage only each
-      // segment's first two sectors.
+      // After the final write, damage every sector in turn. After each earlier write, damage only the first two sectors of each segment.
       const within = index === 69 ? options.segmentBytes : 2 * SECTOR_BYTES;
       for (const path of world.disk.list('wal').map((name) => `wal/${name}`)) {
         for (let offset = 0; offset < within; offset += SECTOR_BYTES) {
@@ -227,7 +228,7 @@ describe('write-ahead log: a sector that reads as zeros', () => {
         }
       }
     }
-    // A lost last sector cannot be distinguished from a write that was never acknowledged.
+    // A few losses go undetected, because losing the log's last sector looks the same as an unfinished write.
     assert.ok(refused > 10 * shortened, `${refused} refused, ${shortened} taken for a torn write`);
   });
 });

@@ -184,8 +184,8 @@ describe('snapshot files', () => {
       const world = new World(seed);
       const { wal } = world.open();
       world.append(wal, { hardState: hardState(1, 1, 0) });
-      // Here the snapshot file is renamed to its final name, but the directory sync fails and the member stops. The restarted member sees
-      // the file, although the rename is not durable.
+      // Rename the snapshot file to its final name, but make the directory sync fail, and then kill the member. After the restart, the
+      // member sees the file although the rename is not durable.
       const writer = new SnapshotWriter(world.disk, nodePlatform, IDS, metadata(24, 4));
       writer.write(new Uint8Array(100), () => {});
       world.disk.failNext('sync directory', 'io', (path) => path === 'snapshots');

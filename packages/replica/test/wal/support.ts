@@ -21,7 +21,7 @@ export function seededRandom(seed: number): RandomStream {
   };
 }
 
-/** Runs due operations in random order, whatever their delay, so that every interleaving is possible. */
+/** Runs scheduled operations in random order, ignoring their delays, so that every interleaving is possible. */
 export class Scheduler {
   #due: (() => void)[] = [];
   readonly #random: RandomStream;
@@ -107,10 +107,7 @@ export const ORIGIN: LogPosition = { index: 0, term: 0 };
 export const OPTIONS: WalOptions = { segmentBytes: 16 * 1024, clusterId: 77, memberId: 5 };
 
 export interface Recovered extends RecoveredWal {
-  /**
-   * All recovered entries. Recovery yields some entries while it reads the log, and returns the rest at the end. The field `finalCount`
-   * counts the yielded ones.
-   */
+  /** All recovered entries. The first `finalCount` of them were yielded while recovery read the log. The rest were returned at the end. */
   readonly all: readonly Entry[];
   readonly finalCount: number;
 }

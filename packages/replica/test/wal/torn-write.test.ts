@@ -6,11 +6,11 @@ import { entries, hardState, show, World } from './support.js';
 
 const FILE = 'wal/0000000000000001.log';
 const SECTOR_BYTES = 512;
-/** Distance, in sectors, between the points at which the test tears the write. The test also tears it at every frame boundary. */
+/** Distance, in sectors, between the points at which the test tears (interrupts) the write. Every frame boundary is such a point too. */
 const SECTOR_STEP = 149;
 const OPTIONS = { segmentBytes: 1024 * 1024 };
 const ACKNOWLEDGED = entries(1, 3, 1, 200);
-/** The test tears the write that contains these entries. The entries take up three frames. */
+/** The entries of the write that the test tears (interrupts partway). They take up three frames. */
 const TORN = entries(4, 9, 2, 100_000);
 
 interface Written {

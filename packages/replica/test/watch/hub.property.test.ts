@@ -23,14 +23,14 @@ import { anyCommand, anyRange } from '../store/arbitraries.js';
 import { del, load, platform, put, serialise, txn } from '../store/support.js';
 import { showEvent } from './support.js';
 
-/** With these options, deleting just two keys counts as a bulk deletion. A bulk deletion produces events only for watched keys. */
+/** These options make the store treat even two keys as a bulk deletion, for which it produces events only for watched keys. */
 const STORE_OPTIONS: StoreOptions = { slabBytes: 256, collectEvents: false, markedKeysMin: 2 };
 
 type Act = 'open' | 'close-self' | 'close-other' | 'resume-other' | 'poll';
 
 type Step =
   | { readonly do: 'apply'; readonly commands: readonly Command[] }
-  /** A group of test steps. The hub buffers their events and delivers them together. */
+  /** A group of test steps. The watch hub buffers the events from all these steps and delivers them together. */
   | { readonly do: 'turn'; readonly steps: readonly Step[] }
   | {
       readonly do: 'watch';
@@ -123,9 +123,9 @@ class Client implements WatchSink {
   room: number;
   /** Number of events received. */
   delivered = 0;
-  /** Index of the first expected event that may still arrive. */
+  /** Index of the next expected event. All earlier ones have been received or skipped. */
   received = 0;
-  /** The last revision for which, according to the hub, this watcher has received all events. */
+  /** The revision up to which the hub says that this watcher has received all events. */
   revision: number;
   isPaused = false;
   isClosed = false;
@@ -317,7 +317,7 @@ class World {
         step satisfies never;
     }
     assert.ok(this.#isAwake || !this.hub.hasWork, 'work without a call of wake');
-    // Closing a watcher may have left the hub idle. An idle hub must call requestTurn() again when new work arrives.
+    // Closing a watcher may have left the hub idle. If so, expect a new requestTurn() call from the hub when more work arrives.
     this.#isAwake &&= this.hub.hasWork;
     for (const client of this.clients) client.check();
   }

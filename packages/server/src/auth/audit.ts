@@ -13,7 +13,7 @@ import { basicOf, type Callers, textOf } from './callers.js';
 export interface AuditEntry {
   /** Undefined for an anonymous caller. */
   readonly user: string | undefined;
-  /** The unverified user name from a Basic header: the password was wrong or was never checked. Set only if a user of that name exists. */
+  /** The user name from a Basic header whose password was wrong or never checked. Set only if a user of that name exists. */
   readonly claimedUser?: string | undefined;
   /** host:port of the client. */
   readonly address: string;
@@ -98,7 +98,7 @@ function partOf(request: unknown): unknown {
   const { ignoreLease } = request as { readonly ignoreLease?: unknown };
   const fields = Object.entries(request)
     .filter(([name]) => ABOUT.has(name))
-    // Omit a put's `lease` field if ignore_lease is set. Omit its `change` field if that has the default value, SET.
+    // Omit put fields that have no effect: `lease` if ignore_lease is set, and `change` if it has its default value, SET.
     .filter(([name, value]) => !(name === 'lease' && ignoreLease === true) && !(name === 'change' && value === 'SET'))
     .map(([name, value]): readonly [string, unknown] => [name, partOf(value)])
     .filter(([, value]) => value !== undefined);
@@ -135,8 +135,9 @@ export class AuditLog implements Audit {
   #isFailing = false;
 
   /**
-   * `target` is a file path or `stderr`. Throws if the file cannot be opened. `failed` is called when a write fails, but only once for
-   * consecutive failures.
+   * `target` is a file path or `stderr`. Throws if the file cannot be opened.
+   *
+   * `failed` is called when a write fails. A run of consecutive failures causes only one call.
    */
   constructor(target: string, failed: (error: Error) => void) {
     this.#target = target;
@@ -182,8 +183,9 @@ export class AuditLog implements Audit {
   }
 
   /**
-   * Empties the buffer and returns its text. If lines were dropped, the text begins with a record that says how many. That record starts
-   * with a newline, because a failed write may have left a partial line.
+   * Empties the buffer and returns its text. If lines were dropped, the text begins with a record that says how many.
+   *
+   * A newline precedes that record, to end any partial line that a failed write left in the file.
    */
   #take(): string {
     const time = new Date().toISOString();

@@ -88,12 +88,14 @@ export class Callers {
   }
 
   /**
-   * Identifies the caller. Returns undefined for an anonymous caller and `invalid` for a bad token. Returns `unchecked` if the password
-   * has not been verified yet. In that case, call check() with the same header, and then call identify() again.
+   * Identifies the caller. The special results are:
+   * - undefined: the caller is anonymous.
+   * - `invalid`: the token is bad.
+   * - `unchecked`: the password is not verified yet. Call check() with the same header, and then call identify() again.
    */
   identify({ authorization, certificateName }: Credentials): Caller | 'invalid' | 'unchecked' | undefined {
     if (authorization === undefined || authorization === '') {
-      // A certificate without a name does not identify a user.
+      // A certificate without a name leaves the caller anonymous.
       return certificateName ? { user: nameOf(certificateName), revision: undefined } : undefined;
     }
     const { auth } = this.#rights();
@@ -153,8 +155,8 @@ export class Callers {
       const { auth } = this.#rights();
       if (!auth.isEnabled) return { outcome: 'disabled' };
       const hash = auth.users.get(user)?.passwordHash;
-      // While this login waits for its password to be hashed, earlier logins may fail and trigger throttling. If they do, skip the hashing,
-      // and do not reveal whether the password was correct.
+      // Earlier logins may fail and trigger throttling while this login waits for its turn to hash the password. In that case, skip the
+      // hashing and do not reveal whether the password was correct.
       const isDue = (): boolean => !isThrottled() && isWanted?.() !== false;
       const isRight = await isPassword(password, hash, isDue).catch((error: unknown) => {
         if (!isThrottled()) throw error;

@@ -2,10 +2,10 @@
  * Throttles failed logins. After repeated failures for one user from one address, that user must wait before trying again from that
  * address. The wait doubles with each further failure, up to WAIT_MS_MAX.
  *
- * After many failures from one address, every login from that address is also delayed. Those logins are not rejected, because other users
- * may share the address.
+ * After many failures from one address, every login from that address is delayed. Such logins are only delayed and not rejected, because
+ * other users may share the address.
  *
- * A user is never locked out from all addresses, because an attacker could then lock out the administrator.
+ * Failures never lock a user out from all addresses. If they did, an attacker could lock out the administrator.
  */
 
 /** Backoff starts after this many failed logins by one user from one address. */

@@ -1,11 +1,13 @@
 /**
- * Auth tokens signed with a key from the cluster's replicated state. Any member can verify a token, even after a restart, so a login
- * needs no log entry.
+ * Auth tokens signed with a key from the cluster's replicated state. Any member can verify a token, even after a restart, so a login needs
+ * no log entry.
  *
  *     TOKEN = CLAIMS.SIGNATURE, both in base64url; opaque to clients
  *
- * Deleting the user, changing the password or disabling authentication invalidates a token. A token also expires `ttlMs` after it was
- * issued. Each request restarts that timer, but only on the member that served the request.
+ * Deleting the user, changing the password or disabling authentication invalidates a token.
+ *
+ * A token also expires after `ttlMs` without use. Each member tracks use separately, so a request extends the token's life only on the
+ * member that served the request.
  */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { AuthState } from '@quorate/replica/internal';

@@ -10,7 +10,7 @@ import { readFileSync } from 'node:fs';
 import { CliFailure, EXIT } from './io.js';
 
 const REPLACEMENT = '\ufffd';
-/** Stands in for an invalid byte of an argument when the original byte cannot be recovered. */
+/** Placeholder for a non-UTF-8 byte in a command-line argument, used if the byte's original value cannot be recovered. */
 const UNKNOWN = '\udfff';
 const ESCAPED_BYTE = /([\udc80-\udcff])/u;
 const ESCAPES_FROM = 0xdc00;

@@ -21,7 +21,7 @@ export interface Entry {
 export class Batches {
   readonly #store: ClientStore;
   readonly #sent = new Set<Promise<void>>();
-  /** Keys that are queued or in flight. A second write to such a key waits for all pending writes, so that the last value wins. */
+  /** Keys that are queued or in flight. Before such a key is written again, all pending writes must finish, so that the last value wins. */
   readonly #keys = new Set<string>();
   #waiting: Entry[] = [];
   #bytes = 0;

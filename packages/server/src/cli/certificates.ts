@@ -39,7 +39,7 @@ const RESERVED = /^(?:ca|members-ca|client|.*\.member)$/iu;
 
 type Names = Pick<CertificatesOptions, 'members' | 'clients'>;
 
-/** A certificate that this run wrote. */
+/** A certificate that the current `quorate certificates` run has written. */
 interface Written extends Pick<Issued, 'hosts' | 'days'> {
   readonly name: string;
 }
@@ -89,8 +89,8 @@ function checkNames({ members, clients }: Names): void {
 }
 
 /**
- * Chooses the certificates to issue. If no names are given, renews the existing ones. Adding a client does not reissue member
- * certificates.
+ * Chooses the certificates to issue. If the user names no members or clients, chooses all existing certificates for renewal. Naming only
+ * clients leaves the member certificates alone, unless hosts are given too.
  */
 function namesToIssue({ members, clients, hosts }: CertificatesOptions, issued: ReadonlyMap<string, Issued>): Names {
   if (members.length > 0) return { members, clients };

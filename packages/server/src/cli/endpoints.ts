@@ -1,6 +1,8 @@
 /**
- * Sends requests to a cluster, failing over between endpoints. A request is retried only if it is read-only, was never received, or was
- * rejected without effect (503). A write whose response was lost is never retried.
+ * Sends requests to a cluster, failing over between endpoints.
+ *
+ * A read can always be retried. A write is retried only if it never reached a member or was rejected without effect (503). A write whose
+ * response was lost is never retried.
  */
 
 import { printable } from '../common/printable.js';
@@ -40,8 +42,10 @@ export interface Call {
 export type Verdict = 'final' | 'elsewhere' | 'unknown';
 
 /**
- * Returns the endpoints from the flags, falling back to QUORATE_ENDPOINTS and then to the default. Strips trailing slashes. Also strips
- * `http://` and `https://`, because commandTls() decides whether to use TLS.
+ * Returns the endpoints from the flags, falling back to QUORATE_ENDPOINTS and then to the default.
+ *
+ * Each result is a bare host:port. The scheme (`http://` or `https://`) is not needed here, because commandTls() decides whether to use
+ * TLS.
  */
 export function endpointsFrom(flags: readonly string[], variable: string | undefined): readonly string[] {
   const texts = flags.length > 0 ? flags : [meaningOf(variable ?? '')];
@@ -130,7 +134,7 @@ export function messageOf(answer: ClientResponse): string {
     const value: unknown = JSON.parse(answer.body);
     if (typeof value === 'object' && value !== null && 'message' in value) return plainMessage(String(value.message));
   } catch {
-    // The body is not JSON. Quorate's HTTP key API reports errors as a line of text.
+    // The body is not JSON. Quorate's HTTP API at /key reports errors as a line of text.
   }
   const line = printable(answer.body.trim());
   return line === '' ? `HTTP ${answer.status}` : line;

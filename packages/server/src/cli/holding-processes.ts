@@ -27,7 +27,7 @@ export class CommandProcesses {
   /** Start times of the processes found so far, by process id. */
   readonly #known = new Map<number, number>();
 
-  /** `marker` is the name of an environment variable that only this command was given. */
+  /** `marker` names an environment variable that is set only for `child`. The child's descendants can be recognized by inheriting it. */
   constructor(child: ChildProcess, marker: string) {
     this.#child = child;
     this.#marker = marker;
@@ -53,8 +53,8 @@ export class CommandProcesses {
   }
 
   /**
-   * Returns the process ids of the command and its descendants. The command is listed first, so that it is signalled first. Otherwise a
-   * shell script could see its child die and start its next step.
+   * Returns the process ids of the command and its descendants. The command comes first, so that it is signalled before its children.
+   * Otherwise a shell script could see its child die and go on to its next step.
    */
   #find(): readonly number[] {
     const all = process.platform === 'linux' ? fromProc() : fromPs();

@@ -45,7 +45,10 @@ export interface ElectOptions extends HoldOptions {
   readonly listen?: boolean;
 }
 
-/** Returns the command's exit code. If the `listen` option is set, prints each new leader until the program is stopped. */
+/**
+ * Campaigns in the election, and returns the exit code of the command that runs while this process leads. With the `listen` option, instead
+ * prints each new leader until the program is stopped.
+ */
 export async function elect(
   io: CliIo,
   name: string,
@@ -113,7 +116,8 @@ async function whileHeld(
     child.once('exit', (exitCode, exitSignal) => resolve([exitCode, exitSignal]));
   });
   const processes = new CommandProcesses(child, marker);
-  // A second signal makes this process exit immediately. The command must not outlive it, so kill the command in an exit handler.
+  // Kill the command in an exit handler, so that it cannot outlive this process. A second signal, such as another Ctrl-C, makes this
+  // process exit immediately.
   const kill = (): void => processes.kill();
   process.once('exit', kill);
   try {

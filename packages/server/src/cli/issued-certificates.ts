@@ -12,7 +12,7 @@ export const CA_NAME = 'Quorate CA';
 export interface Issued {
   readonly kind: 'member' | 'client' | 'other';
   readonly issuer: string;
-  /** Whether the certificate is included when the user renews all certificates instead of naming specific ones. */
+  /** True if `quorate certificates` renews this certificate when the user gives no names. */
   readonly isRenewable: boolean;
   readonly hosts: readonly string[];
   readonly days: number;
@@ -34,8 +34,8 @@ export async function issuedIn(dir: string): Promise<ReadonlyMap<string, Issued>
         .map(hostOf) ?? [];
     const isOwn = !ca && (subject.replaceAll('\\', '') === `CN=${name}` || name === FOLDER_FILES.client);
     const isMember = files.includes(FOLDER_FILES.memberCertificate(name));
-    // Classify the certificate by its key usage too. A member is normally recognized by having a peer certificate. If that file is missing,
-    // the member's server certificate must not be mistaken for a client certificate.
+    // A member is normally recognized by its peer certificate file. In case that file is missing, also check the key usage, so that a
+    // member's server certificate is not mistaken for a client certificate.
     const kind = isMember || keyUsage?.includes(SERVER_AUTH) ? 'member' : 'client';
     const isRenewable = issuer === `CN=${CA_NAME}` && (isMember || kind === 'client');
     const days = Math.max(1, Math.round((Date.parse(validTo) - Date.parse(validFrom)) / DAY_MS));

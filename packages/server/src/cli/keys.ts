@@ -21,7 +21,7 @@ interface GatewayFailure {
 
 /** gRPC codes of definite rejections, such as an invalid request, a denied permission or a full store. */
 const REFUSALS: ReadonlySet<number> = new Set([3, 5, 6, 7, 8, 9, 11, 12, 15, 16]);
-/** The gRPC code that the CLI substitutes if a response did not come from etcd's JSON gateway API. */
+/** The gRPC code that the CLI assumes for a response that is not in the format of etcd's JSON gateway. */
 const UNIMPLEMENTED = 12;
 
 /** Errors after which the request can be retried on another member. */

@@ -1,7 +1,8 @@
 /**
- * `quorate migrate`: copies a running etcd's data, follows its changes, and prints progress on standard error. The first SIGINT starts the
- * cut-over. From that signal on, clients must not write to the source. A second SIGINT aborts. Running the command again resumes the
- * migration.
+ * `quorate migrate`: copies a running etcd's data and then follows its changes. Progress is printed on standard error.
+ *
+ * - The first SIGINT starts the cut-over to the target cluster. From then on, clients must not write to the source.
+ * - A second SIGINT aborts the migration. Running the command again resumes it.
  */
 import { appendFileSync } from 'node:fs';
 import { Client, type Credentials } from '@quorate/client';
@@ -83,7 +84,7 @@ async function migrateUsers(io: CliIo, source: Client, target: Client, file: str
       throw new CliFailure(EXIT.failed, message, { cause });
     }
   };
-  // Check that the file is writable before adding any user.
+  // Check that the password file is writable before adding any user, so that no generated password is lost.
   keep('');
   const copied = await copyUsers(source, target, (user, password) => keep(`${user}:${password}\n`));
   const { added, withoutPassword, roles, isEnabled } = copied;
@@ -97,8 +98,9 @@ async function migrateUsers(io: CliIo, source: Client, target: Client, file: str
 }
 
 /**
- * Returns a callback that raises the target cluster's revision. If that fails, the callback only prints a warning, because the target may
- * be an etcd, which lacks this operation. The keys are copied either way.
+ * Returns a callback that raises the target cluster's revision.
+ *
+ * A failure only prints a warning, and the keys are still copied. This allows migrating to etcd, which cannot raise its revision.
  */
 function raiser(io: CliIo, target: Endpoints): (above: number) => Promise<void> {
   return async (above) => {

@@ -1,4 +1,4 @@
-/** Wraps the functions of @quorate/replica that open a member, for use by the server. */
+/** Adapts open() and openStandalone() from @quorate/replica for use by the server. */
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
 import type { JoinResult, Member, OpenOptions } from '@quorate/replica';
 import type { OpenMember } from '../run/serve.js';
@@ -12,16 +12,18 @@ export async function loadMemberModules(): Promise<ServeModules> {
     import('@quorate/replica'),
     import('../runtime/heap-growth.js'),
   ]);
-  // The next two calls change V8's process-wide flags, so they must come after the imports. Once a flag has changed, Node.js has to
-  // recompile every built-in module that it loads.
+  // Keep the next two calls after the imports. They change V8 flags, and after such a change Node.js has to recompile every built-in module
+  // that it loads.
   optimizeEarly();
   letSmallHeapGrow();
   return { openMember: openWith(open), openStandalone: (options) => Promise.resolve(openStandalone(options)) };
 }
 
 /**
- * Wraps open() so that it creates a cluster only when this member is allowed to. By default, open() creates a cluster if the data folder is
- * empty and there is no `join` callback. To prevent that, the wrapper supplies a `join` callback that always rejects.
+ * Wraps open() to keep a member from creating a cluster without permission.
+ *
+ * Given an empty data folder and no `join` callback, open() would create a cluster. So a member that may not create one gets a `join`
+ * callback that always rejects.
  */
 export function openWith(open: (options: OpenOptions) => Promise<Member>): OpenMember {
   return ({ found, join: given, log, peer, place: _place, ...options }) => {

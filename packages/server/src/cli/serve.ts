@@ -23,7 +23,7 @@ export interface ServeOptions {
   readonly envFile: string | undefined;
   readonly printConfig: boolean;
   readonly json: boolean;
-  /** This option exists only as a command-line flag. If a config file could set it, every restart would force a new cluster. */
+  /** Available only as a command-line flag. In a config file, the option could stay set and force a new cluster at every restart. */
   readonly forceNewCluster: boolean;
 }
 
@@ -114,7 +114,8 @@ export async function runServer(
 }
 
 /**
- * Minimum cluster size for the automatic removal of absent members (QUORATE_REMOVE_ABSENT_AFTER). QUORATE_EXPECT overrides this minimum.
+ * The automatic removal of absent members (QUORATE_REMOVE_ABSENT_AFTER) keeps at least this many members. If QUORATE_EXPECT is set, its
+ * value is the minimum instead.
  */
 const KEPT_MEMBERS = 3;
 
@@ -145,7 +146,7 @@ async function runMember(
   return { error: await server.stopped, wasReady };
 }
 
-/** Returns the configured connection limit, or a lower one if the process may not open that many files. */
+/** Returns the configured connection limit, reduced if necessary to fit the process's limit on open files. */
 function connectionsFor({ connectionsMax: wanted }: Config, log: Log): number {
   const handlesMax = handleLimit();
   const connectionsMax = connectionsWithin(wanted, handlesMax);
@@ -158,8 +159,8 @@ function connectionsFor({ connectionsMax: wanted }: Config, log: Log): number {
 }
 
 /**
- * Calls `stop` on SIGINT and SIGTERM. In a terminal, SIGHUP calls it too. Without a terminal (systemd, nohup), SIGHUP reloads the
- * certificates instead.
+ * Calls `stop` on SIGINT and SIGTERM. SIGHUP also calls `stop` if the process has a terminal. Without a terminal (systemd, nohup), SIGHUP
+ * reloads the certificates instead.
  */
 function onStopRequest(log: Log, stop: (signal: StopSignal) => void): () => void {
   if ([0, 1, 2].some(isatty)) return onStopSignals(['SIGINT', 'SIGTERM', 'SIGHUP'], stop);

@@ -1,6 +1,7 @@
 /**
- * Reads and writes the backup files that `quorate snapshot save` or `etcdctl snapshot save` takes from a Quorate member. A file contains
- * the member's state, padded with zeros to a multiple of 512 bytes. A SHA-256 checksum of the padded state follows.
+ * Reads and writes Quorate backup files, as saved by `quorate snapshot save` or `etcdctl snapshot save`.
+ *
+ * A file contains a member's state, padded with zeros to a multiple of 512 bytes. A SHA-256 checksum of the padded state follows.
  */
 import { createHash } from 'node:crypto';
 import { createReadStream, type Stats } from 'node:fs';
@@ -12,10 +13,7 @@ import { CliFailure, EXIT } from './io.js';
 import type { SavedPosition } from './restore-plan.js';
 
 const DIGEST_BYTES = 32;
-/**
- * Bytes per file read or write. The size is large because each call waits for the thread pool, and that wait takes longer than processing a
- * small chunk.
- */
+/** Bytes per file read or write. Large chunks mean fewer waits for the thread pool, which would dominate the time spent on small chunks. */
 const TRANSFER_BYTES = 1024 * 1024;
 /** Offset and value of the magic number in an etcd database (bbolt's `meta` page, after the page header). */
 const BOLT_MARK_AT = 16;
@@ -70,7 +68,7 @@ function isSystemError(error: unknown): error is NodeJS.ErrnoException {
   return error instanceof Error && 'code' in error && 'syscall' in error;
 }
 
-/** Rejects if the file is an etcd backup or is not a regular file. */
+/** Rejects unless the path is a regular file. Also rejects a backup taken from etcd instead of Quorate. */
 export async function refuseForeign(file: string): Promise<void> {
   if (!(await understood(file, stat(file))).isFile()) {
     throw new CliFailure(
@@ -193,7 +191,7 @@ async function writeDurably(
   const digest = createHash('sha256');
   let tail: Buffer = Buffer.alloc(0);
   let bytes = 0;
-  // Only the owner may read the file, because it contains every key.
+  // Let only the owner read the backup file, because it contains all of the store's data.
   const handle = await open(file, 'wx', 0o600);
   try {
     for await (const piece of gathered(pieces)) {

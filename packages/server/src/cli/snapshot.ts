@@ -31,7 +31,7 @@ export async function snapshotSave(io: CliIo, file: string, options: SaveOptions
   const { endpoints, tls, credentials, timeoutMs, overwrite, json } = options;
   const client = new Client({ ...clientOptions(endpoints, tls), ...(credentials && { auth: credentials }) });
   try {
-    // Probe first, so that an unreachable cluster fails fast instead of after the backup's long timeout.
+    // Request the status first, so that an unreachable cluster is reported quickly instead of after the backup's long timeout.
     await client.maintenance.status();
     const pieces = client.maintenance.snapshot({ deadlineMs: timeoutMs });
     const isOutput = isStandardOutput(file);

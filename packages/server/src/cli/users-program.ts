@@ -69,8 +69,7 @@ function withKeys(command: Command): Command {
 }
 
 /**
- * Builds the key range as a separate object. The range cannot be merged into the command's options, where the name `key` is taken by the
- * TLS private key.
+ * Builds the key range as its own object, separate from the command's options. In those options, `key` already means the TLS private key.
  */
 function keysOf(key: string, end: string | undefined, { prefix = false, fromKey = false }: KeyFlags): Keys {
   return { key, end, prefix, fromKey };

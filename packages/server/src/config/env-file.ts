@@ -1,6 +1,8 @@
 /**
- * Parses env files: one NAME=value per line, like Node's `--env-file`. Unlike Node.js, rejects malformed lines, because a typo could
- * silently leave a setting at its default or swallow the next line.
+ * Parses env files: one NAME=value per line, like Node's `--env-file`.
+ *
+ * Unlike Node.js, this parser rejects malformed lines. Otherwise a typo could silently leave a setting at its default or swallow the next
+ * line.
  */
 import { readingsOfPlain, readingsOfQuoted } from './readings.js';
 import { isDecoded } from './text-file.js';

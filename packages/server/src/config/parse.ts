@@ -64,7 +64,7 @@ interface Found {
   readonly line?: number;
 }
 
-/** Followers must tolerate a few late or lost heartbeats before they start an election. */
+/** Minimum number of heartbeat intervals per election timeout, so that a few late or lost heartbeats do not cause an election. */
 export const HEARTBEATS_PER_ELECTION_MIN = 5;
 /** Bytes that a JSON body needs in addition to the key and value, for braces, quotes, field names and spaces. */
 const BODY_OVERHEAD_BYTES = 64;
@@ -121,7 +121,7 @@ function readEnvFile(
   const { values: written, errors: wrongLines } = parseEnvFile(content);
   for (const problem of wrongLines) errors.push(`${path} ${problem}`);
   const values = new Map(Object.entries(written));
-  // Also accept lower-case variable names. The env file belongs to Quorate, so they cannot be meant for another program.
+  // Also accept lower-case variable names. Only Quorate reads this env file, so such a name cannot be meant for another program.
   for (const [name, value] of Object.entries(written)) {
     const capital = name.toUpperCase();
     if (!values.has(capital)) values.set(capital, value);
@@ -137,7 +137,9 @@ function namesIn(values: Readonly<Record<string, string | undefined>>, pattern: 
     .toSorted();
 }
 
-/** Whether the user set this variable. False for variables that Kubernetes injects, such as QUORATE_PORT_8888_TCP_ADDR. */
+/**
+ * False for a variable that Kubernetes injects, such as QUORATE_PORT_8888_TCP_ADDR. Any other variable is assumed to be set by the user.
+ */
 function isTyped(name: string): boolean {
   return !/_SERVICE_(?:HOST|PORT(?:_\w+)?)$|_PORT(?:_\d+_(?:TCP|UDP|SCTP)(?:_(?:PROTO|PORT|ADDR))?)?$/.test(name);
 }
@@ -171,8 +173,8 @@ function find(
 }
 
 /**
- * Chooses a value for a setting whose text can be parsed in several ways (see readings.ts). Only the data folder and the member name are
- * chosen like this. The value that matches the data on disk wins, because a wrong guess would start a new, empty member.
+ * Resolves an ambiguous value for the data folder or the member name (see readings.ts). Picks the interpretation that matches the data on
+ * disk, because a wrong guess would start a new, empty member. Returns undefined for all other settings.
  */
 function usedReading(
   key: SettingKey,

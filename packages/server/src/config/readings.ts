@@ -1,7 +1,8 @@
 /**
  * Lists the possible interpretations of a setting's text, simplest first. There can be several, because env file parsers disagree about
- * lines such as `NAME=node#1` or `DIR="C:\new"`. The caller uses the interpretation that is valid for the setting's type, and reports an
- * error if more than one is valid.
+ * lines such as `NAME=node#1` or `DIR="C:\new"`.
+ *
+ * The caller uses the interpretation that is valid for the setting's type. If several are valid, the caller reports an error.
  */
 
 /** Matches a quoted value and an optional trailing comment. */

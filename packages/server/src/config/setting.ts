@@ -18,7 +18,7 @@ export interface Setting<T> {
   readonly doc: string;
   /** Whether the value is a secret, which must never be printed. */
   readonly secret: boolean;
-  /** Name of the OpenOptions field into which this setting's value is copied, without conversion. */
+  /** The OpenOptions field that receives this setting's value unchanged. */
   readonly option?: keyof OpenOptions | undefined;
 }
 

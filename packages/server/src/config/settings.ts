@@ -21,8 +21,8 @@ const FOLDER = /^(?!(["'`]).*\1$)(?!\s|.*\s(?:#|$))\P{Cc}+$/u;
 const NAME = /^(?!(["'`]).*\1$)[^\s,\p{Cc}]{1,128}$/u;
 
 /**
- * Upper bounds for the key size and value size settings. A key and a value of these sizes fit into one request, provided that
- * QUORATE_HTTP_BODY_MAX_BYTES is at its maximum.
+ * Highest allowed values of the settings that limit key size and value size. Such a key and value still fit into one request if
+ * QUORATE_HTTP_BODY_MAX_BYTES is set to its maximum.
  */
 export const KEY_BYTES_CEILING: number = 64 * 1024;
 export const VALUE_BYTES_CEILING: number = 8 * MEBIBYTE;
