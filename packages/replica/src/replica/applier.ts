@@ -1,6 +1,8 @@
 /**
- * Applies committed entries to the state machine in order, and answers their requests. Watchers receive the events of all these entries
- * in one batch, because notification is expensive: with a thousand watchers, it takes longer than all other work in an event loop turn.
+ * Applies committed entries to the state machine in order, and answers their requests.
+ *
+ * Watchers receive the events of all these entries in one batch, because notifying watchers is expensive. Notifying a thousand watchers
+ * takes longer than all other work in an event loop turn.
  */
 import type { Entry, Raft } from '@quorate/raft';
 import { carriesTime } from '../store/index.js';
@@ -85,8 +87,8 @@ export class Applier {
     // A `raise-revision` command skips revisions, so resynchronise the watchers as if a snapshot had been installed.
     if (applied.kind === 'raise-revision') watches.replaced();
     if (applied.hasTooManyEvents === true) {
-      // The command produced too many events to publish directly. Make all watchers catch up from the history instead. Catching up closes
-      // the watchers whose events do not fit into memory (catch-up.ts).
+      // The command produced too many events to publish directly, so make all watchers read them from the history instead. A watcher is
+      // closed if its events do not fit into memory (catch-up.ts).
       watches.replaced();
       return;
     }

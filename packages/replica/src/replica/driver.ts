@@ -1,21 +1,24 @@
 /**
- * Drives a replica: schedules its turns and ticks, delivers its inputs, and halts it on an uncaught error.
+ * Drives a replica: delivers its inputs, schedules its ticks and turns, and halts it on an uncaught error. A turn is one iteration of the
+ * replica's main loop.
  *
  *   an input (frame, request, completion, tick) -> requestTurn() -> turn(), once for all inputs that have arrived
  *
- * Turns. A turn waits until the event loop has read everything that has arrived, and serves all of it together. If inputs keep
- * arriving, the turn waits for a few more rounds of the event loop, because each turn costs messages and a disk write. While at most one
- * request is in progress, the turn runs at once (docs/decisions/0004-one-request-at-a-time.md).
+ * Batching. Each turn costs messages and a disk write, so a turn waits until the event loop has read all inputs that have arrived. If
+ * inputs keep arriving, the turn waits for a few more rounds of the event loop. The exception is light load: while at most one request is
+ * in progress, the turn runs at once (docs/decisions/0004-one-request-at-a-time.md).
  *
- * Time. The driver reads the clock to count the ticks that are due. The timer only wakes the driver, so a slightly late timer loses no
- * ticks. An idle member batches its ticks (upkeep/rest.ts), and runs the overdue ticks before it handles a frame. A long pause (a busy
- * loop, a debugger) counts as a single tick. Otherwise the member would time out on peers whose messages it has merely not read yet.
- * Skipping ticks cannot extend a leader's read lease, because that lease is measured by the clock (read-index.ts in packages/raft).
+ * Time. The timer only wakes the driver. The driver then reads the clock to count the ticks that are due.
+ * - A slightly late timer loses no ticks.
+ * - An idle member batches its ticks (upkeep/rest.ts), and runs the overdue ticks before it handles a frame.
+ * - A long pause (a busy loop, a debugger) counts as a single tick. Otherwise the member would time out on peers whose messages it has
+ *   merely not read yet.
+ * - Skipped ticks cannot extend a leader's read lease, because the clock measures that lease (read-index.ts in packages/raft).
  *
  * Pauses. While a member was paused, another process may have taken over its data folder and identity. The member therefore runs no turn
  * and sends nothing until it has confirmed that it still owns the folder [D2].
  *
- * Errors. An error that escapes from a turn, a tick, a frame or a completion halts the member: its state may be inconsistent.
+ * Errors. An uncaught error in a turn or in the handling of an input halts the member, because its state may be inconsistent.
  */
 import type { MemberId } from '@quorate/raft';
 import {
@@ -91,7 +94,7 @@ export class Driver implements NetworkInput {
   #turnsAtOnce = 0;
   #requestedMs = 0;
   #gatherRounds = 0;
-  /** Whether more inputs have arrived in this event loop iteration, while the replica's main loop was already scheduled to run. */
+  /** True if another input arrived in this event loop iteration after the replica's main loop had been scheduled. */
   #hasNewInputs = false;
   #postponedRequested = false;
   #isOver = false;
@@ -119,8 +122,8 @@ export class Driver implements NetworkInput {
   }
 
   /**
-   * True if the load is light and at most one request is pending. The member then need not batch requests, and it can block on a disk write
-   * without delaying another request (docs/decisions/0004-one-request-at-a-time.md).
+   * True if the load is light and at most one request is pending. In that case batching gains nothing, and a blocking disk write delays no
+   * other request (docs/decisions/0004-one-request-at-a-time.md).
    */
   get isCalm(): boolean {
     const { turns, requests, reads } = this.replica;
@@ -130,8 +133,8 @@ export class Driver implements NetworkInput {
   // ---- inputs ----------------------------------------------------------------------------------------------------
 
   frame(from: MemberId, channel: Channel, frame: Uint8Array): void {
-    // An idle member postpones its ticks, and must run the overdue ones before it handles the frame. Call #wake() only if a tick is due:
-    // #wake() restarts the timer, and doing so for every frame would slow down linearizable reads.
+    // An idle member postpones its ticks, so run any overdue ticks (#wake) before handling the frame. #wake() also restarts the timer, so
+    // calling it for every frame would slow down linearizable reads.
     if (this.#together > 0 && this.#clock.nowMs() >= this.#dueMs) this.#wake();
     if (this.#isOver) return;
     try {

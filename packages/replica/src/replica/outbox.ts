@@ -1,9 +1,9 @@
 /**
  * Encodes and sends a member's messages.
  *
- * Two kinds of message are delayed briefly, because they usually become redundant. The first is an append that carries only a commit index
- * (upkeep/commit-notices.ts). The second is a spare heartbeat: one that is probably not needed to reach a quorum for a read
- * (upkeep/spare-heartbeats.ts).
+ * Two kinds of message are delayed briefly, because they usually become redundant:
+ * - An append that carries only a commit index (upkeep/commit-notices.ts).
+ * - A heartbeat that confirms a read, if the other followers will probably form a quorum without it (upkeep/spare-heartbeats.ts).
  */
 import type { AppendMessage, HeartbeatMessage, MemberId, Message, Ready } from '@quorate/raft';
 import { PeerEncoder, type PeerMessage } from '../wire/index.js';
@@ -43,8 +43,8 @@ export class Outbox {
    */
   sendReady({ messages, committedEntries }: Ready, nowTick: number): void {
     if (messages.length === 0) return;
-    // Never delay telling followers that a configuration change is committed. The next change is blocked until all members have seen this
-    // one.
+    // Tell followers at once when a configuration change is committed. Any delay would hold up the next configuration change, which waits
+    // until all members have seen the previous one.
     const mayWait = committedEntries.length > 0 && committedEntries.every(({ type }) => type === 'normal');
     const asksAll = this.#owner.turns.isQuiet && !this.#owner.isEncrypted;
     let sent = 0;
@@ -79,8 +79,8 @@ export class Outbox {
   }
 
   sendPeer(to: MemberId, message: PeerMessage): void {
-    // Send any postponed commit index before a reply to a forwarded request. The forwarding member needs the commit index to apply the
-    // entry, and only then answers its client.
+    // Before replying to a forwarded request, send any postponed commit index to the forwarding member. That member cannot answer its
+    // client until it has learned the commit index and applied the entry.
     if (message.kind === 'forward-reply') this.notices.sendTo(to);
     this.#owner.turns.messagesSent += 1;
     this.#owner.network.send(to, channelOf(message), this.#encoder.encode(message));

@@ -19,7 +19,7 @@ export interface ReplicaOwner {
   requestTurn(): void;
   /** Schedules a call of sendPostponed() after COMMIT_NOTICE_PAUSE_MS. Repeated requests are coalesced. */
   requestPostponed(): void;
-  /** The replica cannot go on: the disk failed, or this member was removed. Call nothing but stop() afterwards. */
+  /** Called when the replica cannot go on, because the disk failed or this member was removed. The owner may then call only stop(). */
   halted(reason: Failure | DiskError): void;
   /** Reports an error thrown by an application's response or watch callback. The replica continues its work. */
   faulted(error: unknown): void;

@@ -31,8 +31,8 @@ export class Persistence {
   readonly #owner: PersistenceOwner;
   #unpersisted: Unpersisted[] = [];
   /**
-   * A new commit index that has not been written yet, because Raft did not require a sync for it (Ready.mustSync was false). The next log
-   * write saves the index.
+   * A new commit index that is saved with the next log write. It needs no write of its own, because Raft did not require a sync for it
+   * (Ready.mustSync was false).
    */
   #lazyHardState: Ready['hardState'];
 
@@ -41,8 +41,8 @@ export class Persistence {
   }
 
   /**
-   * Writes a Ready to the log. Once the write is on disk, runs the callback and then sends the messages that waited for the write. The
-   * callback does not run if the Ready needs no write.
+   * Writes a batch of Raft's output (a Ready) to the log. Once the write is on disk, calls `durable` and then sends the messages that
+   * waited for the write. If the batch needs no write, `durable` is not called.
    */
   write(ready: Ready, durable: () => void): void {
     const { wal } = this.#owner;

@@ -260,8 +260,8 @@ export class Replica implements NetworkInput {
     if (this.#halted) return;
     this.#peers.lost(peer);
     this.#raft.reportUnreachable(peer);
-    // Normally, after a broken connection, this member asks the peer for the status of the commands forwarded to it. If this member has
-    // been removed, the peer would not answer, so fail those commands now.
+    // A peer does not answer a removed member. So if this member has been removed, fail the commands that it forwarded to the peer.
+    // Otherwise keep them pending: this member will ask the peer for their status.
     if (this.#state.directory.isRemoved(this.#options.memberId)) this.#requests.giveUp(peer);
     else this.#requests.disconnected(peer);
   }
@@ -350,8 +350,8 @@ export class Replica implements NetworkInput {
 
   #stopIfGivenUp(): void {
     const { removalReporters } = this.#peers;
-    // Peers may have reported that this member was removed. Do not stop while a configuration change is still unapplied, because the change
-    // may add voters that need this member for a quorum.
+    // Even if peers report that this member was removed, keep running while a configuration change is unapplied. That change may add voters
+    // that cannot reach a quorum without this member.
     if (removalReporters.size === 0 || this.#raft.core.hasUnappliedConfig) return;
     if (isGivenUp(this.#state.config, removalReporters, this.#leaderless.ticks, this.#options.electionTicks))
       this.#halt(removed);
@@ -372,8 +372,9 @@ export class Replica implements NetworkInput {
   // ---- the turn --------------------------------------------------------------------------------------------------
 
   /**
-   * Schedules an iteration of the main loop if there is work to do. Often there is none after a tick, a heartbeat or a completed write.
-   * This method does not detect all work: for example, the snapshot receiver schedules its own iterations.
+   * Schedules an iteration of the main loop only if there is work to do. A tick, a heartbeat or a completed write often creates no work.
+   *
+   * Components that are not checked here, such as the snapshot receiver, schedule iterations themselves.
    */
   #requestTurnIfDue(): void {
     const isDue = this.#raft.hasReady() || this.#reads.hasWaiting || this.#snapshots.hasSlice || this.watches.hasWork;

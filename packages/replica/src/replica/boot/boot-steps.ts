@@ -13,11 +13,14 @@ export type BootStep =
   | { readonly kind: 'write'; readonly begin: (done: DiskDone) => void }
   /** Sends a join request to a member of the cluster. The result is a JoinAnswer. */
   | { readonly kind: 'join'; readonly request: JoiningMember }
-  /** Waits up to `forMs` for a connection from a cluster that has already added this member. The result is a Caller, or undefined. */
+  /**
+   * Waits up to `forMs` for a connection from a cluster that has already added this member. The result describes the connecting peer
+   * (Caller), or is undefined if no peer connected.
+   */
   | { readonly kind: 'await-caller'; readonly forMs: number }
   /**
-   * Pauses, then asks each peer for its view of the cluster. The result has the type Consulted. If a peer sends the same query meanwhile,
-   * this member answers with the view in `own`.
+   * Waits for `pauseMs`, then asks each peer for its view of the cluster. The result is a Consulted object. During this step, this member
+   * answers the same query from its peers with the view in `own`.
    */
   | ({ readonly kind: 'consult'; readonly pauseMs: number } & Question);
 

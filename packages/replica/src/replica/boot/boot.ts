@@ -63,8 +63,8 @@ export interface Booted {
 }
 
 /**
- * Milliseconds that a new member waits for an incoming connection, in case an existing cluster has just added the member. This is long
- * enough, because peers retry their connections within a second (tcp-limits.ts).
+ * Milliseconds that a new member waits for a connection from an existing cluster that may have just added the member. Such a cluster would
+ * connect within this time, because its members retry their connections within a second (tcp-limits.ts).
  */
 const CALLER_MS = 1_500;
 /** Number of random hexadecimal groups in an instance id, which identifies a data folder. */
@@ -150,8 +150,8 @@ function* findOnce(options: BootOptions, seams: BootSeams, identity: Identity): 
 }
 
 /**
- * Throws StartRefused if an existing cluster has just added this member. The member would otherwise create a second cluster, which would
- * cause a split brain.
+ * Throws StartRefused if an existing cluster has just added this member. Without this check, the member would create a second cluster (a
+ * split brain).
  */
 function* refuseIfKnown(): Booting<void> {
   const caller = (yield { kind: 'await-caller', forMs: CALLER_MS }) as Caller | undefined;

@@ -5,12 +5,12 @@
  * 2. The log, with cluster id and member id. A founding member also writes its first entry.
  * 3. The identity file again, now with cluster id and member id.
  *
- * So if the identity file has both ids but the log is missing, the log must have been lost. The member then refuses to start
- * (WalOptions.mustExist), because it has forgotten its votes and must not vote again [B35].
+ * This order makes a lost log detectable: an identity file with both ids proves that the log once existed. A member that has lost its log
+ * refuses to start (WalOptions.mustExist), because it has forgotten its votes and must not vote again [B35].
  *
- * The founding members of a static cluster all write identical first entries, derived only from the member list. These entries count as
- * committed although term 1 had no leader, because no member can have different entries at those indexes. The first election, in term 2,
- * needs a majority as usual.
+ * The founding members of a static cluster all write identical first entries in term 1, derived only from the member list. No member can
+ * have different entries at those indexes, so the entries count as committed without a leader. The first election, in term 2, needs a
+ * majority as usual.
  */
 import { type ConfigChange, encodeConfigChange, type MemberId } from '@quorate/raft';
 import type { Disk, DiskDone, Platform } from '../../seams/index.js';

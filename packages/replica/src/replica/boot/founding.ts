@@ -1,20 +1,22 @@
 /**
  * Decides whether a member with an empty data folder may bootstrap a static cluster, or join a running cluster that has added it. The
- * decision is based on the other members' views of the cluster (peer-view.ts). docs/decisions/0010-static-founding.md describes the
- * remaining risk.
+ * decision is based on the other members' views of the cluster (peer-view.ts).
  *
  * Bootstrapping cannot create two clusters, because all founding members compute the same ids and write the same entries. The danger is a
- * lost data folder [B35]: a member could bootstrap again under its old id, having forgotten its votes and the writes that it acknowledged.
- * So a member bootstraps only if a majority (counting itself) responds, and no peer reports that a member with this id has run before.
+ * lost data folder [B35]. A member could then bootstrap again under its old id, having forgotten its votes and the writes that it
+ * acknowledged.
+ *
+ * To guard against this, a member bootstraps only if all of these conditions hold:
+ * 1. No responding peer belongs to another cluster.
+ * 2. No responding peer reports that a member with this id was removed or has run before (`isStarted` in peer-view.ts).
+ * 3. Enough members have responded: all of them during the first second, and after that a majority (counting this member).
+ *
  * Waiting for a majority costs nothing, because electing a leader needs a majority anyway.
  *
- * In detail, a member bootstraps if both conditions hold:
- * 1. No peer that responds belongs to another cluster, or knows this member's id as removed or started (`isStarted` in peer-view.ts).
- * 2. All peers have responded, or a second has passed and a majority has responded.
- *
- * A member that lost its data folder may still pass these checks. That member later learns from the log that its id belongs to another data
- * folder, and stops. If the list has only one member, there is no peer to ask. That member bootstraps again, and stops when a member of the
- * old cluster reaches it (standing.ts).
+ * A member that lost its data folder may still pass these checks (docs/decisions/0010-static-founding.md describes the risk):
+ * - The member stops later, when the log shows that its id belongs to another data folder.
+ * - If the static member list has only one entry, the member has no peer to ask and bootstraps again. It stops when a member of the old
+ *   cluster connects to it (standing.ts).
  *
  * The founding members' first entries must never change between releases [M5]. A test checks their bytes.
  */
@@ -107,8 +109,8 @@ function judgeMember(memberId: MemberId, views: readonly PeerView[]): { kind: 'r
 }
 
 /**
- * Finds this member in a peer's view of the cluster, or returns a string that describes the mismatch. As in etcd, the view must contain
- * exactly the members in this member's static list.
+ * Looks up this member in a peer's view of the cluster. As in etcd, the view must contain exactly the members in this member's static list.
+ * If the lists differ, returns a string that describes the difference.
  */
 function matchMembers(plan: JoiningPlan, view: PeerView): Joining | string {
   const { clusterId, members } = view;

@@ -1,7 +1,9 @@
 /**
- * Bootstraps a member of a static cluster from an empty data folder. All members are given the same names and peer URLs, as with etcd's
- * `--initial-cluster`, and a majority is needed to create the cluster. Each member polls the others for their cluster views while serving
- * its own, so members that start together wait for each other. founding.ts evaluates the responses.
+ * Bootstraps a member of a static cluster from an empty data folder. All members are given the same list of names and peer URLs, as with
+ * etcd's `--initial-cluster`.
+ *
+ * Creating the cluster needs a majority, so members that start together must wait for each other. Each member polls the others for their
+ * views of the cluster, and answers their polls meanwhile. founding.ts evaluates the responses.
  */
 import type { Clock, PeerAddress, Tracer } from '../../seams/index.js';
 import type { Identity } from '../../wal/identity.js';
@@ -54,8 +56,10 @@ interface ListedSeams {
 }
 
 /**
- * Creates or joins a cluster with the listed members. Throws a StartRefused if that is not allowed. Returns undefined if the `join`
- * callback supplied the list and the list has gone stale. The caller then requests a new list.
+ * Creates or joins a cluster with the listed members. Throws StartRefused if this member must not start.
+ *
+ * A member list that came from the `join` callback can go stale. In that case this function returns undefined, and the caller requests a
+ * new list.
  */
 export function* meetListed(
   seams: ListedSeams,

@@ -93,10 +93,10 @@ const SWEEP_GROWTH = 1.25;
 const SWEEP_GROWTH_BYTES_MIN = 2 * 1024 * 1024;
 
 /**
- * Frees compacted history while the log is replayed, as a running member does at each tick. Otherwise every key and value in the log would
- * stay in memory, and a member that ran well could fail to restart.
+ * Frees compacted history while the log is replayed at startup. Otherwise every key and value in the log would stay in memory, and the
+ * restart could need far more memory than the running member did. (A running member frees compacted history at each tick.)
  *
- * Each cleanup pass (a sweep) visits all keys, so the interval between sweeps grows with the size of the store.
+ * Each cleanup pass visits all keys, so passes run less often as the store grows.
  */
 class ReplayGarbage {
   readonly #store: Store;
@@ -123,7 +123,7 @@ function hasGrown(beforeBytes: number, nowBytes: number): boolean {
   return nowBytes > Math.max(SWEEP_GROWTH * beforeBytes, beforeBytes + SWEEP_GROWTH_BYTES_MIN);
 }
 
-/** Buffers the most recently applied entries. Older entries are dropped as long as at least LOG_MEMORY_BYTES remain. */
+/** Buffers the most recently applied entries. Keeps at least LOG_MEMORY_BYTES of them and drops older ones. */
 class RecentEntries {
   /** Non-empty batches of consecutive entries, oldest first. */
   readonly #runs: { readonly run: EntryRun; readonly bytes: number }[] = [];

@@ -12,14 +12,17 @@ export type FailureCode =
   | 'not-leader'
   /** No response arrived, because the leader was lost or the request timed out. The request may have been applied. */
   | 'outcome-unknown'
-  /** A read timed out, or a write or membership change timed out before it was proposed. */
+  /** The request timed out and had no effect. It was either a read, or a write or membership change that had not been proposed yet. */
   | 'timeout'
   /** Too many requests are in progress: try again later. */
   | 'busy'
   /** This member is stopping, has stopped, or was removed. */
   | 'stopped'
   | 'request-too-large'
-  /** The write was applied, but its response is too large: either for the JavaScript heap, or for the leader to send to this member. */
+  /**
+   * The write was applied, but its response cannot be delivered. The response is too large for the JavaScript heap, or too large for the
+   * leader to send to this member.
+   */
   | 'answer-too-large'
   | 'member-not-found'
   | 'member-exists'

@@ -7,8 +7,8 @@ const MiB = 1024 * KiB;
 /** Maximum size of an encoded command. Matches etcd's default limit for requests. */
 export const COMMAND_BYTES_MAX: number = 1.5 * MiB;
 /**
- * Milliseconds between flushes of commit notices, which are empty appends that tell a follower the new commit index. The leader delays a
- * notice by at most two intervals (commit-notices.ts).
+ * Milliseconds between flushes of the leader's postponed commit notices (commit-notices.ts). A commit notice is an empty append that tells
+ * a follower the new commit index. No notice is delayed by more than two of these intervals.
  */
 export const COMMIT_NOTICE_PAUSE_MS = 1;
 /** Maximum number of requests waiting for a leader. The same limit applies separately to forwarded requests in flight. */
@@ -23,11 +23,14 @@ export const WAITING_READS_MAX: number = 100_000;
 export const LOG_MEMORY_BYTES: number = 16 * MiB;
 /** Maximum size to which the in-memory log may grow while a follower is catching up. */
 export const LOG_MEMORY_BYTES_MAX: number = 128 * MiB;
-/** Minimum size in bytes that a log entry counts as, in limits on entries held in memory as objects (see RaftConfig.entryBytesMin). */
+/**
+ * A smaller log entry counts as this many bytes towards the limits on entries in memory, because each entry is also an object on the heap
+ * (see RaftConfig.entryBytesMin).
+ */
 export const ENTRY_BYTES_MIN = 256;
 /**
- * Heap bytes that one key-value in a response, or one watch event, occupies until it has been sent as JSON. One command may produce at most
- * (heap quota / this figure) key-values, and as many events.
+ * Heap bytes that one result occupies until it has been sent as JSON. A result is a key-value in a response, or a watch event. One command
+ * may produce at most `heap quota / RESULT_HEAP_BYTES` results of each kind.
  */
 export const RESULT_HEAP_BYTES = 1_280;
 /** Granularity at which the size of the in-memory log is tracked. */
@@ -39,8 +42,8 @@ export const SNAPSHOT_CHUNKS_PER_TURN_MAX: number = 2;
 /** Bytes of a snapshot to serialise per iteration of the replica's main loop. */
 export const SNAPSHOT_SLICE_BYTES: number = 256 * KiB;
 /**
- * Maximum snapshot bytes to serialise per tick. Serialising then takes at most about a fifth of a member's time and barely delays
- * requests.
+ * Maximum snapshot bytes to serialise per tick. This limit keeps serialising to about a fifth of a member's time, so that requests are
+ * barely delayed.
  */
 export const SNAPSHOT_BYTES_PER_TICK_MAX: number = 256 * KiB;
 /** Minimum log size in bytes that can trigger a snapshot (snapshot-taker.ts). */
@@ -49,11 +52,11 @@ export const SNAPSHOT_LOG_BYTES_MIN: number = 32 * MiB;
 export const LEARNERS_MAX = 1;
 /** Number of keys to scan per tick when freeing the versions that a compaction has discarded. */
 export const SWEEP_KEYS_PER_TICK: number = 2_000;
-/** Maximum number of leases plus keys that one log entry may expire. Applying an entry of this size takes 1 to 2 ms. */
+/** Maximum number of leases and attached keys, in total, that one log entry may expire. Applying such an entry takes 1 to 2 ms. */
 export const EXPIRED_AT_ONCE_MAX = 250;
 /**
- * Milliseconds between checkpoints of cluster time in the log. If all members restart, cluster time resumes from the last checkpoint, so
- * leases can last up to about one interval longer.
+ * Milliseconds between the log entries that checkpoint cluster time, the shared clock by which leases expire. If all members restart, that
+ * clock resumes from the last checkpoint. A lease can then expire up to about one interval late.
  */
 export const TIME_MARK_MS = 5_000;
 /** Overhead in bytes charged to the quota for each put, on top of its key and value [E38]. */

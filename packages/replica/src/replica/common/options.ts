@@ -16,7 +16,10 @@ export interface HistoryOptions {
 export interface QuotaOptions {
   /** Limit of the store's memory in bytes. A negative value disables both this quota and the heap quota. */
   readonly quotaBytes: number;
-  /** If the store already exceeds its quota at startup, the quota may be raised up to this many bytes. By default it is never raised. */
+  /**
+   * Ceiling in bytes for raising the quota automatically, which happens if the store is already over its quota at startup. Default: the
+   * quota is never raised.
+   */
   readonly quotaGrownBytes?: number | undefined;
   /** Limit of the store's share of the JavaScript heap, in bytes. Default: none. */
   readonly heapQuotaBytes?: number | undefined;
@@ -29,18 +32,20 @@ export interface ReplicaOptions extends HistoryOptions, QuotaOptions {
   readonly name: string;
   /** host:port at which other members reach this one. */
   readonly peerAddress: string;
-  /** Whether peers must use TLS, which makes this member's peer URL https. If undefined, the published URL keeps its scheme. */
+  /** True if peers connect over TLS; this member then publishes an https peer URL. If undefined, the URL keeps its current scheme. */
   readonly isPeerSecure?: boolean | undefined;
   /** host:port of this member's HTTP interface; '' if it has none. */
   readonly clientAddress: string;
   /** URLs for clients; default: the URL of `clientAddress`. */
   readonly clientUrls?: readonly string[] | undefined;
   /**
-   * The random id of this member's data folder (its instance id). Set only if the member id was assigned before the first start, as in a
-   * static cluster or by `member add`. Several data folders could claim such a member id, so the cluster accepts only the first folder that
-   * publishes its instance id.
+   * The random id of this member's data folder (its instance id). Set this option only if the member id was assigned before the first
+   * start, by a static member list or by `member add`.
    *
-   * If this option is set, the member also keeps the peer URLs stored in the member list, even if its own address differs.
+   * Several data folders could claim such a preassigned member id. The cluster accepts only the first folder that publishes its instance
+   * id.
+   *
+   * Setting this option has a second effect: the member does not replace its peer URLs in the member list with its own address.
    */
   readonly folderOfGivenId?: string | undefined;
   /** Maximum number of learners that can be added by peer URL. Default: LEARNERS_MAX. */

@@ -59,8 +59,8 @@ export class Departure {
   }
 
   /**
-   * Whether this member may stop now. A former leader waits one heartbeat interval, because peers may still be forwarding requests to it.
-   * During the wait, those requests get a refusal instead of a broken connection.
+   * True if this member may stop now. A former leader first waits one heartbeat interval, because peers may still be forwarding requests to
+   * it. Those peers then get a clear refusal instead of a broken connection.
    */
   isFree(nowTick: number): boolean {
     this.tick(nowTick);
@@ -74,7 +74,7 @@ export class Departure {
     done?.();
   }
 
-  /** Asks the voter with the longest log to take over. False if no voter is left. */
+  /** Asks the voter with the longest log to take over leadership. Returns false if no voter is left to ask. */
   #handOver(): boolean {
     const { raft } = this.#owner;
     const progress = new Map(raft.status().progress.map((one) => [one.member, one]));

@@ -1,8 +1,9 @@
 /**
- * The directory of members: their names and addresses, and the ids of all removed members.
+ * The directory of members: their names and addresses, and the ids of all removed members. It is part of the replicated state.
  *
- * The directory is part of the replicated state. A configuration change adds a member's record, and `publish` entries update its addresses.
- * The record is deleted only once the member is in neither half of a joint configuration, because outgoing members must stay reachable.
+ * A configuration change adds a member's record, and `publish` entries update the addresses. A departing member must stay reachable during
+ * joint consensus, so its record is deleted only after the joint configuration ends.
+ *
  * Removed ids are kept forever, so that a removed member is refused if it restarts from its old data folder [B12] [B35].
  */
 import { type ConfigChange, type ConfigState, configMembers, type MemberId } from '@quorate/raft';
@@ -22,8 +23,8 @@ import { urlsOf } from './peer-urls.js';
 /** Maximum length of a member name. The name must fit in a 64 KiB file as JSON, which takes up to six bytes per character. */
 export const NAME_CHARS_MAX = 10_000;
 /**
- * Once the encoded member directory reaches this size, the leader accepts no more members or peer URLs. A limit is needed because snapshots
- * and membership queries carry the whole directory, and allow at most 16 MiB for it.
+ * Size in bytes at which the encoded member directory is full: the leader then accepts no more members or peer URLs. The limit keeps the
+ * directory well within the 16 MiB that snapshots and membership queries allow for it.
  */
 export const DIRECTORY_FULL_BYTES: number = 1024 * 1024;
 
@@ -35,8 +36,8 @@ export interface DirectoryMember {
   /** host:port of the HTTP interface; '' until the member has published it. */
   readonly clientAddress: string;
   /**
-   * Instance id of the member's data folder. If the member id was preassigned (static cluster or `member add`), this is empty until the
-   * member publishes its instance id.
+   * Random id of the member's data folder. It is initially empty for a member that was added by a static member list or by `member add`.
+   * Such a member publishes the id itself later.
    */
   readonly instance: string;
   readonly promoteWhenCaughtUp: boolean;
@@ -152,7 +153,7 @@ export class Directory {
     return this.#removed.has(id);
   }
 
-  /** True if `--force-new-cluster` was used (sole-member.ts). The removed members may still be running with the same cluster id. */
+  /** True if `--force-new-cluster` has removed the other members (sole-member.ts). They may still be running with the same cluster id. */
   get isSevered(): boolean {
     return this.#isSevered;
   }

@@ -10,11 +10,11 @@ export interface KnownMember {
   readonly name: string;
   readonly peerUrls: readonly string[];
   /**
-   * True if there is evidence that the member has been started at least once. The evidence is that the member published its addresses, made
-   * a connection, or received the responder's vote.
+   * True if the listed member is known to have run at least once. Any of these counts as proof: the member published its addresses, made a
+   * connection, or received a vote from the responding member.
    */
   readonly isStarted: boolean;
-  /** Current host:port. Absent if the responder has no contact with the member or runs an earlier release. */
+  /** The listed member's current host:port. Absent if the responding member has no contact with it, or runs an earlier release. */
   readonly address?: string | undefined;
 }
 
@@ -59,8 +59,11 @@ interface Traced {
 }
 
 /**
- * Returns the ids of members that have provably been started at least once. The proof is that this member voted for the member, or that the
- * member published its addresses in a log entry. Uncommitted entries count too, because the commit index may be stale after a restart.
+ * Returns the ids of members that are known to have run at least once. A member has run if:
+ * - this member voted for it, or
+ * - it published its addresses in a log entry.
+ *
+ * Uncommitted entries count too, because this member's commit index may be stale after a restart.
  */
 export function tracesIn({ core: { log, vote } }: Traced): MemberId[] {
   const found = [vote];

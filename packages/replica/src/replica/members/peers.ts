@@ -58,8 +58,9 @@ export class Peers {
   }
 
   /**
-   * Records a peer's address as reported by another member, unless that peer is connected. Returns true if the address has changed. The
-   * peer's own handshake later overrides this address.
+   * Records a peer's address that was learned from another member. Returns true if the recorded address has changed.
+   *
+   * The peer's own handshake takes precedence, so the address is ignored while the peer is connected.
    */
   located({ id, address }: PeerAddress): boolean {
     const present = this.#connected.find((peer) => peer.id === id);
@@ -70,8 +71,8 @@ export class Peers {
   }
 
   /**
-   * True if no leader has been heard from for the given number of ticks, which may mean that the peers' addresses have changed. Always
-   * false for the only member of a cluster.
+   * True if this member has not heard from a leader for `ticks` ticks. One possible cause is that the peers' addresses have changed. Always
+   * false in a single-member cluster.
    */
   isLost(leader: MemberId, ticks: number): boolean {
     if (leader === this.#self || this.isHeardAfter(leader, this.#nowTick - ticks)) return false;
@@ -164,8 +165,8 @@ export class Peers {
   }
 
   #moved(id: MemberId, from: string, to: string): void {
-    // The peer has moved. Addresses from handshakes override the member directory, so forget the handshake's address if it is the old one.
-    // Keep any other address from a handshake, because it may be newer than the directory.
+    // The member directory has a new address for the peer. Forget the address from the peer's handshake if it is the old address, because
+    // it would override the directory. Keep any other handshake address: it may be newer than the directory's.
     if (this.#introduced.get(id) === from) this.#introduced.delete(id);
     const outdated = this.#outdated.get(id) ?? new Set();
     outdated.add(from);

@@ -3,7 +3,10 @@ import type { Channel } from '../../seams/index.js';
 import type { PeerMessage } from '../../wire/index.js';
 import { REPLY_REASONS } from './forwards.js';
 
-/** A forwarded request or reply uses the append channel if it has at least this many bytes, so that it does not delay heartbeats. */
+/**
+ * Minimum size in bytes of a large forwarded request or reply. Large messages use the append channel, so that they do not delay the
+ * heartbeats on the control channel.
+ */
 export const FORWARD_BULK_BYTES: number = 16 * 1024;
 
 export function channelOf(message: PeerMessage): Channel {

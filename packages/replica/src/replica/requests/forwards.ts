@@ -1,6 +1,6 @@
 /**
- * Encodes the bodies of the `forward` and `forward-reply` messages (docs/wire-format.md). A member uses these messages to forward
- * requests to the leader:
+ * Encodes the bodies of the `forward` and `forward-reply` messages (docs/wire-format.md). A member uses these messages to forward requests
+ * to the leader:
  *
  *     follower                              leader
  *     'command' + bytes             ->      proposes it
@@ -10,8 +10,8 @@
  *
  * The follower thus answers its client from its own state, and learns the outcome from the log even if the leader fails.
  *
- * The body of a `forward` is a u8 (FORWARD_KINDS) and the request. The leader answers each request once, and recognises one that arrives
- * again. A reply with the status `ok` has this form:
+ * The body of a `forward` is one byte for the kind (FORWARD_KINDS), followed by the request. The leader answers each request once and
+ * ignores duplicates. A reply with the status `ok` has this form:
  *
  *     kind         reason      body
  *     0 answered   empty       the store's response
@@ -19,27 +19,31 @@
  *     2 followed   `placed`    index and term of the entry, both varint
  *                  `applied`   index as a varint, then the store's response; a body too large for one frame is preceded by `part` replies
  *
- * `placed` travels on the channel `append`. The leader answers `applied` if the sender may not get the entry: a snapshot is on its way to
- * the sender, or the configuration is about to change. A leader that does not know kind 2 answers as for kind 0.
+ * For kind 2, the leader normally replies `placed`, on the channel `append`. It replies `applied` instead if the follower might never
+ * receive the entry: the follower is being sent a snapshot, or the configuration is about to change. A leader that runs an earlier release
+ * treats kind 2 as kind 0.
  *
- * After a lost connection, the sender asks what became of its commands, with the JSON `{kind: "places", term, requestIds}`. For each
- * command, the answer `places` has the index of its entry, 0 (not proposed yet), -1 (never arrived, and refused from now on) or null
- * (unknown).
+ * After a lost connection, the follower asks for the status of its commands, with the JSON `{kind: "places", term, requestIds}`. The
+ * `places` array in the answer has one value per command:
+ * - a positive number: the index of the command's entry
+ * - 0: not proposed yet
+ * - -1: never arrived, and refused from now on
+ * - null: unknown
  */
 import type { Platform } from '../../seams/index.js';
 import { ByteReader, ByteWriter, type Forward, type ForwardReply } from '../../wire/index.js';
 import { FORWARD_PART_BYTES_MAX } from '../common/limits.js';
 
 /**
- * The kind of a forwarded request, stored in the request's first byte. Earlier releases know only `admin` and `answered`, and treat any
- * other kind as `answered`.
+ * The kind of a forwarded request, stored in the request's first byte. A leader that runs an earlier release treats every kind except
+ * `admin` as `answered`.
  */
 export const FORWARD_KINDS = {
   /** A store command whose result the leader sends back. */
   answered: 0,
   /** A request about the membership, as JSON. */
   admin: 1,
-  /** A store command whose result the forwarding member gets by applying the entry itself. */
+  /** A store command that the leader only puts into the log. The forwarding member gets the result by applying the entry itself. */
   followed: 2,
 } as const;
 
@@ -103,8 +107,8 @@ export function readPosition({ body }: ForwardReply): LogPosition {
 }
 
 /**
- * Splits a large reply into parts of equal size. The size must be equal because a message's size determines its channel: a small last part
- * could take another channel and overtake the earlier parts.
+ * Splits a large reply into parts of equal size, so that all parts use the same network channel and arrive in order. The channel depends on
+ * a message's size, so a small last part could overtake the earlier parts.
  */
 export function partsOf(body: Uint8Array): readonly Uint8Array[] {
   const count = Math.max(1, Math.ceil(body.length / FORWARD_PART_BYTES_MAX));

@@ -1,9 +1,10 @@
 /**
  * Decides where a request goes: into this member's log, to the leader, or into a queue until there is a leader.
  *
- * A request is forwarded once, over the connection to the leader. For a command, the leader replies with the command's log position, and
- * the forwarding member answers its client after applying that entry (forwards.ts). For any other request, the leader replies with the
- * result, which the forwarding member passes on once it has applied the corresponding entry.
+ * A request is forwarded once, over the connection to the leader. The leader's reply depends on the kind of request:
+ * - For a store command, the reply is the command's log position. The forwarding member applies that entry, then answers its client
+ *   (forwards.ts).
+ * - For any other request, the reply is the result. The forwarding member applies the request's entry, then passes the result on.
  *
  * A request is retried only if it certainly had no effect. There are three such cases:
  * - The request was refused before being proposed.
@@ -61,13 +62,14 @@ import { NEVER, PENDING, TakenRequests } from './taken-requests.js';
 const notLeader: Failure = failure(REPLY_REASONS.notLeader, 'rejected', 'this member is no longer the leader');
 const NO_BYTES = new Uint8Array(0);
 /**
- * If a forwarded command gets no reply for this many election timeouts, the member asks the leader about it. The member asks even if the
- * connection is healthy.
+ * Election timeouts to wait for the reply to a forwarded command. After this time, the member asks the leader for the command's status,
+ * even if the connection is healthy.
  */
 const LOST_ELECTIONS = 4;
 /**
- * Maximum distance between this member's applied index and a log index that the leader reports. No in-memory log is this long, so a larger
- * distance is invalid. The limit protects memory: the table of pending proposals (a NumberWindow) needs a slot for every index in between.
+ * Maximum number of entries by which a log index from the leader may be ahead of this member's applied index. A larger gap is invalid,
+ * because no in-memory log is that long. Accepting such an index would waste memory: the table of pending proposals (a NumberWindow) needs
+ * a slot for every index in the gap.
  */
 const ENTRIES_AHEAD_MAX: number = 2 ** 25;
 
@@ -107,7 +109,7 @@ export class RequestRouter {
   readonly #owner: RequestRouterOwner;
   readonly #taken = new TakenRequests();
   readonly #bodies: ReplyBodies;
-  /** On the leader: one listener per follower, shared by all the commands that the follower forwarded. */
+  /** Listeners that the leader notifies when it applies a forwarded command. All commands from one follower share one listener. */
   readonly #followers = new Map<MemberId, Proposed>();
   #isAsking = false;
 
@@ -208,8 +210,8 @@ export class RequestRouter {
   }
 
   /**
-   * Whether the follower can be expected to receive the next log entry. A follower might miss the entry if it needs a snapshot or is being
-   * removed.
+   * True if the follower can be expected to receive the next log entry. A follower might miss the entry if the follower needs a snapshot or
+   * is being removed.
    */
   #keepsUp(member: MemberId): boolean {
     const { core } = this.#owner.raft;
@@ -391,8 +393,7 @@ export class RequestRouter {
         requests.wait(request);
         return;
       }
-      // Write the timestamp in place, since the log takes ownership of these bytes.
-      // Only the leader timestamps commands, so other members' clocks are irrelevant.
+      // Write the leader's timestamp directly into the command. No copy is needed, because the log takes ownership of these bytes.
       stampTime(request.data, timeMs);
     }
     const result = raft.propose(request.data);
@@ -407,11 +408,11 @@ export class RequestRouter {
   }
 
   readonly #commandOwner: CommandOwner = {
-    // Retry with a copy of the command, because the next leader writes a new timestamp into the command's bytes. The original bytes must
-    // not change, since the log or a network frame may still refer to them.
+    // A retry uses a copy of the command, because each proposal writes a new timestamp into the command's bytes. The original bytes must
+    // not change: the log or a network frame may still refer to them.
     resubmit: (request) => {
-      // The leader does not retry a request that another member forwarded. That member may retry the request too, and the request would
-      // then be applied twice.
+      // Do not retry a request that was forwarded here. The forwarding member may retry it too, and the request would then be applied
+      // twice.
       if (request.isForwarded) {
         this.#owner.requests.end(request, notLeader);
         return;
@@ -434,8 +435,8 @@ export class RequestRouter {
     const body = isCommand
       ? forwardBody('followed', request.data)
       : forwardBody('admin', encodeJson(request.operation));
-    // Ask the leader about an overdue reply only if the command is small. A large command travels on a different connection than the
-    // question, so the question could reach the leader first.
+    // If the reply is overdue, this member asks the leader for the command's status. Never ask about a large command: it travels on a
+    // different connection than the status query, so the query could overtake it.
     const isAskedAfter = isCommand && body.length < FORWARD_BULK_BYTES;
     const lostTick = isAskedAfter ? this.#owner.nowTick() + LOST_ELECTIONS * electionTicks : Number.POSITIVE_INFINITY;
     const requestId = requests.forward(request, leader, raft.term, lostTick);

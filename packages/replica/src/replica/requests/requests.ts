@@ -47,7 +47,7 @@ export type AdminRequest = Extract<Request, { kind: 'admin' }>;
 export interface Proposed {
   readonly term: number;
   readonly deadlineTick: number;
-  /** True if applied() ignores the command's response, so that the store need not collect key-values for it. */
+  /** True if this listener ignores the command's response. The store can then skip collecting the response's key-values. */
   readonly ignoresResponse?: boolean;
   applied(response: Response | undefined): void;
   overwritten(): void;
@@ -56,7 +56,7 @@ export interface Proposed {
 
 /** The object that submits commands. */
 export interface CommandOwner {
-  /** The request's proposal was overwritten. */
+  /** Called when another entry has overwritten the request's entry in the log. */
   resubmit(request: CommandRequest): void;
   /** Reports an error that the request's waiter has thrown. */
   faulted(error: unknown): void;
@@ -211,8 +211,8 @@ export class Requests {
 
   propose(index: number, proposed: Proposed): void {
     const former = this.#proposed.get(index);
-    // Keep the earlier proposal for this index: a member that still has the earlier entry may become leader and commit it. The entry that
-    // is eventually applied at this index determines the outcome of both proposals.
+    // If an earlier proposal used this index, keep it pending too. Its entry may still commit, because a member that has the entry may
+    // become leader. The entry that is finally applied at this index decides the outcome of both proposals.
     if (former !== undefined) this.#displaced.push({ index, proposed: former });
     this.#proposed.set(index, proposed);
   }
@@ -225,12 +225,15 @@ export class Requests {
     for (const former of this.#takeDisplacedAt(index)) decide(former, term, response);
   }
 
-  /** This method keeps the closure out of applied(). With a closure there, V8 would allocate the captured variables for every log entry. */
+  /**
+   * This is a separate method for speed. If its closure were inside applied(), V8 would allocate the captured variables for every log
+   * entry.
+   */
   #takeDisplacedAt(index: number): readonly Proposed[] {
     return this.#takeDisplaced((at) => at === index);
   }
 
-  /** Whether a request may be waiting for the response to the entry at `index`. */
+  /** True if a pending request may need the response to the entry at `index`. */
   mayAwait(index: number): boolean {
     const proposed = this.#proposed.get(index);
     if (proposed !== undefined && proposed.ignoresResponse !== true) return true;
@@ -246,7 +249,9 @@ export class Requests {
     }
   }
 
-  /** Completes a proposal from the cached outcome of the entry at `index`, which is already applied. Returns false on a cache miss. */
+  /**
+   * Completes a proposal whose entry at `index` has already been applied, using the entry's cached outcome. Returns false on a cache miss.
+   */
   decideLate(index: number, proposed: Proposed): boolean {
     const outcome = this.#outcomes?.get(index);
     if (outcome === undefined) return false;
@@ -266,7 +271,7 @@ export class Requests {
     for (const proposed of this.#takeDisplaced((at) => at <= index)) this.#failProposed(proposed, outcomeUnknown);
   }
 
-  /** Delays a known answer until this member has applied the entry at `index`. If the deadline comes first, the answer is given anyway. */
+  /** Holds back an answer until this member has applied the entry at `index`, but no later than `deadlineTick`. */
   delay(index: number, deadlineTick: number, answer: () => void): void {
     this.#delayed.push({ index, deadlineTick, answer });
   }
@@ -284,8 +289,10 @@ export class Requests {
   }
 
   /**
-   * Registers a request that is being forwarded to the leader of `term`. Returns the request id, which the reply will carry, or undefined
-   * if too many requests are in progress. The reply is presumed lost if it has not arrived by `lostTick`.
+   * Registers a request that is being forwarded to the leader of `term`, and returns the id that the reply will carry. The reply is
+   * presumed lost if it has not arrived by `lostTick`.
+   *
+   * If too many requests are in progress, fails the request as `busy` and returns undefined.
    */
   forward(request: Request, to: MemberId, term: number, lostTick: number): number | undefined {
     if (this.#forwarded.size >= WAITING_REQUESTS_MAX) {
@@ -329,7 +336,10 @@ export class Requests {
     });
   }
 
-  /** Handles a broken connection. Commands stay pending, since their status can be queried; other requests fail as "outcome unknown". */
+  /**
+   * Handles a broken connection to `to`. Forwarded commands stay pending, because this member can ask for their status later. Other
+   * forwarded requests fail with "outcome unknown".
+   */
   disconnected(to: MemberId): void {
     this.reconnected(to);
     this.giveUp(to, ({ kind }) => kind !== 'command');
@@ -343,8 +353,8 @@ export class Requests {
   }
 
   /**
-   * Returns the ids of forwarded commands whose replies are presumed lost, because the leader did not answer in time or the connection
-   * broke. The same id is not returned again for `questionTicks` ticks.
+   * Returns the ids of forwarded commands whose replies are presumed lost. A reply is presumed lost if it is overdue or the connection
+   * broke. The caller asks the leader about these commands, so each id is returned at most once per `questionTicks` ticks.
    */
   takeLost(leader: MemberId, term: number, nowTick: number, questionTicks: number): readonly number[] {
     if (this.#forwarded.size === 0 || (this.#outcomes?.size ?? 0) > OUTCOMES_MAX) this.#outcomes = undefined;

@@ -1,11 +1,10 @@
 /**
- * Remembers which requests the leader has received from other members lately, and their log positions.
+ * Remembers which requests the leader has recently received from other members, and their log positions. This record has two uses:
+ * - The leader recognises a duplicated frame, and does not execute the write twice.
+ * - A member that missed the leader's reply can ask for the request's log position instead of resending the request.
  *
- * This prevents a duplicated frame from causing two writes. It also lets a member whose reply was lost ask for the request's log position
- * instead of resending the request.
- *
- * Each time a member starts, it picks a random first request id and counts up from there (see Requests). Ids may therefore go down after a
- * restart, so the leader keeps a separate ring buffer of recent requests for each run of the member's process.
+ * Each time a member starts, it picks a random first request id and counts up from there (see Requests). Ids from different runs of the
+ * member's process are unrelated, so the leader keeps a separate ring buffer of recent requests for each run.
  */
 import type { MemberId } from '@quorate/raft';
 import { assert } from '../common/assert.js';
@@ -16,8 +15,8 @@ const SLOTS = 32_768;
 /** Request ids at least this far apart are assumed to come from different runs of the sender's process. */
 const LIFE_SPAN: number = 2 ** 32;
 /**
- * Number of ring buffers per sender, one for each recent run of the sender's process. Frames from older runs should no longer be in
- * flight.
+ * Number of ring buffers per sender: one for each of the most recent runs of the sender's process. Older runs need no buffer, because their
+ * frames should no longer be in flight.
  */
 const LIVES = 3;
 
@@ -38,7 +37,7 @@ export class TakenRequests {
   /** Each sender's ring buffers, one per process run, newest first. */
   readonly #senders = new Map<MemberId, Taken[]>();
 
-  /** Registers a request. Returns false if it is a duplicate, or so old that its slot has been reused. */
+  /** Registers a request. Returns false if the request is a duplicate, or too old to be tracked in the ring buffer. */
   take(from: MemberId, requestId: number): boolean {
     const taken = this.#of(from, requestId);
     const { ids, indexes } = taken;
@@ -50,7 +49,7 @@ export class TakenRequests {
     return true;
   }
 
-  /** Records a request's index in the log, or NEVER. */
+  /** Records a request's log index. The sentinel NEVER means that the request will not enter the log. */
   record(from: MemberId, requestId: number, index: number): void {
     const taken = this.#known(from, requestId);
     const slot = requestId % SLOTS;
@@ -58,8 +57,13 @@ export class TakenRequests {
   }
 
   /**
-   * Returns a request's log index, or one of the sentinels PENDING and NEVER. Returns undefined if the request is too old to be tracked. A
-   * request that has not arrived is recorded as NEVER, so that it is not executed if it arrives later.
+   * Looks up a forwarded request and settles its status. Returns:
+   * - its log index, if it was proposed;
+   * - PENDING, if it has arrived but is not proposed yet;
+   * - NEVER, if it was refused or has not arrived;
+   * - undefined, if it is too old to be tracked.
+   *
+   * The answer NEVER is final: it is recorded, so that the request is dropped if it arrives later.
    */
   find(from: MemberId, requestId: number): number | undefined {
     const { ids, indexes } = this.#of(from, requestId);

@@ -15,8 +15,11 @@ import { StateMachine, type StateMachineLoader } from '../state/state-machine.js
 import type { WorkListener } from '../state/work-meter.js';
 
 /**
- * Bytes of memory that the snapshot loader may preallocate per byte received, up to the sender's estimate of the snapshot's size.
- * Allocating early saves garbage collections (Slabs.expect()), but allocating everything at once would stall the member.
+ * Bytes of memory that the snapshot loader may preallocate per byte received. The total is capped at the sender's estimate of the
+ * snapshot's size.
+ *
+ * Preallocating saves garbage collections (Slabs.expect()). It is done gradually, because allocating everything at once would stall the
+ * member.
  */
 const PREALLOCATION_FACTOR = 64;
 
@@ -24,7 +27,7 @@ export interface SnapshotReceiverOptions {
   readonly disk: Disk;
   readonly platform: Platform;
   readonly ids: FolderIds;
-  /** Ticks to wait before dropping a transfer whose sender is not the known leader. */
+  /** Ticks to wait before dropping a transfer from a member that this member does not consider the leader. */
   readonly giveUpTicks: number;
   readonly trace: Tracer;
   readonly clock: Clock;
@@ -98,8 +101,8 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Drops a transfer that can no longer succeed, for example because the sender died. Such a transfer would block local snapshots. A fully
-   * received snapshot is kept, because Raft is about to accept or reject it.
+   * Drops an incomplete transfer that can no longer succeed, for example because the sender died. While a transfer is open, this member
+   * cannot take snapshots of its own.
    */
   tick({ term, commit, leader }: Pick<Raft, 'term' | 'commit' | 'leader'>): void {
     const transfer = this.#transfer;
@@ -108,8 +111,8 @@ export class SnapshotReceiver {
     transfer.leaderlessTicks = leader === from ? 0 : transfer.leaderlessTicks + 1;
     // Raft would reject the snapshot if this member has already committed the snapshot's index, or if the sender's term is stale.
     const isRefused = commit >= begin.metadata.index || term > begin.term;
-    // If Raft could still accept the snapshot, keep the transfer as long as its sender is the leader. Long gaps between chunks are normal,
-    // because the sender is rate-limited.
+    // Keep a transfer that Raft could still accept, unless its sender has not been the leader for `giveUpTicks`. Do not time out on gaps
+    // between chunks: the sender is rate-limited, so long gaps are normal.
     if (!isRefused && transfer.leaderlessTicks < this.#options.giveUpTicks) return;
     this.#options.trace.event('snapshot-dropped', { from, index: begin.metadata.index, term: begin.term });
     // Any further chunks of the aborted transfer will be rejected.

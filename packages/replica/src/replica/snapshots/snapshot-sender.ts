@@ -78,13 +78,13 @@ export class SnapshotSender {
     return this.#transfers.size;
   }
 
-  /** Whether pump() has a chunk to send. If so, the caller must schedule another iteration of the replica's main loop. */
+  /** True if pump() has a chunk to send. The caller must then schedule another iteration of the replica's main loop. */
   get hasChunk(): boolean {
     if (this.#transfers.size === 0 || this.#budgetBytes <= 0) return false;
     return [...this.#transfers.values()].some(hasChunk);
   }
 
-  /** Starts a transfer, cancelling any earlier transfer to the same member. Releases the state when the transfer ends. */
+  /** Starts a transfer, cancelling any earlier transfer to the same member. The frozen `state` is released when the new transfer ends. */
   start(to: MemberId, term: number, state: FrozenState): void {
     this.#drop(to);
     const source = state.chunks();
@@ -210,7 +210,7 @@ export class SnapshotSender {
   }
 }
 
-/** Whether the transfer can send a chunk now. The chunk is either a retransmission, or new data that fits in the send window. */
+/** True if the transfer can send a chunk now: either a retransmission, or new data that fits in the send window. */
 function hasChunk({ unacknowledged, sent, ahead }: Transfer): boolean {
   return sent < unacknowledged.length || (ahead !== undefined && unacknowledged.length < SNAPSHOT_WINDOW_CHUNKS);
 }

@@ -21,7 +21,7 @@ const GIVE_UP_ELECTIONS = 20;
 /** Upper bound of the random initial transfer id. Leaves room to count upwards without reaching 2^53. */
 const TRANSFER_ID_BOUND = 2 ** 52;
 /**
- * Gives each voter a different snapshot threshold, so that the voters do not take snapshots at the same time. Example: with 8, the first
+ * Staggers the voters' snapshot thresholds, so that they do not take snapshots at the same time. Example: if this constant is 8, the first
  * voter uses 8/8 of the base threshold, the second 9/8, and the third 10/8.
  */
 const SNAPSHOT_STAGGER = 8;
@@ -112,7 +112,7 @@ export class Snapshots {
     return this.#newest?.index ?? 0;
   }
 
-  /** Whether a snapshot from the leader is being received or loaded. */
+  /** True while a snapshot from the leader is being received or loaded. */
   get isReceiving(): boolean {
     return this.#receiver.active;
   }
@@ -127,7 +127,7 @@ export class Snapshots {
     return this.#sender.floorIndex;
   }
 
-  /** Whether a snapshot that is being taken or sent may have work for the next iteration of the main loop. */
+  /** True if taking or sending a snapshot may need another iteration of the main loop. */
   get hasSlice(): boolean {
     return this.#taker.hasSlice || this.#sender.hasChunk;
   }
@@ -184,7 +184,7 @@ export class Snapshots {
     return sentBytes + this.#taker.step(this.#owner.raft.persistedIndex);
   }
 
-  /** Returns the snapshot that Raft has accepted. The caller replaces its state and then calls installed(). */
+  /** Returns the received snapshot that Raft has accepted. The caller must replace the member's state with it, then call installed(). */
   takeArrived(index: number): ArrivedSnapshot {
     const arrived = this.#arrived;
     assert(arrived?.metadata.index === index, () => `no snapshot of index ${index} has arrived`);
@@ -243,9 +243,10 @@ export class Snapshots {
   #maybeTake(): void {
     const { store } = this.#owner.state();
     if (this.#taker.active || this.#receiver.active || this.#owner.state().appliedIndex <= this.index) return;
-    // Take a snapshot when the log outgrows the serialised state. Do not compare with the state's size in memory: that size can be three
-    // times larger, so restarts would replay more log. Cap the threshold at the last snapshot's size, so that a growing state cannot
-    // postpone snapshots forever.
+    // Take a snapshot when the log outgrows the serialised state or the last snapshot, whichever is smaller. Without the second limit, a
+    // growing state could postpone snapshots forever.
+    //
+    // The state's size in memory would be a poor threshold: it can be three times the serialised size, so restarts would replay more log.
     const bytes = Math.min(store.streamBytes, this.#newest?.bytes ?? 0);
     const dueBytes = Math.max(this.#options.snapshotLogBytesMin, bytes) * this.#patience();
     if (this.#owner.wal.bytesAfter(this.index) < dueBytes) return;
@@ -253,15 +254,15 @@ export class Snapshots {
   }
 
   /**
-   * Returns the factor by which this voter raises its snapshot threshold; each voter uses a different factor. All voters' logs grow at the
-   * same rate, so with equal thresholds they would all take snapshots at once.
+   * Returns the factor by which this voter raises its snapshot threshold. Each voter gets a different factor, so that the voters do not all
+   * take snapshots at the same time.
    */
   #patience(): number {
     const { voters } = this.#owner.state().config;
     return 1 + Math.max(0, voters.indexOf(this.#options.memberId)) / SNAPSHOT_STAGGER;
   }
 
-  /** Deletes the previous snapshot and the log entries covered by `snapshot`, which must be durable. */
+  /** Makes `snapshot` the newest one, then deletes the previous snapshot and the obsolete log entries. `snapshot` must be durable. */
   #supersede(snapshot: SnapshotFile): void {
     const former = this.#newest;
     this.#newest = snapshot;

@@ -1,12 +1,12 @@
 /**
- * The first byte of a log entry is the cluster version that the entry requires. This file reads that byte. The cluster's own version is
- * raised in upkeep/cluster-version.ts.
+ * Reads the first byte of a log entry, which holds the minimum cluster version needed to apply the entry. The code that raises the cluster
+ * version is in upkeep/cluster-version.ts.
  */
 import type { Versions } from '../../wire/versions.js';
 import { type Failure, failure } from '../common/failure.js';
 import { PUBLICATION_TAG } from '../members/directory.js';
 
-/** The initial cluster version. Address updates and a new leader's empty entry need no higher version. */
+/** The version of a newly created cluster. Address updates and a new leader's empty entry require only this version. */
 export const FIRST_VERSION = 1;
 
 /** Returns the cluster version required to apply a normal entry. */
@@ -25,10 +25,7 @@ export function raisedTo(data: Uint8Array): number | undefined {
   return data.length === 1 && version > FIRST_VERSION ? version : undefined;
 }
 
-/**
- * Whether an entry is a store command. The other kinds are a new leader's empty entry, an update to a member's name or addresses, and a
- * version upgrade.
- */
+/** True if an entry is a store command. False for a new leader's empty entry, a member's name or address update, or a version upgrade. */
 export function holdsCommand(data: Uint8Array): boolean {
   return data.length > 0 && data[0] !== PUBLICATION_TAG && raisedTo(data) === undefined;
 }

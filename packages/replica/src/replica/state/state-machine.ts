@@ -84,8 +84,10 @@ export class StateMachine {
   }
 
   /**
-   * Applies a normal entry. Returns undefined for a new leader's empty entry, an update to a member's name or addresses, or a version
-   * upgrade. `resultsMax` limits the key-values in the response.
+   * Applies a normal (not configuration) entry. `resultsMax` limits the number of key-values in the response.
+   *
+   * Returns undefined if the entry is not a store command: a new leader's empty entry, a member's name or address update, or a version
+   * upgrade.
    */
   apply(
     { index, term, data }: Entry,
@@ -161,8 +163,8 @@ export class StateMachine {
   }
 
   #advance(index: number, term: number, config: ConfigState): void {
-    // Use one error message for both checks, for speed. If two messages contained `index`, V8 would convert `index` to a string before
-    // running either check.
+    // The two conditions share one error message, for speed. With two messages that both contain `index`, V8 would convert `index` to a
+    // string on every call, even if no check fails.
     if (index !== this.#index + 1 || !(term >= this.#term)) {
       assertionFailed(`applying entry ${index} of term ${term} after entry ${this.#index} of term ${this.#term}`);
     }

@@ -33,8 +33,8 @@ export interface TenureOptions {
 }
 
 /**
- * Number of times that the lock is renewed per takeover timeout (`stillMs`). Several renewals can fail or be late before ownership of the
- * data folder is in doubt.
+ * Number of times that a member renews its folder lock per takeover timeout (`stillMs`). Renewing this often lets the member keep its data
+ * folder even if several renewals fail or are late.
  */
 const RENEWALS = 10;
 

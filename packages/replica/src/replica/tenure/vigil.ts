@@ -1,9 +1,10 @@
 /**
- * Takes over a data folder whose owner may have died on another machine. The owner must keep renewing its lock file, called a claim. This
- * process revokes a claim that is not renewed in time.
+ * Takes over a data folder from its owner, a process on another machine that may have died. A live owner keeps renewing its lock file,
+ * called a claim. This process revokes a claim that is not renewed in time.
  *
- * The owner may resume at any moment. So this process revokes the claim atomically, which blocks further renewals. It then checks for a
- * last-moment renewal, and restores the claim if there was one.
+ * The owner may only be paused, and could renew its claim at any moment. Revoking takes two steps to handle this race:
+ * 1. Revoke the claim atomically, which blocks further renewals.
+ * 2. Check whether the owner renewed the claim just before step 1. If so, restore the claim.
  */
 
 /** The lock files (claims) that other processes have created in a data folder. */
@@ -28,8 +29,10 @@ export class Vigil {
   }
 
   /**
-   * Polls the lock files. Returns `{ alive }` with the name of a renewed file, or the string 'over' once all files are revoked. Returns
-   * undefined if the caller should poll again.
+   * Polls the other processes' lock files, and revokes them if none is renewed in time. Returns:
+   * - `{ alive }` with the name of a lock file that its owner has renewed;
+   * - 'over' once all lock files are revoked;
+   * - undefined if the caller should poll again.
    */
   look(nowMs: number): { readonly alive: string } | 'over' | undefined {
     for (const [name, sign] of this.#signs) {
