@@ -34,8 +34,8 @@ async function call(
 const entry = (key: string, value = 'b'): string => JSON.stringify({ key, value });
 
 /**
- * Requests, each with its expected status and response body. Each request runs against a store with the limits in LIMITS, in which the key
- * `a` has the value `b`.
+ * Test cases: a request, and its expected status and response body. Each case starts from a store that holds the key `a` with the value
+ * `b`. The size limits are those in LIMITS.
  */
 const LETTER: readonly (readonly [
   method: string,
@@ -437,7 +437,7 @@ test('the revision is raised above a number, and other values are refused', asyn
 
 test('/health knows of an alarm that another member has heard of first', async () => {
   const { api, member } = setUp();
-  // Simulate a lagging member: it learns of the alarm only while it catches up to serve a read.
+  // Simulate a member that lags behind the cluster: it learns of the no-space alarm only when a read makes it catch up.
   const kv = { ...member.kv };
   Object.assign(member.kv, {
     get: async (...args: Parameters<typeof kv.get>) => {

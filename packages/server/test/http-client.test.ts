@@ -11,7 +11,7 @@ test('an address that leads nowhere is a failure of the request, not of the prog
   const { address } = await run(t);
   assert.equal((await ask(address)).body, 'world!');
   assert.equal((await ask(address.replace('localhost', ''))).body, 'world!');
-  // DNS treats this full-width letter as an l.
+  // This host name starts with a full-width "l" (U+FF4C), but must still resolve as localhost.
   assert.equal((await ask(address.replace('localhost', '\uff4cocalhost'))).body, 'world!');
   for (const wrong of [
     'a\u0001b:1',

@@ -170,7 +170,7 @@ test('a write that takes too long is answered with 504 that says that the outcom
   pass(20);
   assert.match(await read.until(/timed out\n$/), /^HTTP\/1\.1 504 [^]*\r\n\r\nrequest timed out\n$/);
   assert.deepEqual(observed, ['POST /key 504']);
-  // The connection stays usable, and the member's late answer is dropped.
+  // Let the member answer the timed-out request now. The server must drop that late answer and keep the connection usable.
   other.release();
   read.write(get('/hello'));
   assert.match(await read.until(/world!/), /HTTP\/1\.1 200 OK/);
@@ -300,7 +300,7 @@ test('answers announce a little less than the time after which an idle connectio
   const { address } = await run(t, { keepAliveMs: 1000 });
   // Mock timers do not affect socket timeouts. So this test checks the socket's timeout setting and then emits the 'timeout' event itself.
   const { mock } = t.mock.method(Socket.prototype, 'setTimeout');
-  // Cover both parsers: one request takes the fast path, and node:http answers the other.
+  // The server has two HTTP parsers, so send one request to each: the fast path answers /key/a, and node:http answers /hello.
   for (const request of [get('/key/a'), get('/hello')]) {
     const connection = await RawConnection.open(address);
     connection.write(request);

@@ -56,8 +56,9 @@ async function install(name: string, what: string): Promise<string> {
 }
 
 /**
- * Fills a cloned repository's node_modules with symlinks to this repository's third-party packages. The symlinks to workspace packages are
- * relative, so they are copied unchanged and then point to the clone's own packages.
+ * Fills a cloned repository's node_modules with symlinks to this repository's third-party packages.
+ *
+ * The @quorate packages must resolve to the clone's own code instead. Their symlinks are relative, so copying them unchanged achieves that.
  */
 function linkModules(to: string): void {
   const from = path.join(ROOT, 'node_modules');
@@ -104,7 +105,7 @@ async function sources(): Promise<string> {
 before(async () => {
   folder = mkdtempSync(path.join(tmpdir(), 'quorate-installed-'));
   const at = await sources();
-  // npm runs this script when it installs from a git URL.
+  // Imitate an install from a git URL, in which npm runs the `prepare` script.
   await run('npm', ['run', 'prepare'], at);
   archive = (await run(process.execPath, [path.join(at, 'tools', 'dist', 'pack.js')], at)).trim();
   await install('user', archive);
@@ -209,7 +210,7 @@ test('programs with every recipe compile, and those with a mistake do not', asyn
   const file = path.join(at, 'programs.ts');
   cpSync(path.join(ROOT, 'packages', 'recipes', 'test', 'typed', 'programs.ts'), file);
   const types = ['--typeRoots', path.join(ROOT, 'node_modules', '@types'), '--types', 'node', '--skipDefaultLibCheck'];
-  // `tsc --init` sets esModuleInterop, and dependencies need that option.
+  // Dependencies need esModuleInterop. Users are assumed to have this option, because `tsc --init` sets it.
   const options = ['--noEmit', '--strict', '--target', 'es2022', '--esModuleInterop', ...types];
   for (const [module, resolution] of [
     ['nodenext', 'nodenext'],
@@ -222,7 +223,7 @@ test('programs with every recipe compile, and those with a mistake do not', asyn
     );
     assert.equal(shown, '', resolution);
   }
-  // The current compiler no longer supports `node10` module resolution.
+  // Use TypeScript 5 for this check, because the project's own compiler no longer supports `node10` module resolution.
   assert.equal(errorsOfFormerCompiler(file, [...options, '--module', 'commonjs', '--moduleResolution', 'node10']), '');
 });
 

@@ -49,8 +49,10 @@ function fits(descriptor: number, bytes: Buffer): boolean {
 }
 
 /**
- * Starts a process that writes the given number of log lines, plus one line for each input that it receives. The process prints "goes on"
- * once its count of dropped lines has reached `lostMin` and stopped growing.
+ * Starts a child process that writes `lines` log lines, and one more line for each input that it receives.
+ *
+ * The child prints "goes on" to signal that logging has settled: at least `lostMin` lines have been dropped, and that count has stopped
+ * growing.
  */
 function logging(
   t: TestContext,

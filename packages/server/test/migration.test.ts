@@ -67,7 +67,8 @@ describe('a migration', () => {
     const lease = await source.leases.grant(60);
     const candidates = ['e/3', 'e/1', 'e/2'];
     for (const key of candidates) await source.kv.put(key, key, { lease: lease.id });
-    // The election leader updates its value. Its key now has the highest modification revision, but still the lowest creation revision.
+    // Update the oldest key, as an election leader does when it changes its value. The key is now the last one modified, but the migration
+    // must still treat it as the first one created.
     await source.kv.put('e/3', 'new', { lease: lease.id });
     await migrate();
     const copied = await queue(target, 'e/');

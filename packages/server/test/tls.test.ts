@@ -118,7 +118,7 @@ for (const [rule, refusal] of RULES) {
       ...rule,
     });
     const fitting = ca.issue('n2', 'server', ['n2.test', '127.0.0.1', '::1']);
-    // Use only an IP address, because a host name would trigger a DNS lookup when the server checks the client's address.
+    // This certificate lists no host name, because the server would look that name up in DNS when it checks the client's address.
     const other = ca.issue('n22', 'server', ['127.0.0.2']);
     assert.equal(await get(address, '/a', presenting(fitting, ca)), 200);
     await assert.rejects(get(address, '/b', presenting(other, ca)));

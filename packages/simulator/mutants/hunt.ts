@@ -41,8 +41,8 @@ class WorkingClock {
   #seconds = 0;
 
   /**
-   * Returns the elapsed seconds. Call this method every LOOK_MS, because a much longer gap between calls is treated as time spent
-   * suspended.
+   * Returns the elapsed seconds, not counting time during which the process was suspended. Call this method every LOOK_MS: a much longer
+   * gap between calls is assumed to be a suspension.
    */
   look(): number {
     const nowMs = performance.now();
@@ -52,7 +52,7 @@ class WorkingClock {
   }
 }
 
-/** Runs the simulator in `folder` until it finds a violation or reaches the run or time limit. */
+/** Runs the copy of the simulator in `folder`. Stops at the first violation, or at the limit on runs or time. */
 export async function simulate(folder: string, { firstSeed, runsMax, secondsMax }: Limits): Promise<Hunt> {
   const bin = path.join(folder, 'packages/simulator/dist/src/bin.js');
   const args = [bin, '--seed', `${firstSeed}`, '--runs', `${runsMax}`, '--json', '--no-shrink', '--lines', '0'];
@@ -90,7 +90,8 @@ export async function simulate(folder: string, { firstSeed, runsMax, secondsMax 
   }
   const code = await exit;
   clearInterval(watch);
-  // Such an error means that the mutant is outdated: it refers to code that no longer exists.
+  // An error about a missing identifier does not count as detecting the mutant. It means that the mutant refers to code that no longer
+  // exists.
   if (found !== undefined && BROKEN.test(found.message)) throw new Error(`the mutant does not fit: ${found.message}`);
   if (found === undefined && runs < runsMax && code !== null) {
     throw new Error(`the simulator ended with code ${code} after ${runs} runs:\n${complaint}`);
@@ -107,7 +108,7 @@ export async function simulate(folder: string, { firstSeed, runsMax, secondsMax 
 function parseRun(line: string): RunLine | undefined {
   try {
     const run = JSON.parse(line) as Partial<RunLine>;
-    // The last line is a summary without a seed.
+    // The simulator's last output line is a summary, not a run, and has no seed.
     return run.seed === undefined ? undefined : (run as RunLine);
   } catch {
     return undefined;

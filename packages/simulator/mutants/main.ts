@@ -39,9 +39,7 @@ const QUICK = { runs: '60', otherRuns: '20', seconds: '30' };
 
 interface Values {
   readonly wanted: readonly Mutant[];
-  /**
-   * Limits on the simulation runs per mutant. The number of runs applies only to mutants that break safety; other mutants use `otherRuns`.
-   */
+  /** Limits on the simulation of each mutant. `limits.runsMax` applies to mutants that break safety, and `otherRuns` to all others. */
   readonly limits: Limits;
   readonly otherRuns: number;
   readonly jobs: number;

@@ -121,8 +121,8 @@ export const requests: readonly Mutant[] = [
       'store: a loaded snapshot has the revision of the newest version that is left; and compaction drops the delete at the very revision that is still readable',
     kind: 'safety',
     edits: [
-      // This mutant also makes compaction drop the latest delete. With normal compaction, the bug would be harmless: the latest change
-      // always survives, so a snapshot still yields the correct revision.
+      // This edit only exposes the mutant's bug, which derives a snapshot's revision from the newest surviving change. The edit lets
+      // compaction drop the latest delete. Normal compaction always keeps the latest change, which hides the bug.
       inReplica(
         'store/compaction',
         'versions.modRevision(head) < pass.trimRevision',

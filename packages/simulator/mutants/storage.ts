@@ -178,7 +178,7 @@ export const storage: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica('wal/log', 'this.#syncUnsynced((error) => {', '((next) => next(undefined))((error) => {'),
-      // The bug shows only if the log ends in unsynced data. A correct member has such data only at shutdown. To expose the bug, this
+      // This mutant's bug shows only if the log ends in unsynced data, which normally happens only at shutdown. To expose the bug, this
       // second edit makes the member append commit indexes without syncing them.
       inReplica(
         'replica/persistence',

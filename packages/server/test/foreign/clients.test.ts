@@ -141,8 +141,8 @@ interface Case {
 }
 
 /**
- * A run is quick unless the environment variable CI or CLIENTS is set. A quick run does not install or compile the clients, which saves 90
- * seconds of CPU time.
+ * True unless the environment variable CI or CLIENTS is set. A quick test run does not install or compile the third-party clients, which
+ * saves 90 seconds of CPU time.
  */
 const isQuick = ['CI', 'CLIENTS'].every((name) => (process.env[name] ?? '') === '');
 

@@ -10,7 +10,7 @@ import { isToolThere, optionalTool } from './support/tools.js';
 /** Number of requests in this test. Use differential/bin.ts for longer runs. */
 const REQUESTS = 800;
 /**
- * A fixed seed, because the test checks the number of refused requests, which depends on the seed. To try new seeds, run
+ * The seed is fixed, because the test checks how many requests are refused, and that number depends on the seed. To try other seeds, run
  * differential/bin.ts.
  */
 const SEED = 1;

@@ -7,7 +7,7 @@ import { until } from './support/until.js';
 
 const CLIENTS = 4;
 const INCREMENTS = 4;
-/** The shortest lease with etcd's default election timeout. */
+/** The minimum lease TTL that etcd grants when it uses its default election timeout. */
 const TTL_SECONDS_MIN = 2;
 
 /** Names of etcd3's isolation levels, indexed by number. They are listed here because etcd3 declares them as a const enum. */
@@ -156,7 +156,8 @@ describe('the npm package etcd3', () => {
     await first.proclaim('first again');
     await until('its new word', () => observer.leader() === 'first again');
     assert.equal(await election.leader(), 'first again');
-    // Call wait() before resign(). The next election may finish before resign() returns, and a later wait() would miss it.
+    // Start waiting for the second candidate's victory before the first one resigns. The victory may come before resign() returns, and a
+    // later wait() would miss it.
     await Promise.all([second.wait(), first.resign()]);
     await until('the second leader', () => observer.leader() === 'second');
     assert.deepEqual(

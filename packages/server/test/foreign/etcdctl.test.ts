@@ -399,8 +399,9 @@ describe('etcdctl', () => {
     await same(
       list,
       words('member add another --learner --peer-urls=http://127.0.0.1:2'),
-      // Do not test `member promote`, because etcd 3.4 may retry it until the timeout. Do not run `member list` right after `member
-      // update` either, because etcd 3.4 then shows a learner as a voter.
+      // This comparison avoids two quirks of etcd 3.4:
+      // - `member promote` is left out, because etcd may retry it until the timeout.
+      // - `member list` never directly follows `member update`, because etcd would then show a learner as a voter.
       of('member', 'update', 'MEMBER', '--peer-urls=http://127.0.0.1:3'),
       of('member', 'remove', 'MEMBER'),
       of('member', 'remove', 'MEMBER'),

@@ -37,8 +37,8 @@ describe('with passwords', () => {
     for (const line of ['user add root:r', 'user add anna:a', 'role add worker', 'user grant-role anna worker'])
       etcdctl(address, line);
     etcdctl(address, 'role grant-permission worker readwrite jobs/ --prefix=true');
-    // The user root lacks the root role, so AuthEnable fails at first. etcdctl recognizes that error by its exact text, grants the role
-    // and tries again.
+    // This command relies on the exact text of an error message. The user root lacks the root role, so the first AuthEnable call fails.
+    // etcdctl must recognize the error text, grant the role and try again.
     assert.match(etcdctl(address, 'auth enable'), /Authentication Enabled/u);
     assert.equal(etcdctl(address, '--user anna:a put jobs/1 x'), 'OK\n');
     assert.equal(etcdctl(address, '--user anna:a get jobs/ --prefix'), 'jobs/1\nx\n');

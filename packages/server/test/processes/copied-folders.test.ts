@@ -46,15 +46,15 @@ describe('a copy of a data folder', () => {
     const said = member.logLines(since).join('\n');
     assert.match(said, /empty folder/);
     assert.doesNotMatch(said, /\bat .*\.js:\d+/);
-    // Do what the error message advises: restart the member with an empty data folder.
+    // The member's error message tells the operator to restart it with an empty data folder. Check that this advice works.
     member.wipe();
     member.start();
     await cluster.waitReady();
     expectStatus(await member.call({ method: 'GET', path: '/key/c' }), 200);
   });
 
-  // This test must run last. It starts a second process on a copy of a member's data folder, and the other members may keep using that
-  // process's address.
+  // This test must run last, because it can leave the cluster with a wrong member address. It starts a second process on a copy of a
+  // member's data folder, and the other members may switch to that process's address.
   it('that runs beside the original is named in the log of the others', async () => {
     await takeCopy();
     const [httpPort = 0, peerPort = 0] = await freePorts(2);
@@ -69,7 +69,7 @@ describe('a copy of a data folder', () => {
       workingFolder: cluster.folder,
     });
     const other = cluster.member('node1');
-    // Peer addresses are checked every three seconds. Wait for one check.
+    // Members check their peers' addresses every three seconds. Wait for one such check before starting the copy.
     await forSeconds(3.5);
     second.start();
     try {

@@ -170,7 +170,10 @@ function isAnsweredRead(operation: Operation): boolean {
   return operation.kind === 'read' && operation.outcome === 'acknowledged';
 }
 
-/** Writes until the leader has truncated its log past `index`. Reuses the same keys, so that the log outgrows the stored data. */
+/**
+ * Writes until the leader has truncated its log past `index`. The writes reuse the same keys, so that the log outgrows the stored data and
+ * triggers a snapshot.
+ */
 async function writeUntilTruncated(cluster: ProcessCluster, index: number): Promise<void> {
   const leader = await cluster.leader();
   let round = 0;

@@ -22,7 +22,7 @@ describe('a data folder', () => {
     await cluster?.stop();
   });
 
-  /** Starts a second process on node1's folder under another name. `wrapper` is a command prefix for that process. */
+  /** Starts a second process that uses node1's data folder but a different member name. `wrapper` is a command prefix for that process. */
   async function intruder(name: string, wrapper: readonly string[] = []): Promise<ProcessMember> {
     const owner = cluster.member('node1');
     const [httpPort = 0, peerPort = 0] = await freePorts(2);

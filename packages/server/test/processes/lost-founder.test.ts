@@ -1,6 +1,6 @@
 /**
- * Tests a founding member that loses its data while all members are down. The founder restarts alone and creates a second cluster. When
- * the other members return, the founder must notice that the original cluster still exists.
+ * Tests what happens when the member that created a cluster loses its data while all members are down. That member restarts alone and
+ * creates a second cluster. When the other members return, it must notice that the original cluster still exists.
  */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
@@ -23,7 +23,7 @@ it('a founder that lost its folder waits for the others, founds alone, and is no
     const probe = await founder.call({ method: 'GET', path: '/readyz' });
     expectStatus(probe, 503);
     assert.match(probe.kind === 'answer' ? probe.body : '', /own_cluster failed/);
-    // Follow the advice in the log: restart the founding member with an empty folder.
+    // The founding member's log tells the operator to restart it with an empty data folder. Check that this advice works.
     await founder.kill('SIGTERM');
     founder.wipe();
     founder.start();

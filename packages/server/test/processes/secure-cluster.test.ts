@@ -86,7 +86,8 @@ test('clients with certificates are served without a failure while the members g
   for (let count = 0; done.calls < CALLS; count += 1) {
     newest = ca.issue('server', 'server');
     memberCa.issue('member', 'server');
-    // Send SIGHUP on every second rotation. On the remaining rotations, the members must notice the new files by themselves.
+    // Test both ways of reloading certificates. After every second certificate rotation, send SIGHUP. After the other rotations, the
+    // members must notice the new files by themselves.
     for (const index of [0, 1]) if (count % 2 === 0) servers.signal(index, 'SIGHUP');
     await delay(100);
   }

@@ -63,7 +63,7 @@ export async function underLoad(
     await cluster.waitConverged();
   } catch (error) {
     if (error instanceof ConditionTimeout) throw error;
-    // Describe the members before the cluster stops: their status explains more than the error.
+    // Add the members' status to the error while the cluster is still running. The error alone often does not explain the failure.
     throw new Error(`${error instanceof Error ? error.message : String(error)}\n${await cluster.describe()}`, {
       cause: error,
     });

@@ -38,8 +38,8 @@ describe('a cluster of two releases', () => {
     const [one, two, three] = cluster.members as [ProcessMember, ProcessMember, ProcessMember];
     await underLoad(cluster, async (workload) => {
       for (const release of ['first', 'present'] as const) {
-        // Stop the old release gracefully here. If it were killed, the new release would wait ten seconds before taking over the data
-        // folder. The restart after this loop covers that case.
+        // When upgrading, stop the old release gracefully (SIGTERM). After SIGKILL, the new release would wait ten seconds before taking
+        // over the data folder. An upgrade after SIGKILL is tested once, after this loop.
         await restart(two, release, workload, release === 'first' ? 'SIGKILL' : 'SIGTERM');
         assert.equal((await statusOf(three)).clusterVersion, 1);
       }

@@ -31,8 +31,8 @@ export const RIGHTS = 'rights';
 /** The keys and range bounds used in runs with authentication. */
 export const AUTH_KEYS = ['a', 'b', 'c', 'd', 'e', 'f'] as const;
 /**
- * The keys for which the model checks permissions. For each key in AUTH_KEYS, the list has that key and the next possible key in sort
- * order.
+ * The sample keys at which the model checks permissions: each key in AUTH_KEYS, and that key followed by a zero byte. The second form
+ * stands for all keys between two neighbours in AUTH_KEYS.
  */
 const POINTS = AUTH_KEYS.flatMap((key) => [key, `${key}\0`]);
 

@@ -1,15 +1,15 @@
 /**
- * Checks each member's view against the cluster's actual state. The simulation sees all logs, so it detects an error as soon as it
- * occurs, even if no client ever notices. The rules, by name:
+ * Checks each member's view against the cluster's actual state. The simulation sees all logs, so it detects an error as soon as it occurs,
+ * even if no client ever notices. The rules, by name:
  *
  *   committed index     a member's commit index covers only entries that some leader has committed with a quorum
  *   committed entry     a member never drops a committed entry
  *   early durability    a member's persisted index advances only when one of its writes completes
  *   matched log         a follower in the leader's term has all entries up to its match index on disk
  *   configuration       the Raft core and the state machine have the same configuration
- *   farewell            a member that has acknowledged a leader's removal as committed still knows this after a restart
+ *   farewell            once a member has confirmed that a leader's removal is committed, a restart does not make it forget
  *   honest vote         a member votes only for candidates whose log is at least as up to date as its own
- *   fit to campaign     a candidate has applied every committed configuration that it knows, and the start of its log is durable
+ *   fit to campaign     a candidate has applied all configurations that it knows to be committed; the start of its log is durable
  *   newest snapshot     an older snapshot never replaces a member's newest one
  *   kept for transfer   while a leader sends a snapshot to a responsive member, it keeps the log entries that follow the snapshot
  *   fresh read          a linearizable read sees everything that any leader had committed when the read began
@@ -58,8 +58,8 @@ export class Claims {
   #highestCommit = 0;
   readonly #writes = new Map<string, number>();
   /**
-   * Maps each member to the log index of an entry that removes or demotes a leader. The member has confirmed that it knows this entry is
-   * committed, so it must not restart with a lower commit index.
+   * For each member, the index of a log entry that removes or demotes a leader, and that the member has confirmed as committed. After a
+   * restart, the member's commit index must be at least this index.
    */
   readonly #farewells = new Map<MemberId, number>();
   /** Called when a leader has committed entries. */
@@ -82,7 +82,8 @@ export class Claims {
     const told = this.#farewells.get(id) ?? 0;
     require(raft.commit >= told, 'farewell', () =>
       `member ${id} has said that it knows ${told} to be committed, and starts with ${raft.commit}`);
-    // The cluster's first entry commits without acknowledgements, because the member that creates the cluster is its only member.
+    // Accept the first commit index without checking for a quorum. The member that creates the cluster is its only member, so the first
+    // entry needs no acknowledgements.
     if (this.#highestCommit === 0) this.#commits(raft, 0);
     this.#checkCommit(id, raft);
     checkConfig(id, replica);
@@ -222,10 +223,10 @@ export class Claims {
   }
 
   /**
-   * Checks the leader's match indexes against the followers' disks.
+   * Checks that each follower has on disk the entries that the leader counts as replicated (the follower's match index).
    *
-   * Followers in a later term are skipped, because they may be overwriting entries that they acknowledged. After a crash, their disks can
-   * hold either the old or the new entries.
+   * A follower in a later term than the leader is skipped, because it may be overwriting entries that it acknowledged. After a crash, its
+   * disk can hold either the old or the new entries.
    */
   #checkMatches(id: MemberId, { matches }: Seen, raft: Raft): void {
     const { peers, progress } = raft.core;
@@ -272,7 +273,10 @@ export class Claims {
     }
   }
 
-  /** Checks that the candidate's log is up to date (Raft paper 5.4.1). Assumes that the log does not change during the campaign. */
+  /**
+   * Checks a granted vote: the candidate's log must be at least as up to date as the voter's (Raft paper 5.4.1). Assumes that the
+   * candidate's log does not change during its campaign.
+   */
   #checkVote(id: MemberId, { core }: Raft, { type, to, term }: VoteResponseMessage): void {
     const candidate = this.#seen.get(to)?.replica.raft;
     const isVote = type === 'vote-response';

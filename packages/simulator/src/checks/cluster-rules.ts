@@ -39,7 +39,7 @@ import { require, violated } from './violation.js';
 interface Decided {
   readonly term: number;
   readonly checksum: number;
-  /** The member's term when it applied the entry. This is an upper bound on the term in which the entry was committed. */
+  /** The term of the member that first applied the entry, at the time it did so. The entry was committed in this term or earlier. */
   readonly knownInTerm: number;
 }
 
@@ -66,8 +66,8 @@ interface Watched {
 }
 
 /**
- * Average number of log entries that checkState() may read per step. Each call reads every entry in memory, so calls must be spaced out.
- * Example: a log of 800 entries is checked about every 100 steps.
+ * Budget for checkState(), in log entries read per simulation step on average. Each call reads every entry in memory, so a longer log is
+ * checked less often. Example: a log of 800 entries is checked about every 100 steps.
  */
 const FULL_CHECK_ENTRIES = 8;
 /**
@@ -79,7 +79,7 @@ const FINGERPRINT_BYTES = 40;
 export class ClusterRules {
   readonly #platform: Platform;
   readonly #leaders = new Map<number, MemberId>();
-  /** Committed entries by index, from 1. */
+  /** Committed entries by log index. The first entry has index 1. */
   readonly #decided: (Decided | undefined)[] = [];
   readonly #revisions = new Map<number, number>();
   readonly #promised = new Map<MemberId, Promised>();
@@ -160,11 +160,10 @@ export class ClusterRules {
   }
 
   /**
-   * Called when a member's process ends. `withinCall` means that the member crashed in the middle of a step, so its disk may hold more than
-   * the checker has recorded.
+   * Called when a member's process ends. `withinCall` is true if the member crashed in the middle of a simulation step. Its disk may then
+   * hold more than the checker has recorded.
    *
-   * Entries applied during that step count as committed, even if no other member applies them. Clients and watchers may already have seen
-   * those entries.
+   * Entries that the member applied during that step count as committed, because clients and watchers may already have seen them.
    */
   forget(id: MemberId, withinCall: boolean): void {
     const watched = this.#watched.get(id);
@@ -202,7 +201,10 @@ export class ClusterRules {
     watched.before = after;
   }
 
-  /** Checks the messages that the member may send without waiting for a disk write. They must depend only on durable state. */
+  /**
+   * Checks the messages that a member is about to send without waiting for a disk write. Any term, vote or log entry that such a message
+   * promises must already be durable.
+   */
   #checkPromises(id: MemberId, { core }: Raft): void {
     const { messages } = core;
     if (messages.length === 0) return;
@@ -267,8 +269,8 @@ export class ClusterRules {
   }
 
   /**
-   * Checks that no put or transaction commits twice. These commands carry unique values, whereas identical deletes and compactions may
-   * legitimately repeat.
+   * Checks that no put or transaction commits twice. Each of these commands carries a unique value, so a repeat is a bug. Deletes and
+   * compactions are not checked, because clients may send identical ones.
    */
   #noteWrite({ index, type, data }: Entry, checksum: number): void {
     if (type === 'config' || !holdsCommand(data)) return;
@@ -343,7 +345,7 @@ export class ClusterRules {
     if (promised === undefined || promised.lastIndex < index) return false;
     const raft = this.#watched.get(member)?.replica.raft;
     const own = raft?.entryTerm(index);
-    // An undefined term means that the entry was compacted. Such an entry is committed, so both logs agree on it.
+    // A term is undefined if the entry was compacted. Only committed entries are compacted, and all logs agree on a committed entry.
     return own === undefined || term === undefined || own === term;
   }
 }
@@ -362,7 +364,8 @@ function notePromised(promised: Promised, raft: Raft): void {
   promised.term = hardStatePersisted.term;
   promised.vote = hardStatePersisted.vote;
   const lastTerm = raft.entryTerm(log.persistedIndex);
-  // Right after a snapshot is installed, the log may not be persisted yet. Use the snapshot's position, since its file is already durable.
+  // Right after a snapshot is installed, the log may not be persisted yet. In that case use the snapshot's position as the last durable
+  // entry, because the snapshot file is already on disk.
   promised.lastIndex = lastTerm === undefined ? log.compactedIndex : log.persistedIndex;
   promised.lastTerm = lastTerm ?? log.compactedTerm;
 }

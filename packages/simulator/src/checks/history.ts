@@ -21,7 +21,7 @@ export interface Operation {
    * swap may omit the value.
    */
   found: string | null | undefined;
-  /** Whether the key existed. Present only if the response to a put or delete request omits the previous value. */
+  /** True if the key existed before a put or delete. Set only if the response does not include the key's previous value. */
   readonly existed?: boolean | undefined;
   /** Whether the compare-and-swap succeeded. */
   swapped: boolean;

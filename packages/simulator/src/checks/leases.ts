@@ -48,11 +48,11 @@ export class LeaseRules {
   /** Leases that have expired. */
   readonly #expired = new Map<LeaseId, Extended>();
   /**
-   * Used to detect command timestamps that advance too fast. A command's "lead" is its timestamp minus the time on the fastest possible
-   * clock, in milliseconds.
+   * The smallest lead of any command so far, in milliseconds. A command's lead is its timestamp minus the time on the fastest possible
+   * clock. Here that clock is read at the moment when the command was requested.
    *
-   * This field holds the smallest lead so far, measured when each command was requested. The lead of a later command, measured when that
-   * command is applied, must not be larger.
+   * When a later command is applied, its lead at that moment must not exceed this value. A larger lead means that timestamps advance too
+   * fast.
    */
   #leastLead = Number.POSITIVE_INFINITY;
 

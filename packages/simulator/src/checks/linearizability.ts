@@ -34,8 +34,8 @@ const ABSENT = 0;
 /** A special value for the field Step.leaves, meaning that the operation does not change the key. */
 const KEEPS = -1;
 /**
- * A sentinel that matches no value of the key. An operation whose response contradicts itself is made to expect this value, so the check
- * fails.
+ * A sentinel that matches no value of the key. If an operation's response contradicts itself, the operation gets this sentinel as its
+ * required value. The linearizability check then fails.
  */
 const NOTHING = -2;
 
@@ -44,23 +44,23 @@ interface Step {
   readonly operation: Operation;
   readonly isKnown: boolean;
   /**
-   * The value that the key must have before the operation. If this field is undefined, the key may have any value except the one in
-   * `findsNot`.
+   * The value that the key must have before the operation. Undefined if no particular value is required; `findsNot` may then still rule out
+   * one value.
    */
   readonly finds: number | undefined;
   readonly findsNot: number | undefined;
   /** The value after the operation. */
   readonly leaves: number;
   /**
-   * A label that marks interchangeable operations of unknown outcome. The search tries only one operation per label. Undefined for all
+   * A label shared by interchangeable operations of unknown outcome, so that the search needs to try only one of them. Undefined for all
    * other operations.
    */
   readonly alike: string | undefined;
 }
 
 /**
- * A search state, also called a configuration: the key's value and the pending steps that have taken effect. Steps with a known outcome and
- * steps with an unknown outcome are kept in separate sorted lists.
+ * A search state, also called a configuration: the key's value, and the pending operations that have already taken effect. Those operations
+ * are kept in two sorted lists, one for known and one for unknown outcomes.
  */
 interface Configuration {
   readonly value: number;
@@ -78,9 +78,10 @@ interface Moment {
   readonly atMs: number;
   /**
    * Sort order for events that happen at the same time:
-   * - 0: an operation starts. Starts come before ends, so two operations that merely touch count as concurrent.
+   * - 0: an operation starts. Starts sort before ends, so an operation that starts just as another ends counts as concurrent with it.
    * - 1: an operation ends.
-   * - 2: an operation with an unknown outcome is discarded. This comes last, so that the other events can still use the operation.
+   * - 2: the search discards a write of unknown outcome. This sorts last, so that operations ending at the same time can still see the
+   *   write.
    */
   readonly order: 0 | 1 | 2;
   readonly position: number;
@@ -93,7 +94,7 @@ function inTime(a: Moment, b: Moment): number {
 class Search {
   readonly #steps: readonly Step[];
   readonly #moments: readonly Moment[];
-  /** The operations in progress, as indexes into #steps, ordered by start time. */
+  /** The client operations in progress, ordered by start time. Each is an index into #steps. */
   readonly #known: number[] = [];
   readonly #unknown: number[] = [];
   #configurations: readonly Configuration[] = [{ value: ABSENT, known: [], unknown: [] }];
@@ -157,7 +158,7 @@ class Search {
     return survivors.all();
   }
 
-  /** Discards a write with an unknown outcome, once no remaining operation can have seen its value. */
+  /** Removes a write of unknown outcome from all search states. Called once all operations that could have seen its value have ended. */
   #forget(position: number): void {
     if (!this.#configurations.some(({ unknown }) => unknown.includes(position))) return;
     const left = new Antichains();
@@ -180,8 +181,10 @@ class Search {
   }
 
   /**
-   * Returns the search states that result from applying one more pending operation whose outcome is known. If the key's current value
-   * contradicts the operation's response, the search first applies writes of unknown outcome to produce a suitable value.
+   * Advances the search by one pending operation of known outcome, and returns all search states that can result.
+   *
+   * An operation's response may require the key to have a different value than it has now. The search then first applies writes of unknown
+   * outcome that produce the required value.
    */
   #continuations(current: Configuration): readonly Configuration[] {
     const next: Configuration[] = [];
@@ -212,8 +215,8 @@ class Search {
         tried.add(step.alike);
       }
       const unknown = inserted(from.unknown, position);
-      // The step may be a compare-and-swap that needs another write of unknown outcome to supply its expected value. Recurse to find that
-      // write. No step is used twice.
+      // This write may itself be a compare-and-swap whose expected value must come from another write of unknown outcome. Recurse to find
+      // that other write. Each write is used at most once.
       const before = fits(step, from.value) ? [{ ...from, unknown }] : this.#provided({ ...from, unknown }, step);
       for (const configuration of before) found.push({ ...configuration, value: step.leaves });
     }
@@ -255,12 +258,12 @@ function hashOf({ value, known }: Configuration): number {
 }
 
 /**
- * Whether search state `one` makes `other` redundant. That is the case if:
+ * True if search state `one` makes `other` redundant. That is the case if:
  * - both states have the same value,
- * - both have applied the same steps of known outcome, and
- * - `one` has applied a subset of the steps of unknown outcome that `other` has applied.
+ * - both have applied the same operations of known outcome, and
+ * - every operation of unknown outcome that `one` has applied has also been applied by `other`.
  *
- * Any step that `other` can still apply is then available to `one` too.
+ * Any operation that `other` can still apply is then available to `one` too.
  */
 function canDoAll(one: Configuration, other: Configuration): boolean {
   if (one.value !== other.value || one.known.length !== other.known.length) return false;
@@ -272,7 +275,7 @@ function fits({ finds, findsNot }: Pick<Step, 'finds' | 'findsNot'>, value: numb
   return (finds === undefined || finds === value) && (findsNot === undefined || findsNot !== value);
 }
 
-/** Whether the step always leaves the value unchanged. */
+/** True if the operation never changes the key's value. */
 function changesNothing({ finds, leaves }: Step): boolean {
   return leaves === KEEPS || leaves === finds;
 }
@@ -334,8 +337,8 @@ function knownStep(operation: Operation, numberOf: (value: string | null) => num
 }
 
 /**
- * Returns a function that gives the time at which the search can discard a write with an unknown outcome. That time is the end of the last
- * operation that may have seen the written value.
+ * Returns a function that tells how long the search must keep a write of unknown outcome. The write is needed until the end of the last
+ * operation that may have seen its value.
  */
 function neededUntil(steps: readonly Step[]): (step: Step) => number {
   let anyMs = Number.NEGATIVE_INFINITY;
@@ -346,8 +349,8 @@ function neededUntil(steps: readonly Step[]): (step: Step) => number {
     if (finds !== undefined) byValue.set(finds, Math.max(operation.endedMs, untilMs(finds)));
     else if (findsNot !== undefined) anyMs = Math.max(anyMs, operation.endedMs);
   }
-  // Suppose a swap from A to B has an unknown outcome. The swap can take effect only after a write of A. So writes of A must be kept for
-  // as long as an operation may still observe B.
+  // Suppose a compare-and-swap from A to B has an unknown outcome. If an operation sees B, the explanation may be a write of A followed by
+  // that swap. The search must therefore keep writes of A for as long as any operation may see B.
   const swaps = steps.filter(({ isKnown, finds }) => !isKnown && finds !== undefined);
   for (let isNew = true; isNew; ) {
     isNew = false;
@@ -366,7 +369,7 @@ function inserted(positions: readonly number[], position: number): readonly numb
   return positions.toSpliced(place, 0, position);
 }
 
-/** Both lists must be sorted in ascending order. */
+/** True if every element of `some` is in `others`. Both lists must be sorted in ascending order. */
 function isSubset(some: readonly number[], others: readonly number[]): boolean {
   if (some.length > others.length) return false;
   let place = 0;

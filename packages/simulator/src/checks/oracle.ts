@@ -1,9 +1,12 @@
 /**
  * Checks the store against a reference model (StoreModel of @quorate/replica). The model applies the committed log, which yields the
- * expected client responses, watch events and member states.
+ * expected client responses, watch events and member states. The checks are:
  *
- * Each response must match the model's response to the same entry. Each member's revision, compaction, time and leases must match the
- * model's at the same log index. A request that ended before another began must come first in the log. leases.ts checks lease timing.
+ * - Each response must match the model's response to the same entry.
+ * - Each member's revision, compaction, time and leases must match the model's at the same log index.
+ * - A request that ended before another began must come first in the log.
+ *
+ * Lease timing is checked separately, in leases.ts.
  */
 import type { Entry, MemberId } from '@quorate/raft';
 import {
@@ -169,8 +172,8 @@ export class Oracle {
   // ---- reads -----------------------------------------------------------------------------------------------------
 
   /**
-   * Checks a read against the model. Call it only after the member has finished the step in which it answered the read. Until then, the
-   * model may lag behind the member.
+   * Checks a read against the reference model. The model may lag behind a member during a simulation step, so call this only after the step
+   * that answered the read has ended.
    */
   read(read: RangeRead): void {
     this.#reads.push(read);

@@ -36,8 +36,8 @@ export class PastReads {
   }
 
   /**
-   * Records a client's read of a key from a member's current state. `before` is the last revision that the client saw from the same server
-   * process.
+   * Records a client's read of a key from a member's current state. `before` is the last revision that the client saw from this member
+   * since the member last started.
    */
   present(who: string, key: string, store: Store, before: number): void {
     const { revision } = store;

@@ -57,12 +57,12 @@ export class WatchRecord {
     this.#through = Math.max(this.#through, revision);
   }
 
-  /** Checks the recorded events against the oracle. Call it between steps. */
+  /** Checks the recorded events against the reference model. Call it between simulation steps. */
   check(): void {
     for (const told of this.#told.splice(0)) this.#check(told);
   }
 
-  /** Checks a progress notification: the watcher must have received all events up to `revision`. Call it between steps. */
+  /** Checks a progress notification: the watcher must have received all events up to `revision`. Call it between simulation steps. */
   promised(via: string, revision: number): void {
     this.check();
     if (revision <= this.#through) return;

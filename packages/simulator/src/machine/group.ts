@@ -29,7 +29,7 @@ export class Group implements HostOwner {
   /** True while faults are being injected. This phase of a run is called the storm. */
   isStorm = true;
   crashes = 0;
-  /** The serialized state of the user's machine for each snapshot. The keys are the snapshot objects that the Raft test harness uses. */
+  /** Maps each snapshot object of the Raft test harness to the serialized state of the user's state machine. */
   readonly #snapshots = new WeakMap<MachineState, Uint8Array>();
   /** The first response computed for each log index. All other members must compute the same response. */
   readonly #responses = new Map<number, Uint8Array>();

@@ -128,8 +128,9 @@ export class Host {
   // ---- inputs ----------------------------------------------------------------------------------------------------
 
   /**
-   * Runs a callback in the member's process, which `life` identifies across restarts. The callback waits while that process is paused, and
-   * is dropped if that process has crashed.
+   * Runs a callback in the member's simulated process. The callback waits while the process is paused.
+   *
+   * `life` identifies one run of the process, from start to crash. If that run has ended, the callback is dropped.
    */
   enter(run: () => void, life: number = this.#life): void {
     if (life !== this.#life || !this.isRunning) return;
@@ -151,8 +152,8 @@ export class Host {
         done({ kind: 'refused', leader: this.member.raft.leader });
         return;
       }
-      // This proposal may replace an earlier one at the same index. The earlier proposal then gets no answer, so its outcome stays unknown.
-      // Refusing it would be wrong: another member may still have its entry, become leader and commit that entry.
+      // If an earlier proposal is pending at this index, drop it without an answer, so that its outcome stays unknown. Reporting it as
+      // refused would be wrong: another member may still have its entry, become leader and commit that entry.
       this.#pending.set(result.index, { term: result.term, done });
     });
     return true;
@@ -247,7 +248,7 @@ export class Host {
     log.note('trace', this.name, `snapshot at ${snapshot.metadata.index}`);
   }
 
-  /** Refuses the proposal that is waiting for log index `index`, if there is one. A different entry has taken that index. */
+  /** Refuses the pending proposal at log index `index`, if there is one. Called when a different entry has taken that index. */
   #refuse(index: number): void {
     const pending = this.#pending.get(index);
     this.#pending.delete(index);

@@ -15,7 +15,7 @@ export interface SimulateOptions<M extends Machine = Machine> extends MachineUnd
   readonly linesMax?: number;
 }
 
-/** Totals of all runs. `failed` is the first failed run, after shrinking. */
+/** Totals of all simulation runs. `failed` is the first run that failed, reduced to a simpler scenario that still fails. */
 export interface Simulated {
   readonly runs: number;
   readonly virtualMs: number;
@@ -27,7 +27,7 @@ export interface Simulated {
 
 export interface FailedSimulation {
   readonly seed: number;
-  /** Scenario overrides that reproduce the failure. Pass them to simulate(), together with this run's seed and `runs: 1`. */
+  /** Scenario overrides that reproduce the failure. To replay it, pass them to simulate() together with `seed` and `runs: 1`. */
   readonly change: Partial<MachineScenario>;
   readonly rule: string;
   readonly message: string;

@@ -9,7 +9,8 @@ const WAITING: ReadonlySet<string> = new Set(['/v3lockpb.Lock/Lock', '/v3electio
 const NEWER: ReadonlySet<string> = new Set([
   '/etcdserverpb.Maintenance/Downgrade',
   '/etcdserverpb.Auth/AuthStatus',
-  // This request names neither a role nor a permission. Since 3.5, etcd reports the missing permission rather than the missing role.
+  // The empty request lacks both a role and a permission. etcd 3.4 reports the missing role, while 3.5 and later report the missing
+  // permission.
   '/etcdserverpb.Auth/RoleGrantPermission',
   // etcd accepts a compaction at revision 0, because its compacted revision starts at -1 (see requests.ts).
   '/etcdserverpb.KV/Compact',

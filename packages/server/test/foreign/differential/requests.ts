@@ -60,8 +60,8 @@ const VALUES: readonly Uint8Array[] = [
 const LEASES: readonly bigint[] = [1n, 2n, 3n, 4n, 2n ** 62n, -5n];
 const UNKNOWN_LEASE = 999n;
 /**
- * A TTL so long that no lease expires during a run. Each lease adds a multiple of TTL_STEP_SECONDS. The leases' deadlines are then far
- * apart, and their order does not depend on timing.
+ * Base TTL of generated leases, long enough that no lease expires during a run. Each lease's TTL is this base plus a multiple of
+ * TTL_STEP_SECONDS. The large steps keep the order of the leases' deadlines independent of request timing.
  */
 const TTL_BASE_SECONDS = 1_000_000;
 const TTL_STEP_SECONDS = 10_000;
@@ -227,7 +227,7 @@ export class RequestSource {
       key: this.key(),
       rangeEnd: random.oneIn(3) ? this.rangeEnd() : NO_BYTES,
     };
-    // Sometimes leave out the value to compare with, or put it in the wrong field. The server then compares with 0.
+    // Sometimes generate a malformed comparison, whose operand is missing or in the wrong field. The server then uses 0 as the operand.
     switch (random.oneIn(15) ? random.pick(['VERSION', 'VALUE', undefined] as const) : target) {
       case 'VERSION':
         return { ...shown, version: random.below(4) - (random.oneIn(20) ? 2 : 0) };
@@ -252,8 +252,8 @@ export class RequestSource {
     // Leave the latest revisions uncompacted, so that requests can still read older revisions.
     const usual = compactRevision + this.#random.below(Math.max(1, revision - compactRevision - 20));
     const drawn = isUsual ? usual : this.revision();
-    // Allowed difference: only etcd accepts a first compaction at revision 0, so use revision 1 instead. etcd accepts that request as a
-    // no-op, because its compacted revision starts at -1.
+    // Allowed difference: etcd accepts a first compaction at revision 0 as a no-op, because its compacted revision starts at -1. Quorate
+    // refuses that request, so compact at revision 1 instead.
     const first = compactRevision === 0 && drawn === 0 ? 1 : drawn;
     return { revision: first, physical: this.#random.oneIn(2) };
   }

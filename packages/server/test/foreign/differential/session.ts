@@ -26,7 +26,10 @@ export interface DifferentialResult {
   readonly differences: readonly string[];
 }
 
-/** On average, one step in 80 is a watch operation. Watch events are compared every 200 requests. */
+/**
+ * WATCH_STEP_IN: on average, one in this many steps is a watch operation. WATCH_CHECK_EVERY: number of requests between comparisons of
+ * watch events.
+ */
 const WATCH_STEP_IN = 80;
 const WATCH_CHECK_EVERY = 200;
 const WATCHES_MAX = 12;
@@ -180,7 +183,10 @@ async function ask(client: GrpcClient, { method, request, path, bytes }: Call): 
   return { ...status, reply: told && method.response.decode(told) };
 }
 
-/** Removes a server-chosen lease id from the answer and returns the id. */
+/**
+ * If the server chose the id of a granted lease, returns that id and masks it in the answer. etcd and Quorate choose different ids, so
+ * their answers would otherwise never match.
+ */
 function grantedByServer(call: Call, outcome: Outcome<unknown>): bigint | undefined {
   if (call.method.name !== 'LeaseGrant' || (call.request as { ID?: bigint }).ID !== 0n) return undefined;
   const reply = outcome.reply as { ID: bigint } | undefined;

@@ -53,7 +53,7 @@ class WatchLog {
     this.#told = 0;
   }
 
-  /** Whether the watch created after awaitNextWatch() has delivered anything. */
+  /** True once the first watch created after awaitNextWatch() has delivered an event. */
   hasNextWatchTold(): boolean {
     return this.#told > 0;
   }
@@ -128,8 +128,8 @@ export class WatchPair {
   }
 
   /**
-   * Waits until every watch that started at a past revision has caught up. Otherwise a compaction could cancel the watch. The wait takes
-   * time, because etcd updates lagging watches only every 100 ms.
+   * Waits until every watch that started at a past revision has caught up, so that a later compaction cannot cancel it. This can be slow,
+   * because etcd updates lagging watches only every 100 ms.
    *
    * `key` and `revision` must identify the latest change in the store.
    */

@@ -17,7 +17,7 @@ export async function isToolThere(name: string): Promise<boolean> {
   return false;
 }
 
-/** Whether the program is installed. If it is missing, the test is skipped locally and fails in CI. */
+/** Returns true if the program is installed. If the program is missing, skips the test in a local run, and throws in CI. */
 export async function optionalTool(t: TestContext, name: string): Promise<boolean> {
   if (await isToolThere(name)) return true;
   const message = `${name} is not installed: run tools/install-test-tools.sh`;
@@ -27,8 +27,10 @@ export async function optionalTool(t: TestContext, name: string): Promise<boolea
 }
 
 /**
- * Returns the path of etcd or etcdctl 3.7. Uses the environment variable `ETCD` or `ETCDCTL` if set, and otherwise looks in the folder
- * where CI builds them. A missing program skips the test, even in CI.
+ * Returns the path of etcd or etcdctl 3.7. The path comes from the environment variable `ETCD` or `ETCDCTL`, and defaults to the folder
+ * where CI builds these programs.
+ *
+ * If the program is missing, skips the test and returns undefined. Unlike optionalTool(), this function does not fail in CI.
  */
 export function newEtcdTool(t: TestContext, name: 'etcd' | 'etcdctl'): string | undefined {
   const variable = name.toUpperCase();
