@@ -1,11 +1,11 @@
 /**
- * Measures the longest write outage while network links fail. Each scenario runs three real members with default settings, and
- * two of the members can always reach each other. Prints a table, and writes bench/results/faults.json.
+ * Measures the longest write outage while network links fail. Each scenario runs three member processes with default settings. In every
+ * scenario, two of the members can always reach each other. Prints a table, and writes bench/results/faults.json.
  *
  *     node bench/dist/faults.js [--seconds 25] [--rows flap] [--seed 1]
  *
- * A client sends a write to every member once per WRITE_EVERY_MS, without waiting for answers. A gap between acknowledgements therefore
- * shows how long the cluster could not write, and includes no client failover time. The links are cut by peer-links.ts.
+ * The outage is the gap between two acknowledged writes. A client sends a write to every member once per WRITE_EVERY_MS, without waiting
+ * for answers, so the gap includes no time for client failover. peer-links.ts cuts the links.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { Agent } from 'node:http';
@@ -23,7 +23,7 @@ const RESULTS = path.join(ROOT, 'bench', 'results');
 const GOAL_MS = 1500;
 const WRITE_EVERY_MS = 50;
 const WRITE_TIMEOUT_MS = 2000;
-/** Each fault at the leader lasts FAULT_MS, and is followed by CALM_MS without faults. */
+/** Duration of each network fault that targets the leader. A fault-free pause of CALM_MS follows each fault. */
 const FAULT_MS = 3000;
 const CALM_MS = 1000;
 /** Shortest and longest time that a flapping link stays down or up. The default election timeout lies within this range. */
@@ -77,7 +77,7 @@ const ROWS: readonly Row[] = [
   {
     name: 'all links flap, one at a time',
     round: (_, members, draw) => {
-      // Cutting the link between two members leaves the third connected to both.
+      // Pick a random member that stays connected, and cut the link between the other two.
       const third = members[Math.floor(draw() * members.length)];
       return flapping([(from, to) => from !== third && to !== third], draw);
     },

@@ -1,16 +1,16 @@
 /**
- * Measures the key API (POST /key, GET /key/...). `make bench` runs this program. The API was first defined by a demo program written in
- * Go, whose published figures are also printed. There are two benchmarks:
+ * Measures the HTTP API at /key (POST /key, GET /key/...). `make bench` runs this program, which writes bench/results/key-api.json. There
+ * are two benchmarks:
  *
  * 1. The first calls the HTTP handlers directly, without a socket or Raft. It writes and reads 100,000 keys.
  * 2. The second starts three member processes. Clients `POST` to one member and `GET` from another. The load has three stages:
- *    one client that pauses for a second after each write (like the demo's load script), one client without pauses, and 64 clients.
+ *    one client that pauses for a second after each write, one client without pauses, and 64 clients.
  *
  * The single-client test without pauses also runs against a three-member etcd cluster, through its JSON gateway. This program installs
  * etcd-server if necessary, and skips etcd if the installation fails.
  *
- * The demo's figures come from another machine (Intel i7-6820HQ, 2.7 GHz) and another load tool, so the comparison is not fair. The
- * results are written to bench/results/key-api.json.
+ * The API comes from a demo program written in Go, and the first load stage imitates the demo's load script. The demo's published figures
+ * are printed too. They are not a fair comparison, because they come from another machine (Intel i7-6820HQ, 2.7 GHz) and another load tool.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { cpus } from 'node:os';

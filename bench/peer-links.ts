@@ -1,10 +1,12 @@
 /**
- * Simulates network partitions between member processes, separately for each direction. Every member advertises the address of a proxy
- * in front of its peer port.
+ * Simulates network partitions between member processes. Each direction of a link can be cut separately. To route peer traffic through this
+ * module, every member advertises the address of a proxy in front of its peer port.
  *
- * A member sends only on connections that it has dialled, and its handshake contains its advertised address (docs/wire-format.md). So the
- * first bytes of a connection show its direction. While a direction is cut, the proxy holds back the data and leaves the connection
- * open, like a network that drops all packets. The data flows as soon as the cut ends, whereas TCP would wait for its next retransmission.
+ * Each connection carries messages in one direction only, from the member that opened it. The proxy identifies that member by the
+ * advertised address in the handshake (docs/wire-format.md).
+ *
+ * While a direction is cut, the proxy holds back the data and leaves the connection open, like a network that drops all packets. The data
+ * flows as soon as the cut ends. On a real network, TCP would first wait for its next retransmission.
  */
 import { once } from 'node:events';
 import { appendFileSync } from 'node:fs';
@@ -54,8 +56,8 @@ export class PeerLinks {
 
   #accept(near: Socket, to: ProcessMember): void {
     const far = connect({ host: HOST, port: Number(to.peerAddress.split(':').at(-1)), noDelay: true });
-    // The handshake tells which member opened the connection. Until it arrives, the sender could be any other member, so a cut on any link
-    // to the receiver blocks the connection. A connection that carries only a query never identifies its sender.
+    // The sender is unknown until its handshake arrives. Until then, block the connection if any link to the receiver is cut. A connection
+    // that only asks for the cluster's members sends no handshake, so its sender stays unknown.
     let senders = [...this.#advertised.keys()].filter((member) => member !== to);
     near.once('data', (hello: Buffer) => {
       const sender = senders.find((member) => hello.includes(this.#advertised.get(member) as string));

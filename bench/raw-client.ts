@@ -44,7 +44,7 @@ export class RawClient {
     return client;
   }
 
-  /** `body` must be ASCII. */
+  /** Sends one HTTP request and resolves with the response. `body` must be ASCII. */
   call(method: string, path: string, body = ''): Promise<RawAnswer> {
     return new Promise((resolve, reject) => {
       this.#waiting = { resolve, reject };

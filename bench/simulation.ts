@@ -3,16 +3,18 @@
  *
  *     taskset -c 0 node bench/dist/simulation.js [--seed 1] [--runs 200]
  *
- * Each seed generates a random scenario with faults. Every cluster has three members and six clients. Three configurations are measured:
+ * On Linux, `taskset` keeps V8's helper threads on the same processor as the simulator.
  *
- * - default settings: the members use their default settings, and values have up to 256 bytes.
- * - drawn settings: the seed picks random settings that make rare cases common, such as short heartbeat intervals and small log segments.
- *   Each second of virtual time then takes more work to simulate.
- * - busy: like drawn settings, but each client pauses for only 2 ms between operations.
+ * Each seed generates a random scenario with faults. Every cluster has three members and six clients. The table has three configurations:
+ *
+ * - `default settings`: the members use their default settings, and values have up to 256 bytes.
+ * - `drawn settings`: the members use random settings that make rare cases common, such as short heartbeat intervals and small log
+ *   segments. Each second of virtual time then takes more work to simulate.
+ * - `busy`: the members use random settings, and each client pauses for only 2 ms between operations.
  *
  * The `speed` column is virtual time divided by real time. The `by CPU time` column divides by the CPU time of all threads instead, so
- * that other processes do not affect it. The first FIRST_RUNS runs are also shown separately, because V8 is still compiling during them.
- * On Linux, `taskset` keeps V8's helper threads on the same processor as the simulator.
+ * other processes do not affect that column. The table also shows the warm-up runs (FIRST_RUNS) separately, because V8 is still compiling
+ * during them.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
@@ -27,7 +29,10 @@ const RESULTS = path.join(ROOT, 'bench', 'results');
 /** Number of warm-up runs. After these runs, V8 has compiled most of the code. */
 const FIRST_RUNS = 40;
 
-/** Faults that the benchmark disables. The `add` fault adds members that are never removed, so a cluster could grow to nine members. */
+/**
+ * Faults that the benchmark disables. The `add` fault is disabled because it adds members for good, and could grow a cluster from three
+ * members to nine.
+ */
 const WITHOUT: readonly FaultName[] = ['add'];
 
 const CROWD = { members: 3, clients: 6 } as const;

@@ -1,4 +1,7 @@
-/** Draws the throughput ratios as horizontal bars. Each bar shows the spread across rounds and the goal, if there is one. */
+/**
+ * Draws a bar chart of Quorate's throughput relative to etcd's, with one bar per benchmark. Each bar shows the spread across rounds, and
+ * the benchmark's target ratio if it has one.
+ */
 import type { SummaryRow } from './report.js';
 
 const WIDTH = 960;

@@ -30,8 +30,8 @@ const REVOKE = '/etcdserverpb.Lease/LeaseRevoke';
 const SNAPSHOT = '/etcdserverpb.Maintenance/Snapshot';
 const LEASE = 7n;
 /**
- * Minimum duration of a measurement. A heavy read is repeated for this long. A mass deletion runs only once, and the measurement then
- * continues for this long.
+ * Minimum duration of a measurement. A heavy read is repeated until this time has passed. A mass deletion cannot be repeated, so the small
+ * requests are measured for this long after the deletion.
  */
 const HEAVY_MS_MIN = 2_000;
 /** Pause between two small requests. */
@@ -50,7 +50,7 @@ interface Heavy {
   readonly name: string;
   /** Creates the keys that the request will delete. Undefined for read-only requests. */
   readonly prepare?: (origin: string, keys: number) => Promise<void>;
-  /** Resolves with the number of refused calls. */
+  /** Sends the heavy request, which may take several calls. Resolves with the number of calls that were refused. */
   run(ask: Ask, keys: number, revision: number): Promise<number>;
 }
 
@@ -59,8 +59,10 @@ function one(name: string, rpc: string, message: Uint8Array): Heavy {
 }
 
 /**
- * Builds a request that revokes a lease holding a tenth of all keys. `step` is the spacing of the leased keys: 1 selects the first tenth,
- * and 10 selects every tenth key. A `stride` above 1 makes the setup write these keys in shuffled order.
+ * Builds the heavy request that revokes a lease. A tenth of all keys are attached to that lease.
+ *
+ * - `step` is the distance between leased keys: 1 selects the first tenth of the keys, and 10 selects every tenth key.
+ * - `stride` sets the order in which the leased keys are written beforehand: 1 is key order, and a larger value shuffles them.
  */
 function revocation(name: string, step: number, stride = 1): Heavy {
   const prepare = async (origin: string, keys: number): Promise<void> => {

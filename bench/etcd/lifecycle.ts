@@ -36,8 +36,8 @@ import { SYSTEMS, System, type SystemMember, type SystemName } from './systems.j
 
 const RESULTS = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', 'results');
 /**
- * Maximum number of writes made while a follower is stopped. After this many writes, etcd must send the follower a snapshot: etcd trims its
- * log to the last 5,000 entries every 100,000 entries.
+ * Maximum number of writes that a stopped follower misses in the catch-up benchmark. The number is large enough to make etcd send the
+ * follower a snapshot. Every 100,000 entries, etcd trims its log to the last 5,000.
  */
 const MISSED_MAX = 100_000;
 
@@ -130,8 +130,8 @@ async function catchUp(system: System): Promise<number> {
 }
 
 /**
- * Replaces a follower that has lost its data folder. Quorate and etcd both require a new member id, because the follower has forgotten its
- * votes. Timing begins when the new member starts.
+ * Replaces a follower that has lost its data folder, and times the replacement from its start. Quorate and etcd both require a new member
+ * id for the replacement, because the follower has forgotten its votes.
  */
 async function replaceWiped(system: System, last: Uint8Array): Promise<number> {
   const member = await follower(system);

@@ -1,8 +1,8 @@
 /**
- * One HTTP/2 connection of the load tool. The tool shares the processors with the measured servers, so it does as little as possible:
- * it encodes each method's headers only once, and counts any response message as success.
+ * One HTTP/2 connection of the load generator. The generator competes with the measured servers for CPU time, so it does as little as
+ * possible. It encodes each method's headers only once, and counts any response message as success.
  *
- * It supports only what Quorate and etcd send. Anything else ends the program.
+ * This class implements only the parts of HTTP/2 that Quorate and etcd use. Any other input ends the program.
  */
 import { connect, type Socket } from 'node:net';
 import { connect as connectSecurely } from 'node:tls';
@@ -29,7 +29,10 @@ const WINDOW_REFILL_BYTES = 2 ** 26;
 /** Encoded request headers, shared by all calls to one method. */
 export type HeaderBlock = Buffer;
 
-/** Encodes headers as unindexed HPACK literals (RFC 7541 6.2.2), so any call can reuse them. For `origin`, see SystemMember.origin. */
+/**
+ * Encodes a method's request headers once for all calls. The headers are unindexed HPACK literals (RFC 7541 6.2.2), which do not depend on
+ * connection state. `origin` may carry an auth token: see SystemMember.origin.
+ */
 export function headerBlock(origin: string, rpc: string): HeaderBlock {
   const { host, username } = new URL(origin);
   const token = username === '' ? [] : [Buffer.from([0x00]), text('token'), text(decodeURIComponent(username))];

@@ -72,7 +72,7 @@ async function measure(row: Row, system: System, leader: SystemMember, round: nu
 
 await requireTools();
 for (let round = 1; round <= rounds; round++) {
-  // Alternate the order, because the previous system's load may slow down the next one.
+  // Reverse the order of Quorate and etcd in every other round, because the first system's load may slow down the second.
   for (const name of round % 2 === 1 ? systems : systems.toReversed()) {
     const { burst, warmUpCalls } = form;
     await runRound(name, { groups, burst, warmUpCalls, guards }, (row, system, leader) =>

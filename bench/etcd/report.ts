@@ -58,7 +58,7 @@ function medians(rounds: readonly Measured[]): Figures {
   ) as unknown as Figures;
 }
 
-/** Formats the latencies. `p99Ms` is 0 for benchmarks that make no calls. */
+/** Formats the median and p99 latencies. Returns '' for a benchmark that makes no calls, whose `p99Ms` is 0. */
 function latencies({ p50Ms, p99Ms }: Figures): string {
   return p99Ms === 0 ? '' : `${p50Ms.toFixed(2)} / ${p99Ms.toFixed(2)}`;
 }

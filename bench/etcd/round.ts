@@ -26,7 +26,7 @@ export interface RoundOptions {
   /** Module to preload into Quorate's processes, as in SystemOptions. */
   readonly preload?: string;
   readonly clone?: string | undefined;
-  /** Default: neither TLS nor users. */
+  /** Security features to enable: TLS and user authentication. Default: neither. */
   readonly guards?: Guards;
 }
 
@@ -49,7 +49,7 @@ export async function runRound(name: SystemName, options: RoundOptions, runRow: 
       for (const row of group.rows) await runRow(row, system, leader);
     }
   };
-  // Each of the two cold-start phases needs its own new cluster, which has not served any request.
+  // The two cold-start phases each need a new cluster that has not served any request.
   for (const cold of ['first seconds after the start', 'first minute'] as const) {
     if (!wanted.has(cold)) continue;
     await onFreshCluster(name, options, async (system, leader) => {

@@ -41,8 +41,8 @@ export interface Row {
   /** Target ratio of Quorate's throughput to etcd's, if any. */
   readonly goal: number | undefined;
   /**
-   * True for the benchmark that measures an idle cluster. Its result is the number of idle members that one CPU could run, not calls per
-   * second.
+   * True for the benchmark that measures an idle cluster's CPU use. Instead of calls per second, this benchmark reports how many idle
+   * members one CPU could run.
    */
   readonly isIdle?: boolean;
   run(origin: string, effort: Effort): Promise<LoadResult>;
@@ -132,8 +132,8 @@ function h2loadGroup(kind: Kind, phase: Phase): Group {
 }
 
 /**
- * Approximate calls per second that Quorate and etcd handle right after startup. Multiplied by `--seconds`, this gives the number of calls
- * that the benchmark below makes.
+ * Approximate calls per second that Quorate and etcd handle right after startup. The startup benchmark makes this many calls for each
+ * second in `--seconds`.
  */
 const FIRST_CALLS_PER_SECOND = 1_000;
 
@@ -203,7 +203,7 @@ const BESIDE_LISTS: Row = {
   },
 };
 
-/** Writes the single key that the read benchmarks fetch while the store is otherwise empty. */
+/** Writes one fixed key, so that the read benchmarks have something to read in an otherwise empty store. */
 export async function putFixedKey(origin: string): Promise<void> {
   if ((await callOnce(origin, PUTS.rpc, PUTS.message)) === undefined) throw new Error('the first put was refused');
 }

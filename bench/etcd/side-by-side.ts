@@ -1,18 +1,18 @@
 /**
- * Measures the cost of a code change or a setting. Runs the benchmarks of main.ts on several builds or configurations ("sides"), and
- * prints each side's throughput relative to the first side.
+ * Measures the cost of a code change or a setting. Runs the benchmarks of main.ts on several builds or configurations ("sides"), and prints
+ * each side's throughput relative to the first side.
  *
  *     node bench/dist/etcd/side-by-side.js ../before .                     compares this checkout with another built checkout
  *     node bench/dist/etcd/side-by-side.js etcd . etcd+tls .+tls           `+tls`, `+users` or `+tls,users` enables these features
  *     node bench/dist/etcd/side-by-side.js --pairs etcd . etcd+tls .+tls   compares side 2 with side 1, side 4 with side 3, and so on
  *     options: [--form short|long] [--rounds 3] [--repeats 3] [--seconds 0.3] [--rows put]
  *
- * The speed of a shared machine can drift more within one minute than most code changes affect it. To cancel the drift, all clusters stay
- * up and take turns: one is measured while the others are paused. Each measurement is divided by the first side's measurement from the
- * same turn. The table shows the geometric mean of these ratios, with its 95% confidence interval.
+ * A shared machine's speed can drift within a minute, and this drift is larger than the effect of most code changes. To cancel the drift,
+ * all clusters stay up and are measured in rotation: one runs while the others are paused. Each measurement is divided by the first side's
+ * measurement in the same rotation. The table shows the geometric mean of these ratios, with its 95% confidence interval.
  *
- * To compare newly started clusters, as main.ts does, use many rounds with `--repeats 1`. To compare warm clusters, use many short
- * repeats (`--repeats 40 --seconds 0.1`).
+ * To compare newly started clusters, as main.ts does, use many rounds with `--repeats 1`. To compare warm clusters, use many short repeats
+ * (`--repeats 40 --seconds 0.1`).
  */
 import path from 'node:path';
 import { parseArgs } from 'node:util';
@@ -49,7 +49,7 @@ if (first === undefined || sides.length < 2)
   throw new Error('name two sides or more: etcd, or folders of built clones');
 if (values.pairs && sides.length % 2 === 1) throw new Error('--pairs needs an even number of sides');
 
-/** Queue of the clusters that are waiting for their turn to run. Each element is a callback that lets one cluster continue. */
+/** Only one cluster runs at a time. This queue holds a callback for each waiting cluster, which lets that cluster continue. */
 const waiting: (() => void)[] = [];
 const ownTurn = (): Promise<void> => new Promise((resolve) => void waiting.push(resolve));
 const passOn = (): void => waiting.shift()?.();

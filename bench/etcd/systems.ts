@@ -16,7 +16,9 @@ export const SYSTEMS: readonly SystemName[] = ['etcd', 'quorate'];
 
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
 const QUORATE_ETCD = path.join('packages', 'server', 'dist', 'programs', 'quorate-etcd.js');
-/** Path of Quorate's unbundled server program. Profiling needs this version, because its file paths show the package of each function. */
+/**
+ * Path of Quorate's unbundled server program. Profiling uses this program, because a bundle would hide which package each function is from.
+ */
 const QUORATE_ETCD_MODULES = path.join('packages', 'server', 'dist', 'src', 'etcd-bin.js');
 const PRELOAD_FLAG = '--import';
 const STATE_FLAG = '--initial-cluster-state=';
@@ -246,7 +248,7 @@ export class System {
     };
   }
 
-  /** Kills the members and removes their folders. A graceful stop would take etcd five seconds. */
+  /** Kills the members and removes their folders. Uses SIGKILL, because etcd takes five seconds to stop gracefully. */
   async destroy(): Promise<void> {
     await Promise.all(this.members.map((member) => member.stop('SIGKILL')));
     rmSync(this.#folder, { recursive: true, force: true });

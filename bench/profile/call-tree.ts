@@ -1,12 +1,13 @@
 /**
- * Turns a V8 CPU profile into a call tree, and counts the samples per code area ("room"): a package, a folder, or a part of Node.js.
+ * Turns a V8 CPU profile into a call tree, and counts the samples per code area. A code area (type Room) is a package, a folder, or a part
+ * of Node.js.
  *
- * CPU time is estimated from the number of samples. Adding up the intervals between samples would overstate the CPU time, because the
- * intervals include time spent waiting for a CPU.
+ * CPU time is estimated from the number of samples, not from the intervals between samples. Those intervals would overstate the CPU time,
+ * because they include time spent waiting for a CPU.
  */
 import type { Profiler } from 'node:inspector';
 
-/** The code areas ("rooms") to which a profile attributes CPU time. They are listed in the order in which a request passes through them. */
+/** The code areas to which a profile attributes CPU time, in the order in which a request passes through them. */
 export const ROOMS = [
   'grpc',
   'proto',
@@ -27,7 +28,8 @@ export const ROOMS = [
 export type Room = (typeof ROOMS)[number];
 
 /**
- * Patterns that assign each source file to a code area. The first match wins. A file in `adapters/` belongs to the area that uses the file.
+ * Patterns that assign each source file to a code area. The first match wins. An adapter counts towards the area that uses it: for example,
+ * adapters/file-disk counts as `wal`.
  */
 const ROOM_OF_FILE: readonly (readonly [RegExp, Room])[] = [
   [/\/grpc\/dist\//, 'grpc'],
@@ -103,7 +105,7 @@ function roomOf(url: string): Room {
   return ROOM_OF_FILE.find(([file]) => file.test(url))?.[1] ?? 'node';
 }
 
-/** Attributes a native function to its caller's code area. Socket writes have an area of their own. */
+/** Returns the code area of a native function, which is its caller's area. The exception is socket writes, which have their own area. */
 function nativeRoom(caller: { readonly room: Room; readonly url: string }): Room {
   return caller.url === 'node:internal/stream_base_commons' ? 'socket writes' : caller.room;
 }

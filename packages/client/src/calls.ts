@@ -20,7 +20,7 @@ import { GrpcCall } from './transport/grpc-call.js';
 import { afterReading } from './transport/patience.js';
 import type { LeaseClock } from './transport/session.js';
 
-/** The failure of one attempt. */
+/** The failure of one attempt to send a call. */
 class AttemptFailure extends Error {
   readonly failure: CallFailure;
   readonly connection: Connection | undefined;
@@ -44,9 +44,7 @@ export class Calls {
   readonly #leaseClock: LeaseClock;
   readonly #endpoints: Endpoints;
   readonly #tokens: Tokens;
-  /**
-   * Aborted when the client closes. Each call adds a listener to this controller's signal, so `callsMax` bounds the number of listeners.
-   */
+  /** Aborted when the client closes. The signal has one listener per open call, so at most `callsMax` listeners. */
   readonly #closing = new AbortController();
   #callCount = 0;
   #idle: (() => void)[] = [];
@@ -94,8 +92,8 @@ export class Calls {
   }
 
   /**
-   * Opens a stream, and rejects if that takes longer than `openingMs`. A finite `options.deadlineMs` limits the whole call, including the
-   * time after opening. Errors after opening are thrown when the caller reads from the stream.
+   * Opens a stream. There are two timeouts: `openingMs` limits the time to open the stream, and `options.deadlineMs` limits the whole call.
+   * Once the stream is open, errors are thrown when the caller reads from it.
    */
   async stream<Request, Response>(
     method: Method<Request, Response>,
@@ -231,7 +229,9 @@ export class Calls {
     }
   }
 
-  /** Throws if the call is canceled. First aborts the signals of all expired leases, because the call may be using one of those signals. */
+  /**
+   * Throws if the call is canceled. A lease's signal can cancel the call, so this method first aborts the signals of all expired leases.
+   */
   #checkBeforeSending({ cancellation }: Bounds, connection: Connection): void {
     this.#leaseClock.endExpired();
     if (!cancellation.isCanceled) return;
@@ -313,8 +313,8 @@ export class Calls {
 }
 
 /**
- * Maximum number of times that a call is retried with a new auth token. Any change to the cluster's users can invalidate the token again,
- * so a call could otherwise retry forever.
+ * Maximum number of times that a call is retried with a new auth token. Without a limit, a call could retry forever, because every change
+ * to the cluster's users can invalidate the new token too.
  */
 const TOKEN_RENEWALS_MAX = 3;
 

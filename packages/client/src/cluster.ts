@@ -6,10 +6,10 @@ import type { Calls } from './calls.js';
 
 export interface MemberInfo {
   readonly id: bigint;
-  /** Empty until the member has started. */
+  /** The member's name. Empty until the member has started. */
   readonly name: string;
   readonly peerUrls: readonly string[];
-  /** Empty until the member has started. */
+  /** The member's client URLs. Empty until the member has started. */
   readonly clientUrls: readonly string[];
   readonly isLearner: boolean;
 }

@@ -8,7 +8,7 @@ import { invalidRequest } from './common/errors.js';
 /** Builds transaction conditions. For a missing key, the version, revisions and lease ID all count as 0. */
 export const when: Conditions = allAsClient(storeWhen);
 
-/** Checks and copies a caller's conditions. */
+/** Validates the transaction conditions that a caller passed, and returns a copy. */
 export const conditionsOf: Check<readonly Condition[]> = listOf((name, value) => {
   const condition = messageCopied(name, value, Compare);
   if (condition.key.length === 0) throw invalidRequest(`${name} has no key; make it with \`when\``);

@@ -1,11 +1,11 @@
-/** Keys and values in results. */
+/** Converts the keys and values in a server's responses to the types that the client returns. */
 import { Buffer } from 'node:buffer';
 import type { KeyValue as WireKeyValue } from '@quorate/proto';
 import type { KeyValue } from '@quorate/recipes';
 
 /**
- * Converts a slice of a response to a Buffer.
- * Copies the slice if it covers at most half of the response, so that a small slice does not keep a large response in memory.
+ * Converts a slice of a response to a Buffer. A slice of at most half the response is copied, because a view would keep the whole response
+ * in memory.
  */
 export function bufferOf(bytes: Uint8Array): Buffer {
   const isMostOfIt = bytes.byteLength * 2 > bytes.buffer.byteLength;

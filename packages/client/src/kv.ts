@@ -24,7 +24,7 @@ export interface PutOptions extends CallOptions, PutSettings {
   /**
    * Time to live of the key in milliseconds. Cannot be combined with `lease` or `keepLease`.
    *
-   * An etcd server rejects this option. With etcd, use connect() instead: the store that it returns emulates the option.
+   * Only Quorate servers support this option. With etcd, use the store that connect() returns, which emulates the option.
    */
   readonly ttlMs?: number;
 }
@@ -80,13 +80,13 @@ export class Kv {
     return found === undefined ? undefined : keyValueOf(found);
   }
 
-  /** Reads a range in one response. Without options: every key. */
+  /** Reads a range of keys in one response. Reads all keys if no options are given. */
   async range<Given extends Selecting<Given, RangeOptions>>(options?: Given): Promise<RangeResult> {
     const taken = optionsOf('range', options, RANGE);
     return await readRange(this.#calls, rangeOf('range', taken, 'every key'), taken);
   }
 
-  /** Reads a range of any size in pages, all at one revision. Without options: every key. */
+  /** Reads a range of any size in pages, all at one revision. Reads all keys if no options are given. */
   scan<Given extends Selecting<Given, ScanOptions>>(options?: Given): AsyncGenerator<KeyValue, void, undefined> {
     const taken = optionsOf('scan', options, SCAN);
     return readPages(this.#calls, rangeOf('scan', taken, 'every key'), taken);

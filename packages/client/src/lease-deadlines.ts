@@ -17,7 +17,7 @@ interface Deadline {
   endsMs: number;
   /** Error of the last renewal, if it failed. */
   problem: unknown;
-  /** Whether the lease has ended. Set just before the signal is aborted. */
+  /** Whether the lease has ended. Set just before the lease's abort signal fires. */
   isOver: boolean;
 }
 
@@ -90,8 +90,7 @@ export class LeaseDeadlines implements LeaseClock {
       } else this.#firstEndMs = Math.min(this.#firstEndMs, deadline.endsMs);
     }
     this.#setTimer();
-    // Update the count before aborting the signals, because this method can be re-entered: an abort listener may send a request, and every
-    // send checks for expired leases.
+    // Update the count before aborting the signals, because an abort listener may re-enter this method by sending a request.
     this.#endedCount += ended.length;
     for (const id of ended) this.lose(id, 'the lease has not been renewed for its whole time to live');
     return this.#endedCount;
@@ -116,8 +115,8 @@ export class LeaseDeadlines implements LeaseClock {
     const waitMs = Math.min(Math.max(0, Math.ceil(this.#firstEndMs - performance.now())), DURATION_MAX_MS);
     this.#timer = setTimeout(() => {
       this.endExpired();
-      // Set the timer again, in case it fired before the next expiry. A timer can fire slightly early, and its delay is capped at
-      // DURATION_MAX_MS.
+      // Set the timer again, because it may have fired before any lease expired. That happens if a timer fires slightly early, or if its
+      // delay was capped at DURATION_MAX_MS.
       this.#setTimer();
     }, waitMs);
     if (this.#isClosed) this.#timer.unref();

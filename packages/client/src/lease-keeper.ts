@@ -1,6 +1,6 @@
 /**
- * Keeps a client's leases alive over one stream, renewing each lease after a third of its TTL, as etcd's clients do. If the stream fails
- * or goes silent, the renewals are resent to the next endpoint; duplicates are harmless.
+ * Keeps a client's leases alive over one stream. As in etcd's clients, each lease is renewed after a third of its TTL. If the stream fails
+ * or goes silent, the renewals are sent again to the next endpoint. Renewing a lease twice is harmless.
  */
 import { type LeaseKeepAliveRequest, type LeaseKeepAliveResponse, SERVICES } from '@quorate/proto';
 import type { Calls } from './calls.js';
@@ -21,8 +21,8 @@ interface Kept {
 type Stream = ClientStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
 
 /**
- * Number of renewals per TTL. The renewal interval is also the timeout for a renewal's response. For example, a 9 s lease is renewed every
- * 3 s, and the stream is replaced after 3 s without a response.
+ * Number of renewals per TTL. For example, a lease with a TTL of 9 s is renewed every 3 s. The same interval is the timeout for a renewal:
+ * after 3 s without a response, the client opens a new stream.
  */
 const RENEWALS_PER_TTL = 3;
 /** Interval between renewal checks. Well below the minimum TTL of one second. */
@@ -55,7 +55,7 @@ export class LeaseKeeper {
     if (this.#kept.size === 0) this.#stream?.cancel();
   }
 
-  /** Resolves when the last renewal stream has ended. Must be called after Calls.close(). */
+  /** Resolves when the last lease renewal stream has ended. Call Calls.close() first. */
   async close(): Promise<void> {
     this.#deadlines.close();
     await this.#run;
@@ -89,8 +89,8 @@ export class LeaseKeeper {
       if (this.#kept.size > 0) await pause(backoff.nextMs(!isOpen), cancellation);
     }
     clearInterval(timer);
-    // Clearing the flag cannot leave a lease unrenewed: nothing was awaited since the loop found no leases. The next call to keep()
-    // restarts the loop.
+    // No lease can have been added since the loop ended, because nothing was awaited in between. A later call to keep() sees the cleared
+    // flag and restarts the loop.
     this.#isRunning = false;
   }
 
@@ -104,8 +104,8 @@ export class LeaseKeeper {
       else if (kept.askedMs !== undefined) patienceMs = Math.min(patienceMs, kept.ttlMs / RENEWALS_PER_TTL);
       else if (nowMs >= kept.dueMs && this.#stream !== undefined) {
         kept.askedMs = nowMs;
-        // The send need not be awaited for backpressure. Each lease has at most one renewal in flight, so the stream's buffer stays
-        // bounded.
+        // Do not await the send: backpressure is not needed. The stream's buffer stays bounded, because each lease has at most one renewal
+        // in flight.
         void this.#stream.send({ ID: kept.id });
       }
     }

@@ -36,7 +36,7 @@ export interface Lease {
   timeToLive(options?: TimeToLiveOptions): Promise<TimeToLive>;
   /** Ends the lease, which deletes its keys. If the call fails, the lease expires after its time to live. */
   revoke(options?: CallOptions): Promise<void>;
-  /** Stops renewing the lease, so that it expires. */
+  /** Stops renewing the lease. The lease then expires when its TTL runs out. */
   stopKeepAlive(): void;
 }
 
@@ -98,7 +98,7 @@ export class Leases {
     const response = await this.#calls.call(METHODS.LeaseTimeToLive, request, taken, () => {
       askedMs = performance.now();
     });
-    // Extend this client's record of the lease's expiry time, because another client may have renewed the lease.
+    // Another client may have renewed the lease, so extend the local expiry time to match the server's answer.
     if (response.TTL > 0) this.#deadlines.extend(id, askedMs + response.TTL * 1000);
     return { remainingSeconds: response.TTL, grantedSeconds: response.grantedTTL, keys: response.keys.map(bufferOf) };
   }

@@ -12,7 +12,7 @@ export interface Status {
   readonly memberId: bigint;
   readonly version: string;
   readonly revision: number;
-  /** 0n if the member knows of no leader. */
+  /** ID of the leader, or 0n if the member knows of no leader. */
   readonly leaderId: bigint;
   readonly raftTerm: number;
   readonly raftIndex: number;

@@ -6,7 +6,7 @@ import { messageCopied } from './arguments/request.js';
 import { invalidRequest } from './common/errors.js';
 import { conditionsOf } from './conditions.js';
 
-/** Checks and copies a caller's operations. */
+/** Validates the transaction operations that a caller passed, and returns a copy. */
 export const operationsOf: Check<readonly Operation[]> = listOf((name, value) => {
   const operation = messageCopied(name, value, RequestOp);
   const isAny = Object.values(operation).some((request) => request !== undefined);

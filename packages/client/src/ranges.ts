@@ -22,7 +22,7 @@ export interface ReadOptions extends CallOptions, Store.ReadOptions {}
 
 export interface GetOptions extends CallOptions, Store.GetOptions {}
 
-/** Without `key`, `prefix`, `from` and `to`, a read returns every key. */
+/** A read returns every key unless you set `key`, `prefix`, `from` or `to`. */
 export interface RangeOptions extends CallOptions, Store.RangeOptions {}
 
 export interface ScanOptions extends CallOptions, Store.ScanOptions {}
@@ -87,7 +87,7 @@ export async function* readPages(
   }
 }
 
-/** Estimates how many key-value pairs fit in `bytes`, assuming that they have the same average size as the pairs in `like`. */
+/** Estimates how many key-value pairs fit in `bytes`, based on the average size of the sample pairs in `like`. */
 function keysWithin(bytes: number, like: readonly KeyValue[]): number {
   const seen = like.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
   return Math.floor((bytes * like.length) / Math.max(1, seen));

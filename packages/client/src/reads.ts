@@ -24,7 +24,7 @@ const READS: ReadonlySet<string> = new Set([
   '/grpc.health.v1.Health/Watch',
 ]);
 
-/** A transaction that is nested deeper than this is assumed to write, without being inspected further. */
+/** Maximum nesting depth to which a transaction is inspected for writes. A deeper transaction is treated as a write. */
 const DEPTH_MAX = 8;
 
 export function isRead(method: Pick<AnyMethod, 'path'>, request: unknown): boolean {

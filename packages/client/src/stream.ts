@@ -52,8 +52,9 @@ export class ClientStream<Request, Response> implements AsyncIterableIterator<Re
   }
 
   /**
-   * Sends a message. Resolves when the send buffer has room again. Rejects if the message is invalid or end() was called. Once the call has
-   * ended, messages are dropped: read the stream to get the error.
+   * Sends a message, and resolves when the send buffer has room again. Rejects if the message is invalid or end() was called.
+   *
+   * If the call has already finished or failed, the message is silently dropped. Read from the stream to get the call's error.
    */
   send(request: MessageInit<Request>): Promise<void> {
     let frame: Uint8Array;

@@ -17,7 +17,7 @@ export class Tokens {
   #token: Promise<Token> | undefined;
   #isFetching = false;
 
-  /** `fetch` requests a new auth token. Pass undefined if the client has no credentials and therefore uses no token. */
+  /** `fetch` is the function that requests a new auth token. Pass undefined for a client without credentials. */
   constructor(fetch: ((connection: Connection) => Promise<Token>) | undefined) {
     this.#fetch = fetch;
   }
@@ -40,7 +40,7 @@ export class Tokens {
   /** Discards the cached auth token if the error says that it is invalid. Returns true if the call can be retried with a new token. */
   renew(error: EtcdErrorName | undefined): boolean {
     if (this.#fetch === undefined || !TOKEN_ERRORS.has(error)) return false;
-    // Many calls may fail with the same stale token. Refresh the token only once.
+    // Many calls may fail with the same stale token. If a new token is already being fetched, do not start another fetch.
     if (!this.#isFetching) this.#token = undefined;
     return true;
   }

@@ -69,7 +69,9 @@ export class Watch implements AsyncIterable<WatchEvent> {
     this.#nextRevision = this.#options.startRevision ?? 0;
   }
 
-  /** Next revision that the watch will report. If no start revision was given, this is 0 until the server has created the watch. */
+  /**
+   * Next revision that the watch will report. For a watch without a start revision, the value is 0 until the server has created the watch.
+   */
   get nextRevision(): number {
     return this.#nextRevision;
   }
@@ -92,8 +94,8 @@ export class Watch implements AsyncIterable<WatchEvent> {
   }
 
   /**
-   * Patches the generator's return() to abort the watch first. Otherwise return() could hang until the next event arrives, because it
-   * queues behind a pending next().
+   * Makes the generator's return() abort the watch first. Without the abort, return() would queue behind a pending next(), and so hang
+   * until the next event arrives.
    */
   #leaving<T>(generator: AsyncGenerator<T, void, undefined>): AsyncGenerator<T, void, undefined> {
     const leave = generator.return.bind(generator);
@@ -137,8 +139,8 @@ export class Watch implements AsyncIterable<WatchEvent> {
   }
 
   #goesOnAfter(error: ClientError): boolean {
-    // The client refuses new calls at its `callsMax` limit. A watch that was already running retries after such a refusal instead of
-    // failing.
+    // The client itself refuses new calls once `callsMax` calls are open. If this happens while an established watch reconnects, the watch
+    // retries instead of failing.
     const isCrowdedOut = error.endpoint === undefined && error.grpcCode === GRPC_CODES.RESOURCE_EXHAUSTED;
     return isPassing(error) || (isCrowdedOut && this.#clusterId !== undefined) || this.#calls.renewsToken(error);
   }

@@ -22,7 +22,7 @@ function hexOf(bytes: unknown): string {
   return Buffer.from(bytes as Uint8Array).toString('hex');
 }
 
-/** Runs `work` to completion. If the result is an iterable, consumes it too. */
+/** Runs `work` and returns its result. If the result is an async iterable, reads its first item and then closes the iterator. */
 async function run(work: () => unknown): Promise<unknown> {
   const result = work();
   if (typeof result === 'object' && result !== null && Symbol.asyncIterator in result) {
@@ -325,7 +325,8 @@ function publicFunctions(): Readonly<Record<string, Functions>> {
       put: ['a', 'b', {}],
       increment: ['a', 1],
       append: ['a', 'b'],
-      // Omit merge()'s patch argument: any JSON value is a valid patch, so there is no invalid value to try.
+      // This table lists the arguments that the test replaces with invalid values. merge()'s patch is left out, because any JSON value is a
+      // valid patch.
       merge: ['a'],
       delete: ['a', {}],
       txn: [[], [], []],

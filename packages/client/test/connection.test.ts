@@ -158,7 +158,7 @@ describe('etcd as it can be set up', { skip: skipOf('etcd') }, () => {
     await client.call(auth.UserGrantRole, { user: 'root', role: 'root' });
     await client.call(auth.AuthEnable, {});
     await client.kv.put('a', '1');
-    // Adding a user makes the existing tokens outdated.
+    // Adding a user invalidates all existing auth tokens, so the next put needs a new token.
     await client.call(auth.UserAdd, { name: 'other', password: 'x' });
     await client.kv.put('a', '2');
     const wrong = new Client({ endpoints, auth: { user: 'root', password: 'wrong' } });

@@ -1,6 +1,6 @@
 /**
- * A fake server in a separate process, so that it responds even while the test's process is busy.
- * It answers every request with an empty message, and appends one byte to a file per response.
+ * A fake server that answers every request with an empty message. The server runs in its own process, so that it responds even while the
+ * test's process is blocked. It appends one byte per response to a file, from which the blocked test can tell that a response was sent.
  */
 import { appendFileSync } from 'node:fs';
 import { fakeServer, succeed } from './fake-server.js';

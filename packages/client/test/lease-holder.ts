@@ -5,7 +5,7 @@ const client = new Client({ endpoints: process.argv.slice(2) });
 const { signal } = await client.leases.grant(1);
 await client.kv.put('holder', 'early', { signal });
 await new Promise((resolve) => process.send?.('holding', resolve));
-// This process suspends itself below. By the time it resumes, the lease will have expired and this timer will be overdue.
+// The process suspends itself with SIGSTOP below. This timer fires only after the process resumes, when the lease has already expired.
 const late = new Promise<string>((resolve) => {
   setTimeout(() => {
     const written = client.kv.put('holder', 'late', { signal });

@@ -76,8 +76,8 @@ describe('the terms of leases', () => {
     for (let turns = 0; turns < 40; turns += 8) {
       const { signal } = await client.leases.grant(1);
       const late = failure(client.kv.put('a', 'late', { signal }));
-      // Wait for a different number of microtasks in each run. In some runs, the lease then expires while the request is buffered but not
-      // yet written to the socket.
+      // Let the put advance by a different number of microtasks in each run before its lease expires. Some runs thus catch the request
+      // while it is buffered but not yet written to the socket.
       for (let turn = 0; turn < turns; turn += 1) await Promise.resolve();
       clock.stall(TTL_MS);
       assert.equal(signal.aborted, true);
@@ -149,8 +149,8 @@ describe('the terms of leases', () => {
     while (!firsts.every(({ id }) => renewals.includes(id))) await live(clock, TICK_MS, clients);
     const seconds: Lease[] = [];
     for (const [turns, one] of clients.entries()) {
-      // Test a race: stop renewing the first lease while the client is setting up the second lease. Each client first waits a different
-      // number of microtasks (`turns`) after the grant's response, so that different orders are tested.
+      // Test a race between two leases of one client: the client stops renewing one lease while it is being granted another. To cover
+      // different orders, each client stops a different number of microtasks (`turns`) after the grant's response.
       onGranted = () => {
         void (async () => {
           for (let turn = 0; turn < turns; turn += 1) await Promise.resolve();

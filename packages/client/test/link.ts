@@ -32,7 +32,7 @@ export class Link {
         from.on('error', () => undefined);
         from.once('close', () => {
           this.#sockets.delete(from);
-          // While the proxy simulates a silent network, it does not pass on the closing of a connection.
+          // A silent network hides disconnects too, so close the other side only if the proxy is not silent.
           if (!this.isSilent) to.destroy();
         });
         this.#carry(from, to);

@@ -43,8 +43,8 @@ describe('connections', () => {
     const rejected: string[] = [];
     for (let round = 0; round < 60; round += 1) {
       const client = new Client({ endpoints: [link.endpoint] });
-      // Test clients with and without a lease. A client with a lease buffers its requests, and checks them again before writing to the
-      // socket.
+      // Give only some clients a lease, to test both ways of sending. A client with a lease checks its buffered requests for cancellation
+      // once more before it writes them to the socket.
       if (round % 4 > 0) await client.leases.grant(100, { keepAlive: false });
       await client.kv.get('a');
       const stop = new AbortController();
@@ -54,8 +54,8 @@ describe('connections', () => {
           if (error.outcome === 'rejected') rejected.push(end);
         });
       });
-      // Each round cancels the calls one microtask later. The first round cancels them at once, and the last rounds as late as the first
-      // socket write.
+      // Cancel the writes at a different moment in each round: after `round` microtasks. Round 0 cancels them at once, and the last rounds
+      // cancel them at about the time of the first socket write.
       for (let turn = 0; turn < round; turn += 1) await Promise.resolve();
       if (round % 2 === 0) stop.abort();
       else void client.close();

@@ -10,7 +10,10 @@ const COMMANDS: Readonly<Record<Kind, readonly string[]>> = {
   quorate: QUORATE_ETCD,
 };
 
-/** Returns the reason for skipping tests of this server, or false if they should run. In CI, a missing server fails the tests instead. */
+/**
+ * Returns the reason for skipping the tests of this server, or false if they should run. CI never skips them: there, a missing server makes
+ * the tests fail.
+ */
 export function skipOf(kind: Kind): string | false {
   return kind === 'etcd' && skipWithoutEtcd();
 }

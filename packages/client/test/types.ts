@@ -1,6 +1,8 @@
 /**
- * Type tests: examples of client code that must compile, and examples that must not. Nothing here runs. This file is compiled twice: once
- * with the repository's settings, and once by types.test.ts without exactOptionalPropertyTypes, which most programs leave off.
+ * Type tests: examples of client code that must compile, and examples that must not. Nothing here runs.
+ *
+ * The normal build compiles this file with exactOptionalPropertyTypes. types.test.ts compiles the file again without that option, because
+ * most users leave it off.
  */
 import { type Client, type KeySelection, op, type RangeOptions, type WatchOptions, when } from '@quorate/client';
 

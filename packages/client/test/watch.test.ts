@@ -97,7 +97,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       await other.leases.revoke(lease.id);
       await other.close();
       const lost = once(lease.signal, 'abort');
-      // Advance by half the TTL: enough to trigger a renewal, but not enough for the client to expire the lease itself.
+      // Advance the clock by half the TTL. The client then tries to renew the revoked lease, but does not yet consider the lease expired.
       clock.pass(1_500);
       await lost;
       await holder.close();
@@ -114,7 +114,8 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
         for await (const event of watch) if (seen.push(event) === 60) return;
       })();
       await waitUntil(() => watch.nextRevision > 0, 'the watch stands');
-      // The watch is connected to the first member, which will be killed. The writer uses the other members, so it can continue.
+      // The test kills the first member, which serves the watch. Write through the other members, so that the kill does not stop the
+      // writes.
       const writer = new Client({ endpoints: servers.endpoints.slice(1), callTimeoutMs: CONDITION_TIMEOUT_MS });
       for (let index = 0; index < 60; index += 1) {
         if (index === 20) await servers.member(0).kill();

@@ -39,8 +39,8 @@ export const text: checks.Check<string> = asClient(checks.text);
 export const count: checks.Check<number> = asClient(checks.count);
 export const leaseId: checks.Check<bigint> = asClient(checks.leaseId);
 /**
- * Validates bytes without copying them. The application still owns the bytes and could modify them, so the client must encode the request
- * before returning control.
+ * Validates bytes without copying them. The application could modify the bytes later, so the client must encode the request before it
+ * returns control to the application.
  */
 export const bytes: checks.Check<Uint8Array> = asClient(checks.sharedBytes);
 /** Validates a key without copying it. */

@@ -7,7 +7,10 @@ import { asClient, type Check, text, wrong } from './kinds.js';
 export type { Table } from '@quorate/recipes/arguments';
 
 export interface CallOptions {
-  /** Timeout in milliseconds, including retries. Default: the client's `callTimeoutMs`; an open stream has no timeout. */
+  /**
+   * Timeout in milliseconds, including retries. Default: the client's `callTimeoutMs`. For a stream, the default limits only the time to
+   * open it.
+   */
   readonly deadlineMs?: number;
   /** Cancels the call when aborted. */
   readonly signal?: AbortSignal;

@@ -14,8 +14,8 @@ import { isRead } from '../reads.js';
 
 export interface HttpOptions {
   /**
-   * Member URLs, such as `https://store.example.org`, or '' for this page's origin. A failed call is retried at the next URL, unless the
-   * retry could apply a write twice.
+   * Member URLs, such as `https://store.example.org`. An empty string means this page's origin. A failed call is retried at the next URL,
+   * unless the retry could apply a write twice.
    */
   readonly endpoints: readonly string[];
   readonly auth?: { readonly user: string; readonly password: string };
@@ -86,8 +86,8 @@ export class HttpCalls {
   }
 
   /**
-   * Sends all messages in one HTTP request and yields the responses. The generator never returns: it throws even when the server ends the
-   * stream normally. After the throw, the caller must abort `signal` to release the HTTP request.
+   * Sends all messages in one HTTP request and yields the responses. The generator always ends by throwing, even if the server ends the
+   * stream normally. The caller must then abort `signal` to release the HTTP request.
    */
   async *stream<Request, Response>(
     method: Method<Request, Response>,
@@ -121,7 +121,7 @@ export class HttpCalls {
   renewsToken(error: unknown): boolean {
     if (this.#options.auth === undefined || !(error instanceof ClientError) || !TOKEN_ERRORS.has(error.etcdName))
       return false;
-    // Many calls may fail with the same stale token. Refresh the token only once.
+    // Many calls may fail with the same stale token. If a login is already in progress, do not start another one.
     if (!this.#isLoggingIn) this.#token = undefined;
     return true;
   }

@@ -16,8 +16,8 @@ import { invalidRequest } from '../common/errors.js';
 import type { HttpWatches, Subscriber } from './http-watches.js';
 
 /**
- * Limit on a watch's unread events, in bytes. At the limit, the watch leaves the stream that all watches share, until its reader catches
- * up.
+ * Limit on a watch's unread events, in bytes. A watch that reaches the limit is removed from the stream that all watches share. The watch
+ * rejoins the stream once the application has read its events.
  */
 const UNREAD_BYTES_MAX = 1024 * 1024;
 /** Estimated size of an event in bytes, excluding its key and values. */
@@ -143,7 +143,7 @@ class Inbox implements Subscriber {
     const batch = { revision: this.#nextRevision - 1, events: events.flatMap(eventOf) };
     this.#unread.push(batch);
     this.#unreadBytes += bytesOf(batch);
-    // Apply backpressure only if several batches are unread: a single large batch does not mean that the reader is slow.
+    // Pause the watch only if several batches are unread. A single large batch does not mean that the reader is slow.
     if (this.#unread.length > 1 && this.#unreadBytes >= UNREAD_BYTES_MAX) this.leave();
     this.#wake();
   }

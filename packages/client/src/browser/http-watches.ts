@@ -2,8 +2,10 @@
  * Multiplexes all watches of a store over one streaming request, because browsers allow only six HTTP/1.1 connections per server.
  *
  * fetch() cannot append to a request body, so adding a watch replaces the request with a new one. In the new request, every watch resumes
- * where it left off. An idle watch cannot resume if its revision has been compacted. In that case the old request stays open alongside the
- * new one.
+ * where it left off.
+ *
+ * There is one exception. A watch that has had no events for a while may be at a compacted revision, from which it cannot resume. The old
+ * request then stays open for that watch, alongside the new request.
  */
 import {
   ETCD_ERRORS,
@@ -31,11 +33,11 @@ export interface Subscriber {
   fail(error: unknown): void;
 }
 
-/** One HTTP request. */
+/** One streaming HTTP request, and the watches that it carries. */
 interface Stream {
   readonly subscribers: Set<Subscriber>;
   readonly ended: AbortController;
-  /** True if the server is still sending events on this stream for a watch that has left the stream. */
+  /** True if the server is still sending this stream events for a watch that has been removed from it. */
   isStale: boolean;
 }
 
@@ -63,7 +65,9 @@ export class HttpWatches {
     else this.#enqueue(subscriber);
   }
 
-  /** Starts the watch just after the store's current revision, so that it misses no write while it waits for a stream. */
+  /**
+   * Fixes the watch's start revision just after the store's current revision. The watch then misses no write while it waits for a stream.
+   */
   async #pinStart(subscriber: Subscriber): Promise<void> {
     this.#starting.add(subscriber);
     const request = { key: subscriber.request().key, countOnly: true, serializable: true };
@@ -90,7 +94,8 @@ export class HttpWatches {
   }
 
   /**
-   * Moves all watches onto one stream, where possible. Watches added while this method is running are handled together in its next pass.
+   * Moves all watches onto one stream, where possible. If watches are added in the meantime, the method repeats the move once for all of
+   * them.
    */
   async #update(): Promise<void> {
     this.#hasChanged = true;
@@ -100,8 +105,8 @@ export class HttpWatches {
     this.#isUpdating = true;
     while (this.#hasChanged && this.#cancelRetry === undefined) {
       this.#hasChanged = false;
-      // If a watch has no start revision, it misses every write made before its stream opens. So open the stream now, before the compaction
-      // check below.
+      // A watch without a start revision misses every write made before its stream opens. If such a watch is waiting, open its stream at
+      // once instead of waiting for the compaction check below.
       if ([...this.#waiting].some((one) => one.request().startRevision === 0)) await this.#open();
       const streams = [...this.#streams];
       const compacted = await Promise.all(
@@ -122,8 +127,8 @@ export class HttpWatches {
   }
 
   /**
-   * Returns true if one of the stream's watches could not resume because its revision is compacted. Also returns true if a transient error
-   * prevents the check.
+   * Returns true if any watch on the stream is at a compacted revision, and so could not resume on a new stream. To be safe, also returns
+   * true if a transient error prevents the check.
    */
   async #mayBeCompacted({ subscribers, ended: { signal } }: Stream): Promise<boolean> {
     const [oldest] = Array.from(subscribers, (one) => one.request()).toSorted(
@@ -143,8 +148,8 @@ export class HttpWatches {
             (error instanceof StoreError && ['compacted', 'timeout', 'busy'].includes(error.code)) ||
             (error instanceof ClientError && isPassing(error)),
         );
-    // Test `startRevision - 1` first: if that revision is not compacted, neither is `startRevision`. This usually avoids reading
-    // `startRevision`, which may not exist yet. Browsers log such a failed read to the console.
+    // Avoid reading at `startRevision` if possible: that revision may not exist yet, and browsers log every failed read to the console. Try
+    // the revision before it first. If that one is not compacted, neither is `startRevision`.
     return (await isGone(Math.max(1, oldest.startRevision - 1))) && (await isGone(oldest.startRevision));
   }
 
@@ -179,8 +184,8 @@ export class HttpWatches {
       stream.ended.signal,
     )) {
       const { created, canceled, watchId, events } = response;
-      // Match a `created` response to the oldest unanswered create request. Matching by watch id would fail for a rejected watch, which
-      // gets no id.
+      // Assign each `created` response to the oldest unanswered create request. The watch id cannot be used here, because the response for
+      // a rejected watch has no id.
       const subscriber = created ? unanswered.shift() : byId.get(watchId);
       if (created && !canceled) byId.set(watchId, subscriber);
       if (subscriber !== undefined && stream.subscribers.has(subscriber)) this.#deliver(subscriber, response);
@@ -224,8 +229,8 @@ export class HttpWatches {
 
   #isTransient(subscriber: Subscriber, error: unknown): boolean {
     if (!(error instanceof StoreError)) return false;
-    // The server answers `busy` when it has too many watches. For a resumed watch, the error may be temporary, because the server may still
-    // count the watches of the previous stream. For a new watch, the error is final.
+    // `busy` means that the server has too many watches. Retry a resumed watch, because the server may still be counting the watches of the
+    // stream that this client has just left. A new watch fails instead.
     if (error.code === 'busy') return this.#established.has(subscriber);
     return (
       error.code === 'timeout' || (error instanceof ClientError && isPassing(error)) || this.#calls.renewsToken(error)

@@ -1,8 +1,8 @@
 /**
- * A pass-through stream between the HTTP/2 session and the socket that lets a callback veto each write.
+ * A pass-through stream between the HTTP/2 session and the socket. A callback can veto each write.
  *
- * Node.js buffers frames and writes them later. Without this check, a process that stalls in between could send a request
- * after the lease that the request depends on has expired.
+ * The client uses the veto to stop requests that depend on an expired lease. The check must be this late because Node.js buffers frames: if
+ * the process stalls, a lease can expire while the request waits in that buffer.
  */
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
@@ -14,7 +14,7 @@ export class Gate extends Duplex {
   readonly #maySend: () => boolean;
   #isAsking = false;
 
-  /** `maySend` is called before each write. If it returns false, the connection ends and the data is dropped. */
+  /** Calls `maySend` before each write. If the callback returns false, the data is dropped and the connection is closed. */
   constructor(socket: Socket, maySend: () => boolean) {
     super({ allowHalfOpen: false });
     this.#socket = socket;
@@ -32,8 +32,8 @@ export class Gate extends Duplex {
   }
 
   /**
-   * True if this stream has buffered data that is already committed to being written. False while `maySend` runs, because that callback can
-   * still cancel the write.
+   * True if this stream holds data that is certain to be written. Data does not count while the `maySend` callback is still deciding
+   * whether to allow the write.
    */
   get isBusy(): boolean {
     return !this.destroyed && !this.#isAsking && this.writableLength > 0;

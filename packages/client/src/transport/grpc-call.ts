@@ -1,8 +1,11 @@
 /**
- * A gRPC call on an HTTP/2 stream. It sends frames, receives messages and always ends with exactly one status.
+ * A gRPC call on an HTTP/2 stream. The call sends frames, receives messages and always ends with exactly one status.
  *
- * A failed call counts as unsent, and is therefore safe to retry, in three cases: none of its data was written, the server refused its
- * stream, or the server sent a GOAWAY that says it will not process the stream (RFC 9113 section 8.7).
+ * A failed call counts as unsent, and is safe to retry, in three cases:
+ *
+ * - None of the call's data was written.
+ * - The server refused the stream.
+ * - The server sent a GOAWAY saying that it will not process the stream (RFC 9113 section 8.7).
  */
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from 'node:http2';
 import { GRPC_CODES } from '@quorate/proto';
@@ -82,7 +85,7 @@ export class GrpcCall {
   /** Cancels the call locally and on the server. Drops received messages that have not been delivered yet. */
   cancel(grpcCode: number, message: string, cause?: unknown): void {
     if (this.#isOver) return;
-    // Close the stream before #stage() decides whether the request was sent, because closing flushes any buffered data.
+    // Close the stream first. Closing flushes any buffered data, which can change whether #stage() reports the request as sent.
     this.#stream.close(constants.NGHTTP2_CANCEL);
     this.#problem = { grpcCode, message, stage: this.#stage(), cause };
     this.#finish();
@@ -100,8 +103,8 @@ export class GrpcCall {
     const status = headers[':status'] ?? 0;
     if (headers['grpc-status'] !== undefined) {
       this.#readStatus(headers);
-      // The server has sent its final status and reads no more of the request. Destroy the stream, because unsent data would wait forever
-      // for a window update.
+      // The server has sent its final status and reads no more of the request. Destroy the stream, or the rest of the request would wait
+      // forever for flow-control credit.
       if (!this.#stream.writableFinished) this.#stream.destroy();
     } else if (status !== 200 || !String(headers['content-type']).startsWith('application/grpc')) {
       const code = CODES_BY_HTTP_STATUS.get(status) ?? GRPC_CODES.UNKNOWN;
@@ -136,7 +139,8 @@ export class GrpcCall {
     } else if (!this.#frames.isEmpty) {
       this.#problem = { grpcCode: GRPC_CODES.INTERNAL, message: 'the response ended within a message', stage: 'sent' };
     } else {
-      // Clear any error from a stream reset. After sending its status, a server may reset the stream just to stop the client's upload.
+      // Ignore any stream reset, because the server has already sent its status. A server may reset the stream at that point just to stop
+      // the client's upload.
       this.#problem = undefined;
     }
     this.#finish();

@@ -12,8 +12,9 @@ export interface HeartbeatOwner {
 }
 
 /**
- * Number of times that the connection is checked per keep-alive interval or per ping timeout, whichever is shorter. The heartbeat counts
- * these checks instead of reading a clock, so that a stalled event loop causes no false timeout. See patience.ts.
+ * Number of liveness checks per period. The period is the keep-alive interval or the ping timeout, whichever is shorter.
+ *
+ * The heartbeat measures time by counting these checks. With a clock, a stalled event loop could cause a false timeout (see patience.ts).
  */
 const CHECKS = 5;
 

@@ -6,8 +6,8 @@
 const STEPS = 5;
 
 /**
- * Starts a timeout that tolerates event-loop stalls. The duration is split into STEPS intervals, and a stall of any length uses up only
- * one of them. Returns a function that cancels the timer.
+ * Starts a timeout that a stalled event loop cannot use up. The timeout fires after STEPS timer ticks, and a stall of any length counts as
+ * only one tick. Returns a function that cancels the timeout.
  */
 export function afterListening(durationMs: number, callback: () => void): () => void {
   let left = STEPS;

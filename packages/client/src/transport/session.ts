@@ -38,8 +38,8 @@ export class Request {
   readonly stream: ClientHttp2Stream;
   readonly isCanceled: () => boolean;
   /**
-   * True once this request's data has passed the check for expired leases (gate.ts) and reached the socket. Always true if the session
-   * makes no such check.
+   * True once this request's data has reached the socket, after the last-moment check for expired leases (gate.ts). In a session without
+   * that check, the flag is true from the start.
    */
   hasPassed: boolean;
   readonly #gate: Gate | undefined;
@@ -52,8 +52,10 @@ export class Request {
   }
 
   /**
-   * True if the request may have been sent. Either its data has passed the check for expired leases (gate.ts), or the session has buffered
-   * data whose write can no longer be stopped.
+   * True if the request may have been sent. This is so in two cases:
+   *
+   * - The request's data has passed the last-moment check for expired leases (gate.ts).
+   * - The session has buffered data that is certain to be written, and that data may include the request.
    */
   get hasLeft(): boolean {
     return this.hasPassed || this.#gate?.isBusy === true;
@@ -126,8 +128,8 @@ export class Session {
   }
 
   /**
-   * True if the session accepts new requests. Once the client has a lease, every write must be checked for expired leases (gate.ts). A
-   * session that was opened without this check then stops accepting requests.
+   * True if the session accepts new requests. A session that was opened before the client's first lease stops accepting requests once that
+   * lease is granted. Such a session lacks the check for expired leases (gate.ts) that every socket write then needs.
    */
   get isOpen(): boolean {
     const isSafe = this.#isGated || !this.#owner.leaseClock.hasLeases;
@@ -175,7 +177,8 @@ export class Session {
   }
 
   #begin(onReady: () => void): void {
-    // Insert the check for expired leases (the Gate) only if the client has leases. Node.js is faster with direct access to the socket.
+    // The Gate checks for expired leases before each socket write. Use it only if the client has leases, because Node.js is faster when it
+    // writes to the socket directly.
     if (this.#isGated) this.#gate = new Gate(this.#socket, () => this.#maySend());
     const http2 = connect('http://localhost', {
       createConnection: () => this.#gate ?? this.#socket,
@@ -199,7 +202,7 @@ export class Session {
     const leasesEnded = this.#owner.leaseClock.endExpired();
     if (leasesEnded !== this.#leasesEnded) {
       this.#leasesEnded = leasesEnded;
-      // Include #waiting: a request that has ended is no longer in #requests, but its data may still be buffered for the socket.
+      // Check the requests in #waiting too. A request leaves #requests when it ends, but its data may still be buffered for the socket.
       const leaving = [...this.#waiting, ...this.#requests].filter(isLeaving);
       if (leaving.some((request) => request.isCanceled())) return false;
     }

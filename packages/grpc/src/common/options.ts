@@ -26,16 +26,23 @@ export interface GrpcServerOptions {
    * Default 32 MiB.
    */
   readonly heldBytesMax?: number;
-  /** High-water mark of a call's send queue. send() returns false above this size, and onDrain fires at half this size. Default 64 KiB. */
+  /**
+   * High-water mark of a call's send queue. Default 64 KiB. send() returns false while the queue is above the mark. onDrain fires when the
+   * queue has shrunk to half the mark.
+   */
   readonly callQueueBytesHigh?: number;
   /**
    * Limit on the response bytes that a connection has queued for its client. Default 4 MiB. Above the limit, the server defers large
-   * responses. The limit is eight times higher for streaming calls, as long as at most half of `serverQueueBytesMax` is in use.
+   * responses.
+   *
+   * Streaming calls may queue eight times as much, but only while all connections together use at most half of `serverQueueBytesMax`.
    */
   readonly queueBytesMax?: number;
   /**
-   * Limit on the response bytes queued across all connections. Default 512 MiB. Above the limit, the server defers large responses. It
-   * also aborts calls whose clients have stopped reading, starting with the call that has been stalled longest.
+   * Limit on the response bytes queued across all connections. Default 512 MiB. Above the limit, the server:
+   *
+   * - defers large responses
+   * - aborts calls whose clients have stopped reading, starting with the call that has been stalled longest
    */
   readonly serverQueueBytesMax?: number;
   /** Timeout after which a call is aborted if its client has stopped reading the response. Default 60 s. */
