@@ -70,14 +70,15 @@ export class TestStore extends Store {
 }
 
 /**
- * Maximum time that close() waits for background work, in milliseconds. The test clock skips a wait this short by itself, so the test need
- * not advance the clock.
+ * Maximum time that close() waits for background work, in milliseconds. A test need not advance the clock for this wait, because the test
+ * clock skips such short waits automatically.
  */
 const LEAVING_MS = 100;
 const START_DATE_MS = Date.UTC(2030, 0, 1);
 
 export function testStore({ seed = 1, startDate, ...network }: TestStoreOptions = {}): TestStore {
-  // The recipes for scheduled jobs import '@quorate/recipes/times' lazily. The test clock must not advance until that import has finished.
+  // Scheduled jobs load '@quorate/recipes/times' with a dynamic import. Start that import now, and keep the test clock from advancing until
+  // the import has finished.
   const loaded = import('@quorate/recipes/times');
   const clock: TestClock = new TestClock(startDate?.getTime() ?? START_DATE_MS, loaded, {
     nextMs: () => member.store().nextLeaseDeadline() ?? Infinity,

@@ -13,8 +13,7 @@ export function checkRevision(revision: number, current: number, compactRevision
 }
 
 /**
- * Reads a whole range at once, without yielding to the event loop. Reading stops at `resultsMax` key-values, so treat a response of that
- * size as incomplete.
+ * Reads a range synchronously, in one call. Reading stops after `resultsMax` key-values, so treat a response with that many as incomplete.
  */
 export function readRange(
   view: ReadView,
@@ -48,8 +47,8 @@ function neverKept(): never {
 }
 
 /**
- * Maximum number of steps in one batch of a range read. A step visits one key, or sorts or returns one result. SLICE_BYTES limits the
- * bytes of keys and values in a batch. Together, the two limits keep a batch to about a millisecond.
+ * Maximum number of steps in one batch of a range read. Visiting a key, sorting a result and returning a result each count as one step.
+ * Together with the size limit SLICE_BYTES, this limit keeps a batch to about a millisecond.
  */
 export const SLICE_STEPS = 1000;
 /** A range read of at most this many steps counts as cheap: it costs no more than an ordinary request. */
@@ -81,7 +80,7 @@ export interface RangeInSlices {
   release(): void;
 }
 
-/** Returns a wrapper around `slices` that uses the next() and release() methods from `calls`. */
+/** Wraps a batched range read (`slices`), replacing its next() and release() methods with the ones in `calls`. */
 export function slicesThrough(
   slices: Pick<RangeInSlices, 'isDone' | 'more' | 'count'>,
   calls: Pick<RangeInSlices, 'next' | 'release'>,

@@ -16,7 +16,10 @@ export interface ReadView {
   readonly aheadMemory?: AheadMemory;
   /** Compares two values. The default compares them byte by byte. */
   readonly compare?: ((left: Uint8Array, right: Uint8Array) => number) | undefined;
-  /** Counts the keys in a range at a past revision. Returns undefined if the caller must count by scanning the range. */
+  /**
+   * Counts the keys in a range at a past revision, without a scan. Returns undefined if that is not possible; the caller must then scan the
+   * range.
+   */
   readonly countAt?: (operation: RangeOperation) => number | undefined;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Encodes one version of a key as a record. A record holds all of the version's data except its revision and its link to the previous
- * version; versions.ts keeps those two. Records are stored in slabs (slabs.ts) and copied into snapshots.
+ * Encodes one version of a key as a record. Records are stored in large memory blocks (slabs.ts) and copied into snapshots. A record holds
+ * all of the version's data except two fields that versions.ts keeps: the revision, and the link to the previous version.
  *
  *     flags u8 | lease int64, if LEASE | order varint, if ORDER | modRevision - createRevision varint | version varint
  *              | length of the value varint | value

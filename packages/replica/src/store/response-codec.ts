@@ -38,7 +38,7 @@ const KIND_AUTH = 10;
 const PREVIOUS = 1;
 const VALUE = 2;
 
-/** Upper bounds on the encoding overhead, in bytes: for one response, and for one key-value pair. */
+/** Upper bounds on the bytes that the encoding adds to each response, and to each key-value pair. */
 const RESPONSE_BYTES_MAX = 2 + 3 * VARINT_BYTES_MAX;
 const KEY_VALUE_BYTES_MAX = 1 + 5 * VARINT_BYTES_MAX + INT64_BYTES;
 const KEY_VALUE_BYTES_MIN = 6;

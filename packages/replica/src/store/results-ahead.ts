@@ -1,8 +1,9 @@
 /**
- * Read-ahead buffer for range results. A result takes only about 30 bytes, because it points to its record instead of copying it. This is
- * safe because the memory block (slab) that holds a record is never overwritten, and stays alive while a reader refers to it.
+ * Read-ahead buffer for range results. A result takes only about 30 bytes, because it points to its record instead of copying the record.
+ * This is safe: records are never overwritten, and their memory block (slab) stays alive while a reader refers to it.
  *
- * All readers of a store share a memory limit. A result can keep its record in memory, so the record's size counts towards that limit.
+ * All read-ahead buffers of a store share one memory limit. Each result is charged for its record too, because the result can keep that
+ * record in memory.
  */
 import type { RecordReader } from './record.js';
 import type { Key } from './types.js';

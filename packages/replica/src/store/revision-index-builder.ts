@@ -1,6 +1,6 @@
 /**
- * Builds the change index for a newly loaded state. The builder visits all keys and puts each change into a bucket of consecutive revisions
- * (a RevisionSpan). A bucket needs no sorting if each of its revisions has exactly one change.
+ * Builds the index of changes by revision after a snapshot has been loaded. The builder visits all keys and puts each change into a bucket
+ * of consecutive revisions (a RevisionSpan). It then sorts each bucket, unless every revision in the bucket has exactly one change.
  */
 import { Cursor } from './cursor.js';
 import type { Keyspace } from './keyspace.js';
@@ -11,12 +11,12 @@ import { NO_VERSION, type Version } from './versions.js';
 
 /** Number of changes processed per step: about a millisecond of work. */
 const SLICE_CHANGES = 8 * 1024;
-/** Creating one index chunk takes about as much work as processing this many changes. */
+/** Cost of creating one index chunk, expressed as the number of changes that take as long to process. */
 const CHUNK_WORK = 64;
 
 /**
- * Each change in the list takes CHANGE_INTS integers, at the offsets below. SLOT holds the change's revision minus the first revision of
- * its RevisionSpan.
+ * Layout of one change in a RevisionSpan's list: CHANGE_INTS integers, at the offsets below. SLOT is the change's revision minus the first
+ * revision of the RevisionSpan.
  */
 const CHANGE_INTS = 3;
 const VERSION = 0;
@@ -29,13 +29,13 @@ class RevisionSpan {
   readonly #firstRevision: number;
   readonly #record: RecordReader;
   /**
-   * The changes, indexed by revision, for as long as no revision has two changes. At the first collision, all changes move to a list (#keys
-   * and #ints) and this field becomes undefined.
+   * The changes, in one slot per revision. Once a revision gets a second change, all changes move to a list (#keys and #ints) and this
+   * field becomes undefined.
    */
   #slots: Chunk | undefined;
   /**
-   * The list of changes, as parallel arrays. One object per change would need more heap than the quota leaves free, so a full store could
-   * not be loaded.
+   * The list of changes, stored as parallel arrays to save memory. With one object per change, a store that has reached its storage quota
+   * would run out of heap while loading.
    */
   readonly #keys: Key[] = [];
   #ints: Int32Array = NO_INTS;
@@ -61,11 +61,14 @@ class RevisionSpan {
     this.#list(key, version, slot);
   }
 
-  /** Returns all changes in order, yielding after each batch of work. No sort is needed if every revision has exactly one change. */
+  /**
+   * Returns all changes in order, and pauses (yields) after each batch of work. Skips the sort if every revision has exactly one change.
+   */
   *inOrder(): Generator<void, Chunk> {
     if (this.#slots?.length === this.changes) return this.#slots;
     this.#listSlots();
-    // Sort by operation index, then by revision. Both sorts are stable, so the changes of one operation stay in key order.
+    // Order the changes by revision, then operation index, then key. They arrive in key order, so two stable sorts are enough: first by
+    // operation index, and then by revision.
     const byOrder = yield* this.#sorted(undefined, ORDER, this.#orderMax + 1);
     const sorted = yield* this.#sorted(byOrder, SLOT, CHUNK_CHANGES);
     const chunk = new Chunk(this.#firstRevision, Math.max(CHUNK_CHANGES, this.changes));
@@ -78,8 +81,8 @@ class RevisionSpan {
   }
 
   /**
-   * Stable counting sort by `field`, whose values must be below `bound`. The input and the result are arrays of indexes into the list of
-   * changes. If `changes` is undefined, the input is the whole list.
+   * Sorts changes by `field` with a stable counting sort. The field's values must be below `bound`. The argument `changes` and the result
+   * identify each change by its index in this bucket's list. Pass undefined to sort the whole list.
    */
   *#sorted(changes: Uint32Array | undefined, field: number, bound: number): Generator<void, Uint32Array> {
     const starts = new Uint32Array(bound + 1);
@@ -105,7 +108,9 @@ class RevisionSpan {
     return this.#ints[change * CHANGE_INTS + field] as number;
   }
 
-  /** Moves all changes from #slots, which holds only one change per revision, into the list (#keys and #ints). */
+  /**
+   * Moves all changes from the one-per-revision array (#slots) to the list (#keys and #ints), which allows several changes per revision.
+   */
   #listSlots(): void {
     const slots = this.#slots;
     if (slots === undefined) return;
@@ -122,8 +127,8 @@ class RevisionSpan {
       grown.set(this.#ints);
       this.#ints = grown;
     }
-    // Read the record now, while keys are visited in order. Records are stored in key order, so reading them later in revision order would
-    // miss the CPU cache.
+    // Read the record's `order` field now rather than during the sort. Records lie in memory in key order, which is also the current
+    // visiting order. Reading them later in revision order would miss the CPU cache.
     this.#record.read(version);
     const { order } = this.#record;
     this.#keys.push(key);

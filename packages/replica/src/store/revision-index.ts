@@ -5,16 +5,16 @@
  * Each entry has a key, a Version and a revision, stored in chunks of parallel arrays at 16 bytes per change. Entries are sorted by
  * (modRevision, order, key), which is the order in which commands make changes.
  *
- * Compaction removes the entries below its revision, so that they do not pin memory. If a key changed several times at exactly the
- * compacted revision, only the last change remains visible. The hidden changes stay in the index until the next compaction; filter them
- * out with isCurrentAt().
- *
  * A large range deletion is a single entry whose version field is the deletion's id, negated. Cursors look up the deleted keys in the tree
  * (range-deletion.ts). When a lease with many keys ends, the deletion of its keys is also a single entry (scattered-deletion.ts).
  *
- * The sweep (compaction.ts) may free the versions of hidden changes, but never frees any other version in the index. An entry at the
- * compacted revision may therefore hold a dangling version handle: compare such a handle, but never dereference it. Comparing is safe even
- * if the handle has been reused, because the new version has a later revision than the entry.
+ * Compaction removes the entries below its revision, so that they do not pin memory. Entries at exactly the compacted revision need care:
+ *
+ * - If a key changed several times in that revision, only its last change is visible. The earlier changes are hidden, but stay in the index
+ *   until the next compaction. Filter them out with isCurrentAt().
+ * - The store's garbage collection (compaction.ts) may free the version of a hidden change, but no other version in the index. The entry's
+ *   version handle then dangles. You may compare such a handle, but never dereference it.
+ * - The comparison is safe even if the handle has been reused, because the new version has a later revision than the entry.
  */
 
 import { EVERY_KEY_FROM } from './cursor.js';
@@ -49,16 +49,16 @@ export interface ChangesWalk {
 export class Chunk {
   /** Revision of the chunk's first change, even if compaction has since removed that change. */
   readonly firstRevision: number;
-  // The array is preallocated, because growing it on demand costs 50% more. Copying EMPTY_CHUNK is faster than calling Array.from().
+  // Preallocate the array, because growing it on demand costs 50% more. Copying EMPTY_CHUNK does this faster than Array.from() would.
   readonly keys: (Key | undefined)[] = EMPTY_CHUNK.slice();
   /**
-   * Two integers per change: the version handle, and the revision relative to `firstRevision`. NO_VERSION marks the end. The revision is
-   * stored here as well as in the version, because garbage collection may have freed the version (see isCurrentAt()).
+   * Two integers per change: the version handle, and the revision minus `firstRevision`. NO_VERSION marks the end. The revision cannot be
+   * read from the version instead, because the version may already have been freed (see isCurrentAt()).
    */
   readonly #ints: Int32Array;
   /**
-   * Number of changes in this chunk. A chunk built from a snapshot may hold more than CHUNK_CHANGES, which avoids splitting a revision
-   * across chunks.
+   * Number of changes in this chunk. A chunk built from a snapshot may exceed CHUNK_CHANGES, so that no revision is split across two
+   * chunks.
    */
   length = 0;
 
@@ -102,7 +102,7 @@ export class Chunk {
 
 export class RevisionIndex {
   readonly #chunks: Chunk[] = [];
-  /** Number of changes at the start of the first chunk that compaction has removed. */
+  /** Number of leading changes in the first chunk that no longer count, because compaction has removed them. */
   #start = 0;
   #last: Chunk | undefined;
   #count = 0;
@@ -131,7 +131,7 @@ export class RevisionIndex {
     return this.#deletions.size;
   }
 
-  /** Adds the latest change. */
+  /** Appends a change, which must come after all changes in the index. */
   push(key: Key, version: Version, revision: number): void {
     let last = this.#last;
     if (last?.takes(revision) !== true) {
@@ -185,8 +185,10 @@ export class RevisionIndex {
   }
 
   /**
-   * Returns a cursor at the first change at or above the given revision. The cursor is valid until the next trim(). The key range filters
-   * only the keys of large range deletions; the cursor returns all other changes, whatever their key.
+   * Returns a cursor at the first change at or above the given revision. The cursor is valid until the next trim().
+   *
+   * `within` applies only to large range deletions, whose keys outside that range are skipped. The cursor returns all other changes
+   * unfiltered.
    */
   cursor(revision: number, within: KeyRange = EVERY_KEY): ChangeCursor {
     const { chunk, index } = this.#find(revision);
@@ -250,8 +252,8 @@ export class ChangeCursor {
   }
 
   /**
-   * The current change's key. Read `version` first: if the cursor has reached a large range deletion, that getter moves the cursor to the
-   * deletion's first key.
+   * The current change's key. Read `version` before `key`. At a large range deletion, `key` is correct only after the `version` getter has
+   * moved the cursor to the first deleted key.
    */
   get key(): Key {
     return this.#walk === undefined ? (this.#chunks[this.#chunk]?.keys[this.#index] as Key) : this.#walk.key;

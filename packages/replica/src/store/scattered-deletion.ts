@@ -1,18 +1,18 @@
 /**
- * Lazily deletes many keys that are scattered across the tree, such as the keys of a lease. Like range-deletion.ts, it marks nodes instead
- * of touching each key, and the same invariants hold. Here, however, some keys of a marked node survive, so each mark (a Part) records
- * which slice of the sorted deleted keys lies under the node.
+ * Lazily deletes many keys that are scattered across the tree, such as the keys of a lease. As in range-deletion.ts, the deletion is first
+ * only recorded on a tree node, as a "mark", and the same invariants hold. The difference is that some keys under a marked node survive.
+ * Each mark (a Part) therefore lists the deleted keys under its node, as a slice of one sorted array.
  *
  *     [ m ]* {a f n q}       opened()        [ m ]
  *     /   \                  ------->        /   \
  *  [d h]  [q]                        {a f} *[d h] [q]* {n q}
  *
- * At first only the root is marked. A mark lowers the node's count of live keys by the length of the slice. The remaining work happens
- * when the node is opened. An inner node then divides its slice among its children by binary search, and a leaf writes the tombstones.
+ * At first only the root is marked. A mark lowers the node's count of live keys by the length of the slice. The remaining work happens in
+ * opened(), which is called before a node is read. An inner node then divides its slice among its children by binary search, and a leaf
+ * writes the tombstones.
  *
- * A marked node can take another mark without being opened. So when several leases end together, a new deletion need not finish the
- * earlier ones. A reader that opens the node must then process all its marks, oldest first. SCATTERED_DELETIONS_MAX limits the number of
- * marks.
+ * A node can have several marks. When several leases end together, a new deletion therefore need not finish the earlier ones. opened()
+ * processes all marks of a node, oldest first. SCATTERED_DELETIONS_MAX limits the number of marks.
  */
 import { isBeforeEnd } from './cursor.js';
 import type { Keyspace } from './keyspace.js';
@@ -23,8 +23,8 @@ import type { Key, KeyRange } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
 /**
- * Maximum number of ended leases whose keys are still being deleted lazily. Without a limit, ending a thousand leases at once could stall
- * a read for seconds.
+ * Maximum number of ended leases whose keys may await lazy deletion at once. A read may have to apply all these deletions. Without a limit,
+ * a thousand ended leases could stall that read for seconds.
  */
 export const SCATTERED_DELETIONS_MAX = 8;
 
@@ -36,8 +36,8 @@ export class ScatteredDeletion implements LazyDeletion {
   /** The tombstone of each key, or NO_VERSION if the tombstone has not been written yet. */
   readonly #tombstones: Int32Array;
   /**
-   * Nodes on which this deletion was recorded and that expand() has not visited yet. A read may already have applied the deletion to some
-   * of them.
+   * Tree nodes that were marked with this deletion and that expand() has yet to visit. A read may already have carried out the deletion on
+   * some of these nodes.
    */
   readonly #unvisited: Node[] = [];
 
@@ -57,7 +57,9 @@ export class ScatteredDeletion implements LazyDeletion {
     changes.pushDeletion(this);
   }
 
-  /** Returns a replacement for the node `source`. In the new node, the slice [from, to) of #keys is marked as deleted. */
+  /**
+   * Returns a copy of the node `source` in which the keys #keys[from, to) are marked as deleted. Returns `source` itself if there are none.
+   */
   #marked(source: Node, edition: number, from: number, to: number): Node {
     if (from === to) return source;
     const { live, keys, children, versions } = source;
@@ -82,8 +84,8 @@ export class ScatteredDeletion implements LazyDeletion {
     node.children = children.map((child, index) => {
       const end = keys[index];
       const to = end === undefined ? part.to : lowerBound(this.#keys, end, from, part.to);
-      // The children get their parent's copy-on-write generation (`edition`), because a frozen view that shares the parent also shares its
-      // children.
+      // Give each new child its parent's copy-on-write generation (`edition`). If a frozen view shares the parent, the view shares these
+      // children too, so a later write must copy them.
       const replacement = this.#marked(child, node.edition, from, to);
       from = to;
       return replacement;
@@ -101,15 +103,18 @@ export class ScatteredDeletion implements LazyDeletion {
     this.#tombstones[at] = tombstone;
   }
 
-  /** Returns the tombstone of `#keys[at]`. If the tombstone has not been written yet, looking up the key in the tree writes it. */
+  /**
+   * Returns the tombstone of `#keys[at]`. If the tombstone does not exist yet, looks up the key in the tree, which writes the tombstone as
+   * a side effect.
+   */
   #tombstoneAt(at: number): Version {
     if (this.#tombstones[at] === NO_VERSION) this.#keyspace.tree.find(this.#keys[at] as Key);
     return this.#tombstones[at] as Version;
   }
 
   /**
-   * Writes more tombstones by expanding the nodes on which this deletion is still pending (#unvisited). Searching from the root would be
-   * much slower, because the search would also expand every later deletion on its path.
+   * Writes more of this deletion's tombstones, working directly on the tree nodes where the deletion is still pending (#unvisited).
+   * Reaching those nodes from the root would be much slower, because that would also carry out every later deletion on the path.
    */
   expand(keysMax: number): boolean {
     const nodes = this.#unvisited;

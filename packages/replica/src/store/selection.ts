@@ -1,7 +1,8 @@
 /**
- * Selects the first N results of a range request with a custom sort order (anything but ascending keys). Only these N results take memory.
- * They form a heap whose root is the result that sorts last, and a key that sorts earlier replaces the root. Each method call does little
- * work: it offers one key to the heap, or runs one step of the final sort.
+ * Selects the first N results of a range request with a custom sort order (anything but ascending keys).
+ *
+ * Only N results are kept in memory, in a heap whose root is the result that sorts last. A new key replaces the root if it sorts earlier.
+ * The work is split into small steps: each call either offers one key to the heap, or runs one step of the final sort.
  */
 import { compareBytes, unreachable } from './bytes.js';
 import type { ReadView } from './read-view.js';
@@ -10,9 +11,11 @@ import type { Key, RangeOperation } from './types.js';
 import type { Version } from './versions.js';
 
 const FIRST_SLOTS = 64;
-/** This many leading bytes of each value are cached as a number. Most comparisons need only that number. */
+/**
+ * Number of leading bytes of each value that are cached as one integer. Comparing these integers usually decides the order of two values.
+ */
 const PREFIX_BYTES = 6;
-/** Comparing this many bytes counts as one step of work. */
+/** Number of compared value bytes that count as one step in a range read's work budget. */
 const COMPARED_BYTES_PER_STEP = 512;
 
 export class Selection {
@@ -46,8 +49,8 @@ export class Selection {
   }
 
   /**
-   * Adds a key to the selection if it is among the best results so far. The caller must have just read the key's record. `place` is the
-   * key's position in key order.
+   * Adds a key to the selection if the key is among the first N results so far, in sort order. `place` is the key's position in key order.
+   * The shared RecordReader must be at the key's record.
    */
   offer(key: Key, version: Version, place: number): void {
     const slot = this.#spare;
@@ -116,7 +119,10 @@ export class Selection {
     }
   }
 
-  /** Returns true if the first result sorts before the second. Ties are broken by key order, which matches etcd for up to 12 results. */
+  /**
+   * Returns true if the first result sorts before the second. Equal results are ordered by key. etcd does the same when it sorts up to 12
+   * results.
+   */
   #isBefore(slot: number, other: number): boolean {
     let order = (this.#ranks[slot] as number) - (this.#ranks[other] as number);
     if (order === 0 && this.#target === 'value') order = this.#compareValues(slot, other);

@@ -2,13 +2,14 @@
  * Allocates memory for records (record.ts). Records are packed one after another into slabs of up to 1 MiB, so the garbage collector sees
  * only a few hundred objects for a million values.
  *
- * Written bytes are never overwritten. Responses, events and frozen views may therefore point directly into a slab, and the collector
+ * Written bytes are never overwritten. Responses, events and frozen views may therefore point directly into a slab. The garbage collector
  * frees the slab once nothing points into it. Copy any data that you keep for long, because one reference keeps the whole slab in memory.
  *
  * Each slab counts its live bytes: those that the current state or its history still needs. A slab without live bytes is dropped. A slab
- * that is at most half live is called sparse. The sweep (compaction.ts) moves records from sparse slabs into fresh ones, a few at a time,
- * so no command waits for a defragmentation. Total slab memory stays below twice the live bytes, plus a margin of 1/RECLAIM_SHARE of the
- * total.
+ * that is at most half live is called sparse. A background pass (compaction.ts) moves records from sparse slabs into fresh ones, a few at a
+ * time, so no command waits for a defragmentation.
+ *
+ * Total slab memory stays below twice the live bytes, plus a margin. The margin is 1/RECLAIM_SHARE of all slab memory.
  */
 import type { Platform } from '../seams/platform.js';
 
@@ -19,13 +20,13 @@ export const SLAB_BYTES_DEFAULT: number = 1024 * 1024;
  */
 const FIRST_SLAB_BYTES = 64 * 1024;
 /**
- * A record that does not fit into the current slab gets its own slab if it is larger than an eighth of a slab. This limits the space wasted
- * at the end of shared slabs.
+ * Threshold for a dedicated slab, as a fraction of the slab size: one eighth. A larger record gets its own slab if it does not fit into the
+ * current one. This limits the space wasted at the end of shared slabs.
  */
 const DEDICATED_PART = 8;
 /** Defragmentation starts only when half-empty (sparse) slabs waste at least an eighth of all slab memory. */
 const RECLAIM_SHARE = 8;
-/** Defragmentation also requires the wasted bytes to add up to at least this many full-size slabs. */
+/** Minimum wasted memory at which defragmentation starts, in full-size slabs. The RECLAIM_SHARE threshold must be reached too. */
 const RECLAIM_SLABS_MIN = 2;
 
 export class Slab {
@@ -69,8 +70,8 @@ export class Slabs {
   }
 
   /**
-   * Preallocates slabs for loading this many bytes of records. V8 runs a full garbage collection after every 64 MB of new arrays.
-   * Allocating first makes those collections cheap, because the keys are not on the heap yet.
+   * Preallocates slabs for this many bytes of records, before a snapshot is loaded. V8 runs a full garbage collection after every 64 MB of
+   * new arrays. These collections are much cheaper before the keys are on the heap.
    *
    * Overestimating costs nothing, because the OS commits memory only on first write.
    */

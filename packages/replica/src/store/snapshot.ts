@@ -47,15 +47,15 @@ const HEADER_BYTES_MAX = SNAPSHOT_MAGIC.length + 1 + 5 * VARINT_BYTES_MAX;
 const LEASE_BYTES_MAX = INT64_BYTES + 1 + 2 * VARINT_BYTES_MAX;
 const TRAILER_BYTES_MAX = 1 + 2 * VARINT_BYTES_MAX;
 /**
- * Maximum number of bytes that the snapshot encoding adds to a version's record. It adds the revision to every version, and also the flags
- * and the `order` field to a tombstone.
+ * Maximum number of bytes that a version takes in a snapshot in addition to its record. Every version adds its revision. A tombstone also
+ * adds its flags and its `order` field.
  */
 const VERSION_BYTES_MAX = 1 + 2 * VARINT_BYTES_MAX;
 /** Bytes hashed per step: about half a millisecond of work. */
 const HASH_SLICE_BYTES = 256 * 1024;
 /**
- * Maximum number of keys and versions visited in one step of writing or hashing a snapshot, including those that are skipped. This is one
- * to two milliseconds of work.
+ * Maximum number of keys and versions to visit in one step of writing or hashing a snapshot. Skipped keys and versions count too. A step
+ * then takes one to two milliseconds.
  */
 const SLICE_STEPS_MAX = 8192;
 
@@ -83,7 +83,7 @@ class EntryStream {
   #key: Key | undefined;
   /** The next version to write. NO_VERSION while #search() is looking for the next key, and at the end of the stream. */
   #version: Version = NO_VERSION;
-  /** The version of the current key at which #search() resumes. NO_VERSION means that the search starts at the key's newest version. */
+  /** Position at which #search() resumes among the current key's versions. NO_VERSION means the key's newest version. */
   #older: Version = NO_VERSION;
   isDone = false;
   entries = 0;
@@ -131,7 +131,7 @@ class EntryStream {
     const { versions, compactRevision } = this.#state;
     const next = versions.visibleBelow(version, compactRevision);
     const more = next === NO_VERSION ? 0 : RECORD_MORE;
-    // #record already holds this version's record, because nextItemBytesMax() has just read it.
+    // There is no need to read the version's record here: nextItemBytesMax() has just loaded it into #record.
     const { modRevision, order, recordBytes } = this.#record;
     let position = writeVarint(into, offset, modRevision);
     if (isTombstone(version)) {
@@ -148,8 +148,8 @@ class EntryStream {
   }
 
   /**
-   * Takes one step towards the next key to write. A step skips either one key, or one version that is newer than the revision being
-   * written.
+   * Takes one step in the search for the next key to write to the snapshot. A step skips one key, or one version that is newer than the
+   * snapshot's revision.
    */
   #search(): void {
     const { versions, revision, compactRevision } = this.#state;
@@ -259,8 +259,10 @@ export class SnapshotChunks {
   }
 
   /**
-   * Returns the next chunk of at most `maxBytes`, or undefined at the end. Each call does limited work, so a chunk may be empty. The chunk
-   * may be a view into the optional `into` buffer, which must hold at least `maxBytes`.
+   * Returns the next chunk of at most `maxBytes`, or undefined at the end. A chunk may be empty, because each call does only a limited
+   * amount of work.
+   *
+   * `into` is an optional buffer of at least `maxBytes`. If you pass one, the returned chunk may point into it.
    */
   next(maxBytes: number, into?: Uint8Array): Uint8Array | undefined {
     if (!(Number.isSafeInteger(maxBytes) && maxBytes > 0)) throw new Error(`a chunk of ${maxBytes} bytes`);
@@ -297,8 +299,8 @@ export class SnapshotChunks {
   }
 
   /**
-   * Returns the next chunk of encoded entries. Returns undefined if the next item is the trailer or is too large for a chunk; that item is
-   * then stored in #large.
+   * Returns the next chunk of encoded entries. If the next item is the trailer or is too large for a chunk, stores the item in #large and
+   * returns undefined.
    */
   #nextOfEntries(maxBytes: number, into: Uint8Array | undefined): Uint8Array | undefined {
     refuseReleased(this.#state);
@@ -374,9 +376,10 @@ export interface HashInSlices {
 }
 
 /**
- * Incrementally computes a CRC-32 of the key-values at a revision. Only entries that would survive a compaction at that revision are
- * hashed, so members with equal data agree regardless of earlier compactions. If hashing spans several event loop turns, `state` must come
- * from a frozen view.
+ * Incrementally computes a CRC-32 of the key-values at a revision. The hash covers only the entries that would survive a compaction at that
+ * revision. Members with equal data thus get the same hash, even if they have compacted at different revisions.
+ *
+ * If hashing takes more than one event loop turn, `state` must come from a frozen view.
  */
 export class StateHasher {
   readonly #platform: Platform;
@@ -397,7 +400,7 @@ export class StateHasher {
     return this.#checksum;
   }
 
-  /** Hashes the next slice of data, which is about HASH_SLICE_BYTES long unless a single item is larger. Returns true if work remains. */
+  /** Hashes about HASH_SLICE_BYTES more bytes, or one whole item if that item is larger. Returns true if work remains. */
   step(): boolean {
     refuseReleased(this.#state);
     const entries = this.#entries;

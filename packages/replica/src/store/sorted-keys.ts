@@ -53,7 +53,7 @@ export class SortedKeys {
     if (block === undefined) return false;
     const index = lowerBound(block, key);
     if (block[index] !== key) return false;
-    // Remove the key by copying the block, because splice() would not shrink the array's memory.
+    // Copy the block without the key. splice() would remove the key in place, but would not release the array's unused memory.
     if (block.length === 1) this.#blocks.splice(at, 1);
     else this.#blocks[at] = block.toSpliced(index, 1);
     this.size--;

@@ -14,9 +14,11 @@ import type { Key, LeaseId, LeaseInfo } from './types.js';
 const EMPTY: Uint8Array = new Uint8Array(0);
 
 /**
- * Forwards encoded snapshot entries to a callback. If `compactRevision` is set, the filter drops the entries that a compaction at that
- * revision would remove. In that case, the input must contain no version newer than `compactRevision`. Each key is held back until its
- * newest version shows whether the key survives.
+ * Forwards encoded snapshot entries to a callback, and can compact them on the way.
+ *
+ * If `compactRevision` is set, the filter drops the entries that a compaction at that revision would remove. The input must then contain no
+ * version newer than `compactRevision`. A key is forwarded only after its newest version has arrived, because that version decides whether
+ * the key is dropped.
  */
 class EntryFilter {
   readonly #platform: Platform;
@@ -207,8 +209,7 @@ export class StateCopy extends EntrySink {
   }
 
   readonly #pass = (piece: Uint8Array): void => {
-    // Recompute the checksum only if this copy raises the store's revision. Otherwise the copy equals the original and has the same
-    // checksum.
+    // The copy needs a new checksum only if it raises the store's revision. Any other copy is identical to the original.
     if (this.#raiseBy > 0) this.#checksum = this.#platform.crc32(piece, this.#checksum);
     this.#write(piece);
   };

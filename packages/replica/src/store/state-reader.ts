@@ -46,8 +46,8 @@ export interface StateSink {
   /** Receives a version, encoded in source[start, end). Its record (record.ts) begins at `recordStart`. */
   version(version: VersionItem, source: Uint8Array, start: number, recordStart: number, end: number): void;
   /**
-   * Receives the most common entry in one call: a key with one version, no lease and an `order` field of 0. The entry is source[start,
-   * end), and its record begins at `recordStart`.
+   * Receives a key and its only version in one call. This shortcut covers the most common entry, which has no lease and an `order` field of
+   * 0. The entry is encoded in source[start, end), and its record begins at `recordStart`.
    */
   plain(key: Key, modRevision: number, source: Uint8Array, start: number, recordStart: number, end: number): void;
   /** Called before the reader reuses the buffer that it passed as `source`. */
@@ -60,8 +60,9 @@ export interface StateSink {
 type Expectation = 'header' | 'lease' | 'key' | 'newest-version' | 'older-version' | 'nothing';
 
 /**
- * Limit on a version's `order`, the index of its operation within a transaction. No log entry can hold this many operations. A limit is
- * needed because sorting the change index allocates one counter for each value of `order`.
+ * Limit on a version's `order`, the index of its operation within a transaction. Valid snapshots never reach the limit, because no log
+ * entry can hold this many operations. The limit bounds memory use: sorting the change index allocates one counter for each value of
+ * `order`.
  */
 const ORDER_MAX = 2 ** 24;
 
@@ -73,13 +74,13 @@ export class StateReader {
   #revision = 1;
   #compactRevision = 0;
   #timeMs = 0;
-  /** Number of leases still to come. */
+  /** Number of leases that are still to be read from the snapshot. */
   #leases = 0;
   #expected: Expectation = 'header';
   #key: Key = '';
   /**
-   * Fields of the key's version that was read last. Versions arrive newest first, and each is validated against the one before.
-   * `#newerNumber` is the version number, or 0 for a tombstone.
+   * Fields of the version that was just read, kept to validate the key's next version, which is older. `#newerNumber` is the version
+   * number, or 0 for a tombstone.
    */
   #newerModRevision = 0;
   #newerCreateRevision = 0;
@@ -89,8 +90,8 @@ export class StateReader {
   #live = 0;
   #checksum = 0;
   /**
-   * Buffer for an incomplete item. `#restEnd` is the number of bytes buffered so far. Parsing resumes when that number reaches
-   * `#neededBytes`.
+   * Buffer for a snapshot item that has only partly arrived. `#restEnd` is the number of bytes buffered so far. Parsing resumes when
+   * `#restEnd` reaches `#neededBytes`.
    */
   #rest: Uint8Array = EMPTY;
   #restEnd = 0;
@@ -267,8 +268,8 @@ export class StateReader {
   }
 
   /**
-   * Fast path for the most common entry: a key with one version, no lease and an `order` field of 0. Returns the offset after the entry.
-   * Returns -1 for any other entry, including a malformed one; #item() then parses that entry.
+   * Fast path that parses the most common entry: a key with one version, no lease and an `order` field of 0. Returns the offset after the
+   * entry. For any other entry, even a malformed one, returns -1 and leaves the parsing to #item().
    */
   #plainEntry(bytes: Uint8Array, at: number, end: number): number {
     const keyLength = readVarint(bytes, at, end);
@@ -362,8 +363,8 @@ export class StateReader {
   }
 
   /**
-   * Checks that this version can be the direct predecessor of the newer version that was just read. Two versions can share a revision only
-   * if one is a put and the other is a delete. The older version must then have the lower `order` field.
+   * Checks that this version can directly precede the key's newer version, which was just read. The two versions may have the same revision
+   * only if one is a put and the other a delete. In that case, the older version must have the lower operation index (`order`).
    */
   #checkOrder(modRevision: number, createRevision: number, number: number, order: number, isNewest: boolean): void {
     if (modRevision > this.#revision || createRevision < 2) {
@@ -382,7 +383,10 @@ export class StateReader {
     }
   }
 
-  /** Throws if compaction should have dropped this version or the next older one (see Versions.visibleBelow()). */
+  /**
+   * Throws if a snapshot contains a version that compaction should have dropped (see Versions.visibleBelow()). `more` says that an older
+   * version of the key follows, which is checked too.
+   */
   #checkVisible(modRevision: number, isDelete: boolean, more: boolean): void {
     if ((isDelete && modRevision < this.#compactRevision) || (more && modRevision <= this.#compactRevision)) {
       throw new StoreCodecError(`a version that compaction at ${this.#compactRevision} has dropped`);

@@ -76,8 +76,8 @@ import { isTombstone, NO_VERSION, type Versions } from './versions.js';
 import { NO_EVENTS, refusal, Writer } from './writer.js';
 
 /**
- * Bytes per key by which the memory estimate exceeds the size of a snapshot. A snapshot has no in-memory overhead, but needs about five
- * bytes for the key's length and revision.
+ * Bytes per key to subtract from the memory estimate to get the size of a snapshot. This is the in-memory overhead of a key, less about
+ * five bytes that a snapshot needs for the key's length and revision.
  */
 const OBJECT_BYTES = KEY_OVERHEAD_BYTES + VERSION_OVERHEAD_BYTES - 5;
 
@@ -95,7 +95,7 @@ export class Store {
   readonly #sweeper: Sweeper;
   readonly #txnOperationsMax: number;
   readonly #frozen: Set<FrozenStore> = new Set();
-  /** Maps each range request that spans several event loop turns to the frozen view that it reads. */
+  /** The range reads that take more than one event loop turn, each with the frozen view that it reads from. */
   readonly #walks: Map<RangeWalk, FrozenStore> = new Map();
   readonly #aheadMemory: AheadMemory = { bytes: 0 };
   readonly #slowReadersBytesMax: number;
@@ -108,8 +108,8 @@ export class Store {
   /** Whether apply() returns events (see StoreOptions). May be changed between commands. */
   collectEvents: boolean;
   /**
-   * Returns the watched parts of a range, sorted and without overlaps. By default, the whole range counts as watched. The store calls
-   * this only for large deletions, to skip the events that nobody watches.
+   * Callback that returns the parts of a key range that have watchers, sorted and without overlaps. The store calls it for large deletions
+   * only, to avoid creating events that nobody watches. The default returns the whole range.
    */
   watchedWithin: (range: KeyRange) => readonly KeyRange[] = (range) => [range];
   /** Maximum number of events that the deletions in one command may produce. May be changed between commands. */
@@ -127,7 +127,8 @@ export class Store {
     const { leases } = this.#keyspace;
     const { clusterVersion = FIRST_CLUSTER_VERSION, timeMs = 0, alarms = [], rights } = loaded ?? {};
     this.#control = new Control(leases, clusterVersion, timeMs, alarms, new Rights(platform, leases, rights));
-    // The garbage collector (Sweeper) has nothing to free below the compacted revision, because a snapshot omits compacted versions.
+    // Tell the Sweeper, which frees old versions, that its work is done up to the compacted revision. A snapshot contains no compacted
+    // versions.
     this.#sweeper = new Sweeper(this.#keyspace, this.#compactRevision);
     this.#txnOperationsMax = options.txnOperationsMax ?? TXN_OPERATIONS_MAX;
     this.#slowReadersBytesMax = options.slowReadersBytesMax ?? SLOW_READERS_BYTES_MAX;
@@ -168,7 +169,7 @@ export class Store {
     return keyBytes + leases.bytes + changes.bytes;
   }
 
-  /** Approximate part of `bytes` that a compaction at the current revision would free. */
+  /** Estimated number of bytes that a compaction at the current revision would free. These bytes are included in `bytes`. */
   get historyBytes(): number {
     return this.#keyspace.historyBytes + this.#keyspace.changes.bytes;
   }
@@ -238,16 +239,16 @@ export class Store {
   }
 
   /**
-   * Returns leases that have expired by `timeMs`, sorted by deadline. The search stops after `max` items, counting each lease and each of
-   * its keys as one item. A result that is cut short does not necessarily contain the earliest deadlines.
+   * Returns leases that have expired by `timeMs`, sorted by deadline. `max` limits the result: each lease counts as one, plus one for each
+   * of its keys. If the limit is reached, the result may omit leases with earlier deadlines.
    */
   leasesDue(timeMs: number, max: number): LeaseId[] {
     return this.#control.leases.due(timeMs, max);
   }
 
   /**
-   * Returns a cursor over the changes in a range, starting at an uncompacted revision. The caller must filter the results: skip keys
-   * outside the range, and skip changes for which isCurrent() returns false.
+   * Returns a cursor over the changes from `revision` on, which must not be compacted. `range` filters only the keys of large deletions.
+   * The caller must still skip other keys outside the range, and changes for which isCurrent() returns false.
    */
   changesFrom(revision: number, range: KeyRange): ChangeCursor {
     return this.#keyspace.changes.cursor(revision, range);
@@ -265,8 +266,8 @@ export class Store {
   }
 
   /**
-   * Applies a command. A rejected command returns an error response instead of throwing. `resultsMax` limits the key-values that the
-   * command's ranges and deletions return.
+   * Applies a command. If the command is rejected, returns an error response instead of throwing. `resultsMax` is the maximum number of
+   * key-values that the command's range reads and deletions may return.
    */
   apply(command: Command, resultsMax: number = Number.POSITIVE_INFINITY): Applied {
     const { rights } = this.#control;
@@ -312,8 +313,9 @@ export class Store {
 
   /**
    * Applies a put request that has no options, straight from its encoded bytes. Skipping the decoding speeds up followers and log replay.
-   * On success, `this.revision` is the put's revision. A result of false means that nothing has changed, and the caller must use apply()
-   * instead.
+   *
+   * Returns true if the put was applied; `this.revision` is then the put's revision. Returns false, without changing anything, if the
+   * caller must use apply() instead.
    */
   applyPlainPut(bytes: Uint8Array, start: number, end: number): boolean {
     const put = this.#plainPut;
@@ -475,7 +477,7 @@ export class Store {
     return readRange(this.#view(), operation);
   }
 
-  /** Returns an iterator over a range's results. Call its keep() to use it beyond the current event loop turn. */
+  /** Returns an iterator over a range's results. The iterator is valid only in the current event loop turn, unless you call its keep(). */
   walkRange(operation: RangeOperation): RangeWalk | ErrorResponse {
     if (operation.key === '') return refusal('key-empty');
     const refusedRevision = checkRevision(operation.revision, this.#revision, this.#compactRevision);
@@ -563,13 +565,14 @@ export class Store {
   }
 
   /**
-   * Frees old versions of about `keysMax` keys, and returns true if more work is ready. Once sweep() returns false, only a write, a
-   * compaction or the release of a frozen view can create more work.
+   * Frees the old versions of about `keysMax` keys. Returns true if there is more to free. After a result of false, new work arises only
+   * from a write, a compaction or the release of a frozen view.
    */
   sweep(keysMax: number): boolean {
     this.#deletions.expand(keysMax);
-    // A range read that began before the last compaction keeps the compacted history in memory. To free that history, buffer the read's
-    // remaining results. Abort the read instead if the buffers exceed the memory limit and the history exceeds that limit too.
+    // A range read that began before the last compaction keeps the compacted history in memory. Buffer the read's remaining results, so
+    // that the history can be freed. Once the buffers exceed their memory limit, stop buffering. If the history is larger than that limit
+    // too, abort the read.
     for (const [walk, { compactRevision }] of this.#walks) {
       if (compactRevision >= this.#compactRevision) continue;
       const hasMemory = this.#aheadMemory.bytes <= this.#slowReadersBytesMax;

@@ -34,8 +34,8 @@ export interface Mark {
   /** Pushes the deletion down one level. In a leaf, it writes the tombstones. In an inner node, it records the deletion on the children. */
   open(node: Node): void;
   /**
-   * The node as it was before this deletion was recorded on it, including any earlier pending deletion. Only deletions of a lease's keys
-   * (scattered-deletion.ts) set this field.
+   * The node as it was before this deletion was recorded on it. That earlier node may have a pending deletion of its own. Only the deletion
+   * of a lease's keys (scattered-deletion.ts) sets this field.
    */
   readonly source?: Node;
 }

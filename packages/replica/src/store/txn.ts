@@ -2,13 +2,12 @@
  * Validates a transaction and chooses its branch, following rules [E10] to [E12]. Both steps run before any write, so a rejected
  * transaction has no effect.
  *
- * No branch may put a key twice, or put a key that it deletes [E11]. As in etcd there are two exceptions, which allow one revision to
- * change a key several times:
+ * No branch may put a key twice, or both put and delete a key [E11]. The check has the same two gaps as etcd's, and these gaps let one
+ * revision change a key several times:
  *
- * - A nested transaction may put a key that a later nested transaction deletes. The check misses this because it compares each put
- *   only with the writes that it has already visited. It visits a branch's own deletes first, then the nested transactions in order, and
- *   the branch's own puts last.
- * - A delete whose `rangeEnd` is '\0' is exempt from the check.
+ * - A nested transaction may put a key that a later nested transaction deletes. The check compares each put only with the writes that it
+ *   has already seen. Its order is: the branch's own deletes, each nested transaction in turn, and the branch's own puts.
+ * - The check ignores a delete whose `rangeEnd` is '\0'.
  */
 import { compareBytes, unreachable } from './bytes.js';
 import { Cursor, EVERY_KEY_FROM, isBeforeEnd } from './cursor.js';
@@ -20,9 +19,11 @@ import type { Compare, CompareResult, Key, Operation, StoreErrorCode, TxnOperati
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
 /**
- * Maximum number of compares in a transaction, or of operations in a branch. The limit bounds the cost of a log entry. Nested transactions
- * share the outer transaction's budget. The limit is fixed because all members must refuse the same commands. The API has lower,
- * configurable limits.
+ * Maximum number of compares in a transaction, or of operations in a branch. Nested transactions count towards the outer transaction's
+ * limit.
+ *
+ * The limit bounds the cost of a log entry. It is a constant, because all members must refuse the same commands. The client API applies its
+ * own lower limits, which are configurable.
  */
 export const TXN_OPERATIONS_MAX = 16_384;
 
@@ -49,8 +50,8 @@ function validateShape(operation: Operation, operationsMax: number): StoreErrorC
 }
 
 /**
- * A transaction's size is the length of its longest list (`compares`, `success` or `failure`) and must not exceed `operationsMax`. Its
- * nested transactions get a lower limit: `operationsMax` minus the size of the enclosing transaction [E10].
+ * Checks a transaction's size, which is the length of its longest list (`compares`, `success` or `failure`). The size must not exceed
+ * `operationsMax`. The limit for a nested transaction is `operationsMax` minus the size of the enclosing transaction [E10].
  */
 function validateTxnShape(txn: TxnOperation, operationsMax: number): StoreErrorCode | undefined {
   const operations = Math.max(txn.compares.length, txn.success.length, txn.failure.length);
@@ -70,8 +71,8 @@ function validateWrites({ success, failure }: TxnOperation): StoreErrorCode | un
 }
 
 function overlaps(branch: readonly Operation[]): boolean {
-  // Skip the conflict check in the common case. A branch cannot have conflicting writes if it has just one operation and that operation is
-  // not a nested transaction.
+  // Skip the conflict check in the common case of a single operation, which cannot conflict with itself. A single nested transaction still
+  // needs the check.
   return (branch.length > 1 || branch[0]?.kind === 'txn') && writesOf(branch) === undefined;
 }
 
@@ -138,8 +139,8 @@ export function choosePath(txn: TxnOperation, root: Node, record: RecordReader):
 }
 
 /**
- * Returns true if every key in the range satisfies the condition. If the range has no keys, a condition on the value fails, and a condition
- * on any other field treats that field as 0 [E12].
+ * Returns true if every key in the range satisfies the condition. For a range without keys, a condition on the value is false, and any
+ * other field is compared as if it were 0 [E12].
  */
 function isSatisfied(compare: Compare, root: Node, record: RecordReader): boolean {
   if (compare.rangeEnd === undefined) {

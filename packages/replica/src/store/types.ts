@@ -49,10 +49,10 @@ export interface PutUpdate {
    */
   readonly computation: Computation | undefined;
   /**
-   * The key's TTL in milliseconds, or 0 for none. If the key already has a TTL lease of its own, the store renews that lease. Otherwise the
-   * store grants a new lease, whose id is the operation's `lease` field.
+   * The key's TTL in milliseconds, or 0 for none. The store implements the TTL with a lease for this key alone. If the key already has such
+   * a lease, the store renews it. Otherwise the store grants one, taking the id from the operation's `lease` field.
    *
-   * The TTL is ignored if `computation` is set and the key already exists. The key then keeps its deadline.
+   * A computed put (`computation`) on an existing key ignores this TTL, and the key keeps its deadline.
    */
   readonly ttlMs: number;
 }
@@ -155,8 +155,10 @@ export interface CompactOperation {
 }
 
 /**
- * Raises the store's revision above the given one, and marks all earlier history as compacted. Use this when replacing a cluster, because
- * clients of the old cluster may have seen higher revisions than the new cluster has. Requires cluster version 2.
+ * Raises the store's revision above the given one, and marks all earlier history as compacted. Requires cluster version 2.
+ *
+ * Use this operation when a new cluster replaces an old one. Clients may have seen revisions in the old cluster that the new cluster has
+ * not reached.
  */
 export interface RaiseRevisionOperation {
   readonly kind: 'raise-revision';
@@ -171,7 +173,9 @@ export type Operation = PutOperation | DeleteOperation | RangeOperation | TxnOpe
  */
 export interface LeaseGrantOperation {
   readonly kind: 'lease-grant';
-  /** Never 0. If the client does not choose an id, the server picks a random one before proposing the operation. */
+  /**
+   * The lease's id, which is never 0. If the client does not choose an id, the server picks a random one before proposing the operation.
+   */
   readonly lease: LeaseId;
   readonly ttlSeconds: number;
   /** Cluster time in milliseconds, set by the leader when it proposes the operation: see stampTime(). */
@@ -192,8 +196,8 @@ export interface LeaseRevokeOperation {
 }
 
 /**
- * Expires the listed leases. A lease survives if its deadline is after `timeMs`, for example because it was just renewed. Each expired
- * lease has its keys deleted in a revision of its own. An empty list only advances cluster time.
+ * Expires the listed leases, except those whose deadline is after `timeMs`. A listed lease may have been renewed just before, for example.
+ * Each expired lease has its keys deleted in a revision of its own. With an empty list, the operation only advances cluster time.
  */
 export interface LeaseExpireOperation {
   readonly kind: 'lease-expire';

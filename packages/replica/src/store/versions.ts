@@ -1,5 +1,5 @@
 /**
- * Stores every version of every key in a table of typed arrays. A million versions take only 245 arrays (pages), and the garbage collector
+ * Stores every version of every key in a table of typed arrays. A million versions take only 245 arrays (pages), and V8's garbage collector
  * neither scans nor copies their contents.
  *
  * A Version is a handle: a small integer that names a row of the table. Rows are grouped in pages.
@@ -10,18 +10,20 @@
  * A key's versions are linked through `previous`, newest first. A read at revision r uses the first version at or below r. A version's
  * other fields are in its record (record.ts). A delete leaves a tombstone, which has no record and stores its `order` in the offset field.
  *
- * The sweep is the garbage collector for obsolete versions (compaction.ts). Only the sweep modifies a version, and only in two ways.
- * It may move the version's record to another slab, and it clears the `previous` link of the oldest version that a reader can still ask
- * for.
+ * The store frees obsolete versions in a background pass called the sweep (compaction.ts). Only the sweep modifies a version, in two ways:
+ *
+ * - It moves the version's record to another slab.
+ * - It clears the `previous` link of the oldest version that readers can still reach.
  *
  * **Freeing rows.** A freed row is reused, so a stale handle would refer to another version. Two callers free rows:
  *
- * - Keyspace.restore() undoes a transaction and frees the versions that it created. No other code can hold their handles: no view is
- *   frozen and no sweep runs during a command, and responses and events contain bytes rather than handles.
- * - The sweep frees versions that no reader can reach. A tombstone must also wait until no frozen view refers to it.
+ * - Keyspace.restore() undoes a transaction and frees the versions that the transaction created. No other code can hold their handles.
+ *   During a command, no view is frozen and no sweep runs. Responses and events contain bytes rather than handles.
+ * - The sweep frees versions that no reader can reach. It frees a tombstone only when no frozen view refers to that tombstone.
  *
- * Code may keep a handle beyond one call only if the row is not freed meanwhile. This holds for the versions that a frozen view can see,
- * and for the position of a paused sweep. The change index may hold stale handles, but never dereferences those: see isCurrentAt().
+ * Code may keep a handle beyond one call only if the row cannot be freed meanwhile. That is true of the versions that a frozen view can
+ * see, and of the version at which a sweep has paused. The change index may hold stale handles, but never dereferences them: see
+ * isCurrentAt().
  */
 import type { Slab, Slabs } from './slabs.js';
 
@@ -87,9 +89,7 @@ const NO_PAGE: Page = new Page(0, 0);
 
 export class Versions {
   readonly #slabs: Slabs;
-  /**
-   * Pages, indexed by page number. #ints holds each page's typed array at the same index, which saves reads a step through the Page object.
-   */
+  /** Pages, indexed by page number. #ints lists the pages' typed arrays in the same order, so that a read need not load the Page object. */
   readonly #pages: Page[] = [NO_PAGE];
   readonly #ints: Int32Array[] = [NO_PAGE.ints];
   readonly #freeNumbers: number[] = [];
@@ -175,8 +175,9 @@ export class Versions {
 
   /**
    * Returns the next older version that survives a compaction at `compactRevision`, or NO_VERSION. A compaction hides every version that
-   * was replaced at or before that revision. All code that reads history calls this method, so results do not depend on whether the hidden
-   * versions have been freed yet.
+   * was replaced at or before that revision.
+   *
+   * Hidden versions are freed only later. All code that reads history uses this method, so that no result depends on when they are freed.
    */
   visibleBelow(version: Version, compactRevision: number): Version {
     return this.modRevision(version) <= compactRevision
@@ -229,7 +230,7 @@ export class Versions {
   }
 
   #isUsed(version: Version): boolean {
-    // If the version's page has been freed, modRevision() returns NaN, and the comparison is false.
+    // This also works for a version whose page has been freed: modRevision() then returns NaN, so the result is false.
     return this.modRevision(version) > 0;
   }
 

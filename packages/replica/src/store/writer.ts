@@ -45,8 +45,8 @@ export function refusal(code: StoreErrorCode): ErrorResponse {
 }
 
 /**
- * Maximum total size of the values that one command computes, for example by appending. These values are returned in the response, which
- * must not be too large for the client. The limit equals the size of the largest put request that a client may send.
+ * Maximum total size of the values that one command computes, for example by appending. The limit keeps the response, which contains these
+ * values, small enough for the client. It equals the size of the largest put request that a client may send.
  */
 export const COMPUTED_BYTES_MAX: number = 1.5 * 1024 * 1024;
 
@@ -69,7 +69,7 @@ interface Computed {
   readonly value: Uint8Array;
 }
 
-/** Specifies which events and how many results a command should return. See Store.watchedWithin, Store.eventsMax and Store.apply(). */
+/** Settings that limit the events and results that a command returns. See Store.watchedWithin, Store.eventsMax and Store.apply(). */
 export interface OutputDemand {
   /** Returns the watched parts of a range. Undefined if the caller wants no events. */
   readonly watchedWithin: ((range: KeyRange) => readonly KeyRange[]) | undefined;
@@ -101,7 +101,9 @@ export class Writer {
   #computedBytes = 0;
   /** Maximum number of leases that the command can grant. */
   #grantsMax = 0;
-  /** True if any put requires its key to exist. Such a put can fail in the middle of a transaction. */
+  /**
+   * True if any put requires its key to exist. Such a put fails in the middle of a transaction if an earlier operation has deleted the key.
+   */
   #needsKey = false;
   /**
    * Deleting a range or a lease with at least this many keys may be lazy: the keys are marked as deleted, and their tombstones are written
@@ -170,8 +172,8 @@ export class Writer {
   }
 
   /**
-   * Validates a whole transaction before any of its operations runs. Otherwise one member could fail halfway through while the others
-   * succeed [B77]. As in etcd 3.4 to 3.6, all put requests are checked before any range request.
+   * Validates a whole transaction before any of its operations runs, so that no member can fail halfway through while the others succeed
+   * [B77]. As in etcd 3.4 to 3.6, all put requests are checked before any range request.
    */
   checkTransaction(txn: TxnOperation, path: readonly boolean[]): ErrorResponse | undefined {
     return this.#checkBranch(txn, path.values(), 'put') ?? this.#checkBranch(txn, path.values(), 'range');
@@ -196,7 +198,7 @@ export class Writer {
     return checkRevision(operation.revision, this.#revision, this.#compactRevision);
   }
 
-  /** Checks a put's size limits, then its preconditions [E9]. If neither the lease nor the key exists, returns the error for the lease. */
+  /** Checks a put's size limits, then its preconditions [E9]. A missing lease is reported before a missing key. */
   checkPut(operation: PutOperation): ErrorResponse | undefined {
     return (
       this.#checkBytes(operation) ??
@@ -206,9 +208,7 @@ export class Writer {
     );
   }
 
-  /**
-   * Like checkPut(), but for a put in a transaction. If neither the key nor the lease exists, returns the error for the key, as etcd does.
-   */
+  /** Like checkPut(), but for a put in a transaction. As in etcd, a missing key is reported before a missing lease here. */
   #checkNestedPut(operation: PutOperation): ErrorResponse | undefined {
     return (
       this.#checkBytes(operation) ??
@@ -236,8 +236,8 @@ export class Writer {
   }
 
   /**
-   * Validates a put that computes its value (such as an increment), and caches the computed value. The cached value becomes stale only if
-   * the transaction deletes the key before running the put.
+   * Validates a put that computes its value, such as an increment. Caches the computed value for when the put runs. The cached value stays
+   * correct unless the transaction deletes the key before the put.
    */
   #checkUpdate(operation: PutOperation): ErrorResponse | undefined {
     const computation = operation.update?.computation;
@@ -362,8 +362,8 @@ export class Writer {
   }
 
   /**
-   * Returns the lease that will make the key expire after its TTL. If the key is already the only key of a TTL lease, that lease is
-   * renewed. Otherwise the key gets the lease whose id is in the operation.
+   * Renews or grants the lease that implements a key's TTL, and returns the lease's id. The key's current lease is renewed if it is a TTL
+   * lease with no other keys. Otherwise the key gets a lease with the id given in the operation.
    */
   #lasting({ key, lease }: PutOperation, present: LeaseId, ttlMs: number): LeaseId {
     const { leases } = this.#keyspace;
@@ -381,8 +381,8 @@ export class Writer {
   }
 
   /**
-   * Returns true if `key` is the lease's only live key. Keys that a lazy deletion has deleted may still be attached to the lease. This
-   * method looks up the other keys in the tree, which detaches the deleted ones.
+   * Returns true if `key` is the lease's only live key. A lazily deleted key stays attached to its lease until the key is next looked up in
+   * the tree. This method therefore looks up each other key before counting it as live.
    */
   #isSole(key: Key, lease: LeaseId): boolean {
     const { leases, tree } = this.#keyspace;
@@ -468,12 +468,13 @@ export class Writer {
   }
 
   /**
-   * Deletes the keys of a large lease lazily, visiting only the watched keys to create their events. `keys` must be live and sorted, and
-   * must lie within `span`.
+   * Lazily deletes the keys of a lease that has many keys. Only the watched keys are visited, to create their delete events. `keys` must be
+   * live, sorted, and inside the key range `span`.
    */
   #deleteLargeLease(keys: readonly Key[], span: KeyRange): void {
     if (countLatest(this.#keyspace.tree.root, span) === keys.length) {
-      // The range `span` contains no live keys other than the lease's, so a cheaper range deletion has the same effect.
+      // All live keys in the key range `span` belong to the lease. Delete the whole range instead, which has the same effect and is
+      // cheaper.
       this.#deleteMany(span, keys.length);
       return;
     }
@@ -530,8 +531,11 @@ function taken(txn: TxnOperation, succeeded: boolean | undefined): readonly Oper
 /**
  * Returns true if a range request inside a transaction must fail as `compacted` because its revision is negative.
  *
- * Outside a transaction, a negative revision means the latest one. Inside, etcd refuses any revision below the compacted revision, which
- * starts at -1. So -1 still means the latest revision until the first compaction, and every other negative revision fails.
+ * Outside a transaction, a negative revision means the latest revision. Inside a transaction, etcd instead refuses any revision below its
+ * compacted revision, which is -1 before the first compaction. As a result:
+ *
+ * - Revision -1 means the latest revision until the first compaction, and fails afterwards.
+ * - Every other negative revision always fails.
  */
 function isBelowAll(revision: number, compactRevision: number): boolean {
   return revision < 0 && (compactRevision > 0 || revision < -1);

@@ -1,10 +1,13 @@
-/** Values of every JavaScript type, as untyped callers may pass them. Each comes from a factory, because using a value can change it. */
+/**
+ * Values of every JavaScript type, for testing what untyped callers may pass. Each value is created anew by a factory function, because the
+ * code under test may modify it.
+ */
 
 import { types } from 'node:util';
 
 /**
- * Relative probability of omitting or misspelling a field, when a corruption is picked at random. Each replacement value in ANY_VALUES has
- * weight 1.
+ * Weight of omitting a field, and of misspelling its name, when a corruption is picked at random. For comparison, replacing the field's
+ * value has weight 1 for each value in ANY_VALUES.
  */
 const FIELD_WEIGHT = 6;
 
@@ -161,8 +164,8 @@ export function spoilt<Value extends object>(value: Value, where: number, what: 
 }
 
 /**
- * Corrupts one field of an object or array, at any depth: replaces the field's value, removes the field, or misspells its name. The two
- * non-negative integer arguments select the field and the change. Frozen objects are not changed.
+ * Corrupts one field of an object or array, at any depth. The corruption replaces the field's value, removes the field, or misspells its
+ * name. `where` selects the field and `what` selects the corruption; both are non-negative integers. Frozen objects are not changed.
  */
 export function spoil(value: object, where: number, what: number): void {
   const fields = fieldsIn(value);

@@ -1,6 +1,6 @@
 /**
- * Environment for running npm in tests. Restores NODE_EXTRA_CA_CERTS, which npm needs to reach the registry. tools/run-tests.ts unsets
- * that variable so that test processes start faster.
+ * Returns the environment for running npm in tests. tools/run-tests.ts unsets NODE_EXTRA_CA_CERTS to make test processes start faster. This
+ * function restores the variable, because npm needs it to reach the registry.
  */
 export function installerEnvironment(): NodeJS.ProcessEnv {
   const { INSTALLER_CA_CERTS: certificates } = process.env;

@@ -2,10 +2,11 @@
  * One file of the simulated disk. Tracks the durable content, the content visible to reads, and the possible outcomes of a crash.
  *
  * Each write since the last sync adds a version of every sector that it touches. After a crash, each sector has one of these versions or
- * its durable version, as with a page cache over a disk.
+ * its durable version, as with a page cache over a disk. Crashes are rare, so a write is stored in one piece and split into sectors only
+ * when a crash happens.
  *
- * Crashes are rare, so the file stores each write in one piece, and splits it into sectors only when a crash happens. If a file is
- * truncated and extended again before a sync, a crash may bring the truncated data back. This is harsher than real disks.
+ * The simulation is harsher than real disks in one case. If a file is truncated and extended again before a sync, a crash may bring the
+ * truncated data back.
  */
 import type { RandomStream } from '../seams/random.js';
 import { type Allocate, allocate, isAt } from './chunks.js';
@@ -92,7 +93,10 @@ interface Change {
   readonly sizeBytes: number | undefined;
 }
 
-/** Synced writes are merged into the file's durable content once their total size exceeds the file size plus this margin. */
+/**
+ * Limit on the synced writes that wait to be merged into a file's durable content. The writes are merged once their total size exceeds the
+ * file's size by this many bytes.
+ */
 const UNMERGED_BYTES_MAX = 64 * 1024;
 
 export class MemoryFile {
@@ -109,8 +113,8 @@ export class MemoryFile {
   #shown: Image | undefined;
   #shownChanges = 0;
   /**
-   * The visible content at the time of the last sync. This field is set only if a failed sync made the visible and the durable content
-   * differ. Whenever this field is set, #shown is set too.
+   * The content that reads saw at the last sync, if a failed sync made it differ from the durable content; otherwise undefined. Whenever
+   * this field is set, #shown is set too.
    */
   #base: Image | undefined;
 
@@ -151,10 +155,10 @@ export class MemoryFile {
 
   sync(): void {
     const end = Math.ceil(this.sizeBytes / MEMORY_SECTOR_BYTES);
-    // Persist only the sectors written since the last sync, so data that an earlier sync failed to write is not retried.
+    // Persist only the sectors written since the last sync. Data that an earlier, failed sync lost is not written again.
     //
-    // #durable.end does not include the writes in #unmerged. That is safe here: those writes lie within the file, because syncing a
-    // truncation always merges them first.
+    // The condition below checks that no durable sector lies past the end of the file. The condition need not look at the writes in
+    // #unmerged. Only a truncation could leave them past the end, and syncing a truncation merges them first.
     if (this.#base === undefined && !this.#hasShrunk && this.#durable.end <= end) {
       this.#markDurable();
     } else {

@@ -27,7 +27,7 @@ export interface MemoryNetworkOptions {
 
 export interface MemoryEndpointOptions {
   readonly address?: string;
-  /** Members of different clusters refuse each other. */
+  /** Identifies the member's cluster. Members of different clusters refuse each other. */
   readonly clusterId?: number;
   readonly isRemoved?: (id: number) => boolean;
   /** Keeps the member's previous endpoint open. That endpoint can still send, but no longer receives. */
@@ -51,9 +51,9 @@ export interface MemoryNetworkStats {
 
 const NO_FAULTS: ChannelFaults = { drop: 0, duplicate: 0 };
 const DEFAULT_QUEUE: QueueLimits = { bytes: 64 * 1024 * 1024, frames: 65_536 };
-/** Random latencies and probabilities have a resolution of one in this many. */
+/** Number of discrete steps in the range of a random latency or probability. */
 const PARTS = 1_000_000;
-/** Each frame is overwritten with this byte after delivery. */
+/** Byte with which each frame is overwritten after delivery, to expose receivers that keep a frame without copying it. */
 const POISON = 0xa5;
 
 export class MemoryNetwork {
@@ -318,7 +318,7 @@ export class MemoryEndpoint implements Network {
     }
   }
 
-  /** Returns false if this member has an outdated address for the given endpoint; otherwise true. */
+  /** Returns true unless this member has an outdated address for the given endpoint. */
   knows({ self }: MemoryEndpoint): boolean {
     return (this.#addresses.get(self.id) ?? self.address) === self.address;
   }
@@ -349,8 +349,8 @@ export class MemoryEndpoint implements Network {
 }
 
 /**
- * Returns true if a member with the protocol versions `own` accepts a handshake that offers the versions `offer`. Release 0.1.0 requires an
- * exact match.
+ * Returns true if a member that supports the protocol versions `own` accepts a handshake with the versions `offer`. One common version is
+ * enough, except for a member of release 0.1.0, which requires an exact match.
  */
 function reads(own: Versions, offer: Versions): boolean {
   const isFirst = own.highest === FIRST_VERSION.highest;

@@ -141,7 +141,8 @@ async function pair(cluster: ContractCluster): Promise<readonly [ContractMember,
   one.network.setPeers([one, two]);
   two.network.setPeers([one, two]);
   await cluster.until(() => one.introduced.length > 0 && two.introduced.length > 0, 'both have met');
-  // An introduced() event proves only that the inbound connection works. Exchange frames to confirm that each member can also send.
+  // A received handshake (introduced()) proves only that the inbound connection works. Exchange frames to confirm that each member can also
+  // send.
   await cluster.until(() => {
     if (one.received.length === 0) two.network.send(1, 'control', [bytesOf('hello')]);
     if (two.received.length === 0) one.network.send(2, 'control', [bytesOf('hello')]);
