@@ -125,8 +125,8 @@ export class Health {
   /** Serves `/livez` or one of its checks. Returns undefined for an unknown check. */
   async livez(life: Life, check: string | undefined, query: string): Promise<HttpResponse | undefined> {
     const checks = select(LIVEZ_CHECKS, check);
-    // A member that is still replaying its log counts as alive: a restart would not help.
     if (checks === undefined) return undefined;
+    // A member that is still replaying its log counts as alive: a restart would not help.
     return life.member === undefined ? text(200, 'ok\n') : this.#run('livez', checks, life.member, query);
   }
 

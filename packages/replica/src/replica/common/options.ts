@@ -17,8 +17,8 @@ export interface QuotaOptions {
   /** Limit of the store's memory in bytes. A negative value disables both this quota and the heap quota. */
   readonly quotaBytes: number;
   /**
-   * Ceiling in bytes for raising the quota automatically, which happens if the store is already over its quota at startup. Default: the
-   * quota is never raised.
+   * Ceiling in bytes for raising the quota automatically. The quota is raised if the store is already too large when this member starts or
+   * becomes the leader. Default: the quota is never raised.
    */
   readonly quotaGrownBytes?: number | undefined;
   /** Limit of the store's share of the JavaScript heap, in bytes. Default: none. */
