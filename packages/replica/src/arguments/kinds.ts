@@ -7,7 +7,7 @@
 
 import { inspect, types } from 'node:util';
 import { type Bytes, QuorateError } from '../api/api.js';
-import { NAME_CHARS_MAX } from '../replica/members/directory.js';
+import { DIRECTORY_FULL_BYTES, NAME_CHARS_MAX } from '../replica/members/directory.js';
 import { URL_CHARS_MAX, URLS_MAX } from '../replica/members/peer-urls.js';
 import { nearest } from './nearest.js';
 
@@ -101,6 +101,13 @@ export const publishedUrls: Check<readonly string[]> = (name, value) => {
   if (checked.length > URLS_MAX) throw invalidArgument(`${name} has ${checked.length} URLs; allowed: ${URLS_MAX}`);
   return checked;
 };
+
+/** Refuses a `members` option whose encoded size is too large for the member directory. */
+export function requireMembersFit(bytes: number): void {
+  if (bytes > DIRECTORY_FULL_BYTES) {
+    throw invalidArgument(`members is too long; allowed: ${DIRECTORY_FULL_BYTES} bytes of names and addresses`);
+  }
+}
 
 /** Validates an object and rejects unknown fields. Errors name the field by its path, starting with the object's name, if any. */
 export function record<T extends object>(shape: Shape<T>): Check<T> {

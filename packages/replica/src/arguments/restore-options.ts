@@ -1,7 +1,7 @@
 /** Validates the options of restore() and builds a restore plan, before anything is written. */
 import { parseAddress } from '../adapters/tcp-sockets.js';
 import { randomId } from '../api/data-folder.js';
-import { DIRECTORY_FULL_BYTES, Directory, type RecordedMember } from '../replica/members/directory.js';
+import { Directory, type RecordedMember } from '../replica/members/directory.js';
 import { SEGMENT_BYTES_DEFAULT } from '../wal/log.js';
 import {
   bytesOnly,
@@ -17,6 +17,7 @@ import {
   publishedAddress,
   publishedUrls,
   record,
+  requireMembersFit,
 } from './kinds.js';
 import { folder, segmentBytes as segmentSize } from './options.js';
 
@@ -131,9 +132,7 @@ export function planRestore(given: RestoreOptions): RestorePlan {
   }
   const memberId = (recorded[own] as RecordedMember).id;
   const clusterId = options.clusterId ?? randomId();
-  if (Directory.of(recorded).encode().length > DIRECTORY_FULL_BYTES) {
-    throw invalidArgument(`members is too long; allowed: ${DIRECTORY_FULL_BYTES} bytes of names and addresses`);
-  }
+  requireMembersFit(Directory.of(recorded).encode().length);
   return { source, dir, name, clusterId, memberId, members: recorded, bumpRevision, segmentBytes, requireDigest };
 }
 

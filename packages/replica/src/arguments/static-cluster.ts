@@ -3,9 +3,18 @@
  * See replica/boot/listed-start.ts for how they bootstrap the cluster.
  */
 import { idsOf, type StaticIds } from '../adapters/member-ids.js';
-import { DIRECTORY_FULL_BYTES } from '../replica/members/directory.js';
 import { orderedPeerUrls } from '../replica/members/peer-urls.js';
-import { type Check, foreignRecord, invalidArgument, listOf, memberName, oneOf, text, urls } from './kinds.js';
+import {
+  type Check,
+  foreignRecord,
+  invalidArgument,
+  listOf,
+  memberName,
+  oneOf,
+  requireMembersFit,
+  text,
+  urls,
+} from './kinds.js';
 
 export interface StaticMember {
   readonly name: string;
@@ -45,9 +54,7 @@ export function staticIds(cluster: Pick<StaticCluster, 'token' | 'members'>): St
     }
     return { name, peerUrls: ordered };
   });
-  if (JSON.stringify(members).length > DIRECTORY_FULL_BYTES) {
-    throw invalidArgument(`members is too long; allowed: ${DIRECTORY_FULL_BYTES} bytes of names and addresses`);
-  }
+  requireMembersFit(JSON.stringify(members).length);
   const ids = idsOf(token, members);
   if (new Set(ids.members.map(({ id }) => id)).size < members.length) {
     throw invalidArgument('two members have the same peer URLs');

@@ -1,6 +1,7 @@
 /** The key-value state machine's public interface, for other modules and the simulator. */
 
 export type { Applied } from './applied.js';
+export { isSameRange } from './auth/changes.js';
 export type { Demand, OtherDemand } from './auth/judge.js';
 export * from './auth/types.js';
 export { StoreCodecError, StoreVersionError } from './bytes.js';

@@ -158,7 +158,7 @@ export class AuthService {
     this.#callers.hashOf(password).then(
       (result) => {
         if ('hash' in result) then(result.hash);
-        else reply.fail({ code: GRPC_CODES.INVALID_ARGUMENT, message: `etcdserver: ${result.refusal}` });
+        else reply.fail(invalidArgument(result.refusal));
       },
       (error: unknown) => reply.fail(passwordFailure(error)),
     );

@@ -4,7 +4,7 @@
  * A member checks a change before submitting it. The leader checks the change again, together with the other changes in flight. The state
  * machine does not enforce the limit, because existing logs must replay with the same results.
  */
-import type { AuthChange, AuthState } from '../../store/index.js';
+import { type AuthChange, type AuthState, isSameRange } from '../../store/index.js';
 import { type Failure, failure } from '../common/failure.js';
 import type { QuotaOptions } from '../common/options.js';
 
@@ -60,9 +60,8 @@ function addedBytes({ users, roles }: AuthState, change: AuthChange): number {
     return users.get(change.user)?.roles.includes(change.role) === true ? 0 : itemBytes(change.role);
   }
   if (change.change !== 'grant-permission') return 0;
-  const { role, key, rangeEnd } = change;
-  const exists = roles.get(role)?.permissions.some((one) => one.key === key && one.rangeEnd === rangeEnd);
-  return exists === true ? 0 : itemBytes(key, rangeEnd);
+  const exists = roles.get(change.role)?.permissions.some((one) => isSameRange(one, change));
+  return exists === true ? 0 : itemBytes(change.key, change.rangeEnd);
 }
 
 function stateBytes({ users, roles }: AuthState): number {

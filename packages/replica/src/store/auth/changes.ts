@@ -144,7 +144,7 @@ function withRole(
 
 type Bounds = Pick<Permission, 'key' | 'rangeEnd'>;
 
-function isSameRange(one: Bounds, other: Bounds): boolean {
+export function isSameRange(one: Bounds, other: Bounds): boolean {
   return one.key === other.key && one.rangeEnd === other.rangeEnd;
 }
 
