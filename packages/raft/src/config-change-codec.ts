@@ -70,7 +70,7 @@ export function decodeConfigChange(bytes: Uint8Array): ConfigChange {
   const count = reader.varint();
   if (count > CONFIG_CHANGES_MAX) reader.fail(`${count} changes, at most ${CONFIG_CHANGES_MAX}`);
   const changes: SingleChange[] = [];
-  for (let place = 0; place < count; place++) {
+  for (let i = 0; i < count; i++) {
     changes.push({ type: reader.oneOf(CHANGE_TYPES, 'type of change'), member: reader.varint() });
   }
   const context = reader.rest(reader.varint());

@@ -94,9 +94,9 @@ function checkLog(core: Core): void {
     if (index === log.applied) checkedLogs.set(log, { index, term });
   }
   // Those that are applied have no index of their own.
-  for (let place = log.applied + 1; place <= log.lastIndex; place++) {
-    const entry = log.entry(place);
-    if (entry.index !== place) assertionFailed(`S2 n${core.id}: entry ${entry.index} stands at ${place}`);
+  for (let index = log.applied + 1; index <= log.lastIndex; index++) {
+    const entry = log.entry(index);
+    if (entry.index !== index) assertionFailed(`S2 n${core.id}: entry ${entry.index} stands at ${index}`);
   }
   assert(log.lastTerm === term, () => `S2 n${core.id}: last term ${log.lastTerm}, entries say ${term}`);
   assert(term <= core.term, () => `S2 n${core.id}: an entry of term ${term} in term ${core.term}`);

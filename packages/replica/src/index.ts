@@ -54,6 +54,7 @@ export {
   type Kv,
   type Limits,
   type Member,
+  type MemberAddress,
   type MemberDoor,
   type MemberInfo,
   type MemberMetrics,

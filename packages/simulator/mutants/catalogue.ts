@@ -24,10 +24,10 @@ export const mutants: readonly Mutant[] = [
   ...requests,
   ...stateMachine,
   ...rights,
-].toSorted((a, b) => place(a) - place(b));
+].toSorted((a, b) => rank(a) - rank(b));
 
 export const withoutMutant: readonly Inexpressible[] = inexpressible;
 
-function place({ bug }: Mutant): number {
+function rank({ bug }: Mutant): number {
   return bug === 'own' ? Number.MAX_SAFE_INTEGER : Number(bug.slice(1));
 }

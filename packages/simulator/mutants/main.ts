@@ -77,11 +77,11 @@ async function judgeAll(values: Values): Promise<readonly Verdict[]> {
     const workshop = new Workshop();
     try {
       for (let next = left.shift(); next !== undefined; next = left.shift()) {
-        const [place, mutant] = next;
+        const [index, mutant] = next;
         const { limits, otherRuns } = values;
         const runsMax = mutant.kind === 'safety' ? limits.runsMax : otherRuns;
         const verdict = await judge(workshop, mutant, { ...limits, runsMax });
-        verdicts[place] = verdict;
+        verdicts[index] = verdict;
         tell(verdict, values.json);
       }
     } finally {

@@ -111,10 +111,10 @@ export const stateMachine: readonly Mutant[] = [
     edits: [
       inServer(
         'etcd/candidacy',
-        `!== place.createRevision)
+        `!== ticket.createRevision)
                 this.#end(this.#options.lost);
             else if (`,
-        '!== place.createRevision || ',
+        '!== ticket.createRevision || ',
       ),
     ],
     test: serverTest('etcd/locks'),

@@ -21,11 +21,11 @@ const LITERAL = /[^\s,\]}]*/y;
 interface Member {
   /** The property name as written in the source text, including its quotes. */
   readonly name: string;
-  readonly value: JsonPlace;
+  readonly value: JsonSpan;
 }
 
 /** The location of one value within a valid JSON document. */
-class JsonPlace {
+class JsonSpan {
   readonly #text: string;
   /** Maps the index of each opening bracket or brace to the index of its closing counterpart. */
   readonly #ends: Int32Array;
@@ -63,7 +63,7 @@ class JsonPlace {
       const nameEnd = endOfString(text, at) + 1;
       const name = text.slice(at, nameEnd);
       const colon = endOf(SPACE, text, nameEnd);
-      const value = new JsonPlace(text, this.#ends, endOf(SPACE, text, colon + 1));
+      const value = new JsonSpan(text, this.#ends, endOf(SPACE, text, colon + 1));
       members.set(JSON.parse(name) as string, { name, value });
       // Skip the comma or the closing brace.
       at = endOf(SPACE, text, endOf(SPACE, text, value.end) + 1);
@@ -79,13 +79,13 @@ function endOf(pattern: RegExp, text: string, start: number): number {
 }
 
 /** Returns the root value, or undefined if the bytes are invalid JSON or nested too deeply. */
-function jsonIn(bytes: Uint8Array): JsonPlace | undefined {
+function jsonIn(bytes: Uint8Array): JsonSpan | undefined {
   try {
     const text = UTF8_DECODER.decode(bytes);
     const ends = endsOf(text);
     if (ends === undefined) return undefined;
     JSON.parse(text);
-    return new JsonPlace(text, ends, endOf(SPACE, text, 0));
+    return new JsonSpan(text, ends, endOf(SPACE, text, 0));
   } catch {
     return undefined;
   }
@@ -108,7 +108,7 @@ function endsOf(text: string): Int32Array | undefined {
   return ends;
 }
 
-function write(parts: string[], target: JsonPlace | undefined, patch: JsonPlace): void {
+function write(parts: string[], target: JsonSpan | undefined, patch: JsonSpan): void {
   if (!patch.isObject) {
     parts.push(patch.text);
     return;

@@ -34,9 +34,9 @@ export async function barrier(store: BasicStore, name: string, options: BarrierO
     if (turn.deadlineMs === undefined) waits(MISSING);
     for (;;) {
       const arrival = { ...turn, waitMs: Infinity, deadlineMs: Infinity, signal };
-      const place = await takeTurn(store, name, arrival, { places: Infinity });
+      const arrived = await takeTurn(store, name, arrival, { holdersMax: Infinity });
       waits(MISSING);
-      if (await pass(store, place, round, signal)) return place;
+      if (await pass(store, arrived, round, signal)) return arrived;
     }
   });
 }
@@ -51,21 +51,21 @@ interface Round {
  *
  * Returns false if that key has disappeared in the meantime. The process must then rejoin the barrier.
  */
-async function pass(store: BasicStore, place: Turn, round: Round, signal: AbortSignal): Promise<boolean> {
-  const { name } = place;
+async function pass(store: BasicStore, arrived: Turn, round: Round, signal: AbortSignal): Promise<boolean> {
+  const { name } = arrived;
   let isOpen = false;
   try {
     // Follow the barrier's keys from the revision at which this process arrived. The current keys are not enough: the barrier may have
     // opened meanwhile, and some processes may already have left.
-    for await (const { state } of follow(store, { prefix: `${name}/` }, { signal, revision: place.revision })) {
+    for await (const { state } of follow(store, { prefix: `${name}/` }, { signal, revision: arrived.revision })) {
       const arrivals = lineOf(name, state.values());
-      if (!arrivals.some(({ createRevision }) => createRevision === place.revision)) return false;
+      if (!arrivals.some(({ createRevision }) => createRevision === arrived.revision)) return false;
       isOpen = arrivals.length >= round.count;
       if (isOpen) return true;
       if (!round.isPatient) throw new StoreError('conflict', 'rejected', `${name}: ${MISSING}`);
     }
     throw signal.reason;
   } finally {
-    if (!isOpen) await abandon(store, place);
+    if (!isOpen) await abandon(store, arrived);
   }
 }

@@ -12,5 +12,5 @@ const SEMAPHORE: Table<SemaphoreOptions> = { ...TURN, count: wholeNumber(1) };
 
 export async function semaphore(store: BasicStore, name: string, options: SemaphoreOptions): Promise<Turn> {
   const { count, ...turn } = optionsOf('semaphore', options, SEMAPHORE);
-  return await takeTurn(store, nameOf('name', name), turn, { places: SEMAPHORE.count('count', count) });
+  return await takeTurn(store, nameOf('name', name), turn, { holdersMax: SEMAPHORE.count('count', count) });
 }

@@ -112,21 +112,21 @@ export function lineOf(name: string, keyValues: Iterable<KeyValue>): readonly Ke
     .toSorted((one, other) => one.createRevision - other.createRevision);
 }
 
-export interface Place {
+export interface Participation {
   /** Maximum number of concurrent holders. Default: 1. */
-  readonly places?: number;
+  readonly holdersMax?: number;
   /** Value of this participant's key, visible to other processes. Default: empty. */
   readonly value?: string;
   /** Called each time this process joins or rejoins the queue of waiters. */
   readonly joined?: () => void;
 }
 
-/** Joins the wait queue and resolves when this process is among the first `places` participants. */
+/** Joins the wait queue and resolves when this process is among the first `holdersMax` participants. */
 export async function takeTurn(
   store: BasicStore,
   name: string,
   options: TurnOptions,
-  { places = 1, value = '', joined }: Place = {},
+  { holdersMax = 1, value = '', joined }: Participation = {},
 ): Promise<Turn> {
   const { ttlMs = TTL_MS, waitMs } = options;
   const isPatient = waitMs !== 0;
@@ -135,7 +135,7 @@ export async function takeTurn(
       const turn = await enter(store, name, ttlMs, value, signal);
       if (turn !== undefined) joined?.();
       // If the lease expires during the wait, rejoin at the back of the queue.
-      if (turn !== undefined && (await hasItsTurn(store, turn, { places, isPatient, waits }, signal))) return turn;
+      if (turn !== undefined && (await hasItsTurn(store, turn, { holdersMax, isPatient, waits }, signal))) return turn;
       if (signal.aborted) throw signal.reason;
     }
   });
@@ -218,19 +218,19 @@ function withoutLease(error: unknown): undefined {
 }
 
 interface Waiting {
-  readonly places: number;
+  readonly holdersMax: number;
   readonly isPatient: boolean;
   readonly waits: (forWhat: string) => void;
 }
 
 /**
- * Waits until this process is among the first `places` waiters in the queue. Returns false if the process's lease ends first. If the wait
+ * Waits until this process is among the first `holdersMax` waiters in the queue. Returns false if the process's lease ends first. If the wait
  * fails, the process leaves the queue.
  */
 async function hasItsTurn(
   store: BasicStore,
   turn: Turn,
-  { places, isPatient, waits }: Waiting,
+  { holdersMax, isPatient, waits }: Waiting,
   signal: AbortSignal,
 ): Promise<boolean> {
   const ends = linked(signal, turn.signal);
@@ -244,14 +244,14 @@ async function hasItsTurn(
       const line = lineOf(turn.name, read?.keyValues ?? []);
       const before = line.findIndex(({ key }) => textOf(key) === turn.key);
       if (read === undefined || before === -1) break;
-      if (before < places) {
+      if (before < holdersMax) {
         isHeld = !turn.signal.aborted;
         break;
       }
       if (!isPatient) throw new StoreError('conflict', 'rejected', `${turn.name} is held by others`);
       waits('still held by others');
       // For an exclusive lock, watch only the waiter just ahead in the queue, so that a release wakes one waiter instead of all.
-      const awaited = places === 1 ? { key: line[before - 1]?.key ?? '' } : { prefix: `${turn.name}/` };
+      const awaited = holdersMax === 1 ? { key: line[before - 1]?.key ?? '' } : { prefix: `${turn.name}/` };
       await deletion(store, { ...awaited, startRevision: read.revision + 1, signal: ends.signal });
     }
     return isHeld;

@@ -37,7 +37,7 @@ export interface TlsAcceptorOptions {
 }
 
 /** Milliseconds after which an unfinished handshake no longer counts toward the limit on concurrent handshakes. */
-const PLACE_MS = 1000;
+const STALLED_HANDSHAKE_MS = 1000;
 
 interface Waiting {
   readonly socket: Socket;
@@ -117,7 +117,7 @@ export class TlsAcceptor {
       this.#underWay.delete(remote);
       this.#next();
     };
-    const timer = later(leave, PLACE_MS).unref();
+    const timer = later(leave, STALLED_HANDSHAKE_MS).unref();
     this.#underWay.set(remote, leave);
     socket.once('close', leave);
     this.#server.emit('connection', socket);

@@ -190,11 +190,14 @@ export interface JoinResult {
 }
 
 /** Address at which other members reach a member. */
-export interface MemberPlace {
+export interface MemberAddress {
   readonly id: number;
   /** host:port */
   readonly peerAddress: string;
 }
+
+/** @deprecated Use MemberAddress. */
+export type MemberPlace = MemberAddress;
 
 export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader' | 'learner' | 'removed';
 

@@ -4,8 +4,8 @@ import type {
   Cluster,
   JoinRequest,
   JoinResult,
+  MemberAddress,
   MemberInfo,
-  MemberPlace,
   MemberStatus,
   ReadOptions,
   RemoveOptions,
@@ -59,8 +59,8 @@ const addByUrls = record<AddByUrls>({ peerUrls: publishedUrls, isLearner: option
 const removeOptions = optionsOf<RemoveOptions>({ isStrict: optional(flag) });
 const promoteOptions = optionsOf<{ readonly learnerOnly?: boolean }>({ learnerOnly: optional(flag) });
 
-export const memberPlaces: Check<readonly MemberPlace[]> = listOf(
-  foreignRecord<MemberPlace>({ id: memberId, peerAddress: text }),
+export const memberAddresses: Check<readonly MemberAddress[]> = listOf(
+  foreignRecord<MemberAddress>({ id: memberId, peerAddress: text }),
   'a list of { id, peerAddress }',
 );
 

@@ -2,7 +2,7 @@
 import { parseAddress } from '../adapters/tcp-sockets.js';
 import { CIPHER_SUITES } from '../adapters/tls-ciphers.js';
 import type { TlsOptions } from '../adapters/tls-options.js';
-import type { JoinRequest, JoinResult, MemberPlace } from '../api/api.js';
+import type { JoinRequest, JoinResult, MemberAddress } from '../api/api.js';
 import { LEARNERS_MAX, SNAPSHOT_LOG_BYTES_MIN } from '../replica/common/limits.js';
 import type { QuotaOptions } from '../replica/common/options.js';
 import { URL_CHARS_MAX } from '../replica/members/peer-urls.js';
@@ -176,7 +176,7 @@ export interface OpenOptions extends Partial<Tuning> {
    * Returns the current addresses of the cluster's members. Called periodically while this member has no leader.
    * Needed when two members change address at the same time, because neither can then notify the other.
    */
-  readonly locate?: (clusterId: number) => Promise<readonly MemberPlace[]>;
+  readonly locate?: (clusterId: number) => Promise<readonly MemberAddress[]>;
   /** Receives operational events, for example for logging. */
   readonly trace?: Trace;
   /**

@@ -8,7 +8,7 @@ import { nodePlatform } from '../adapters/platform.js';
 import { askPeer } from '../adapters/tcp-query.js';
 import type { Transport } from '../adapters/tcp-sockets.js';
 import { forget, later } from '../adapters/timers.js';
-import { memberPlaces } from '../arguments/cluster.js';
+import { memberAddresses } from '../arguments/cluster.js';
 import type { OpenOptions } from '../arguments/options.js';
 import type { Driver } from '../replica/driver.js';
 import { decodePeerView } from '../replica/members/peer-view.js';
@@ -78,7 +78,7 @@ export class PeerFinder {
 
   async #locate(): Promise<readonly PeerAddress[]> {
     try {
-      const members = memberPlaces(
+      const members = memberAddresses(
         'the answer of locate',
         (await this.#options.locate?.(this.#options.clusterId)) ?? [],
       );

@@ -44,7 +44,8 @@ export interface CandidacyOptions {
   readonly lost: RpcFailure;
 }
 
-export interface Place {
+/** The key with which a call waits in the queue of candidates. */
+export interface Ticket {
   readonly key: Key;
   readonly lease: LeaseId;
   readonly createRevision: number;
@@ -57,18 +58,18 @@ export interface Place {
 export class Candidacy {
   readonly #candidates: Candidates;
   readonly #options: CandidacyOptions;
-  readonly #done: Done<Place>;
+  readonly #done: Done<Ticket>;
   #wait: Wait | undefined;
   #isOver = false;
 
-  private constructor(owner: EtcdOwner, options: CandidacyOptions, done: Done<Place>) {
+  private constructor(owner: EtcdOwner, options: CandidacyOptions, done: Done<Ticket>) {
     this.#candidates = new Candidates(owner);
     this.#options = options;
     this.#done = done;
   }
 
   /** Joins the queue. Calls `done` when the key reaches the front or the attempt fails, and never calls it twice. */
-  static begin(owner: EtcdOwner, options: CandidacyOptions, done: Done<Place>): void {
+  static begin(owner: EtcdOwner, options: CandidacyOptions, done: Done<Ticket>): void {
     const candidacy = new Candidacy(owner, options, done);
     candidacy.#candidates.session(options.lease, (session) => {
       if (!session.ok) candidacy.#end(session.failure);
@@ -93,37 +94,37 @@ export class Candidacy {
     const found = responses.map((one) => (one.kind === 'range' ? one.keyValues[0] : undefined));
     const createRevision = isNew ? revision : (found[0]?.createRevision ?? revision);
     const isOldest = found.at(-1)?.createRevision === createRevision;
-    const place: Place = { key, lease, createRevision, revision, hasWaited: !isOldest };
+    const ticket: Ticket = { key, lease, createRevision, revision, hasWaited: !isOldest };
     const { call, name } = this.#options;
     if (call.isCancelled) {
       // A cancelled call deletes its key, unless an earlier call of the same session holds the lock with that key. The earlier call holds
       // the lock if the key already existed and is first in the queue.
-      if (isNew || !isOldest) this.#giveUp(place, etcdFailure('RequestCanceled'));
+      if (isNew || !isOldest) this.#giveUp(ticket, etcdFailure('RequestCanceled'));
       else this.#end(etcdFailure('RequestCanceled'));
       return;
     }
     if (isOldest) {
-      this.#win(place);
+      this.#win(ticket);
       return;
     }
     this.#wait = this.#candidates.waitFor(name, createRevision, (outcome) => {
-      if (outcome.ok) this.#confirm(place);
-      else this.#giveUp(place, outcome.failure);
+      if (outcome.ok) this.#confirm(ticket);
+      else this.#giveUp(ticket, outcome.failure);
     });
     call.onCancel(() => {
       this.#wait?.cancel();
-      this.#giveUp(place, etcdFailure('RequestCanceled'));
+      this.#giveUp(ticket, etcdFailure('RequestCanceled'));
     });
   }
 
   /** Verifies that this call's key still exists, because the session may have expired during the wait. */
-  #confirm(place: Place): void {
-    this.#candidates.first(rangeOf(place.key, undefined), (outcome) => {
+  #confirm(ticket: Ticket): void {
+    this.#candidates.first(rangeOf(ticket.key, undefined), (outcome) => {
       if (this.#isOver) return;
-      if (!outcome.ok) this.#giveUp(place, outcome.failure);
-      else if (outcome.value?.createRevision !== place.createRevision) this.#end(this.#options.lost);
-      else if (outcome.value.modRevision === place.revision) this.#win(place);
-      else this.#claim(place);
+      if (!outcome.ok) this.#giveUp(ticket, outcome.failure);
+      else if (outcome.value?.createRevision !== ticket.createRevision) this.#end(this.#options.lost);
+      else if (outcome.value.modRevision === ticket.revision) this.#win(ticket);
+      else this.#claim(ticket);
     });
   }
 
@@ -133,21 +134,21 @@ export class Candidacy {
    * A cancelled call deletes the key if that call was the key's last writer. Without the new write, cancelling the other call would release
    * the lock.
    */
-  #claim(place: Place): void {
-    const { key, lease, createRevision } = place;
+  #claim(ticket: Ticket): void {
+    const { key, lease, createRevision } = ticket;
     const put = putOf(key, new Uint8Array(0), { lease, ignoreValue: true });
     this.#candidates.decide(createdAt(key, createRevision), [put], [], (decision) => {
       if (this.#isOver) return;
-      if (!decision.ok) this.#giveUp(place, decision.failure);
-      else if (decision.value.succeeded) this.#win(place);
+      if (!decision.ok) this.#giveUp(ticket, decision.failure);
+      else if (decision.value.succeeded) this.#win(ticket);
       else this.#end(this.#options.lost);
     });
   }
 
-  #win(place: Place): void {
+  #win(ticket: Ticket): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#done(succeeded(place));
+    this.#done(succeeded(ticket));
   }
 
   #end(failure: RpcFailure): void {
@@ -160,20 +161,20 @@ export class Candidacy {
    * Deletes this call's key from the queue, and fails the call with `failure` after the first attempt to delete. If that attempt fails, the
    * deletion is retried in the background.
    */
-  #giveUp(place: Place, failure: RpcFailure): void {
+  #giveUp(ticket: Ticket, failure: RpcFailure): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#release(place, 1, () => this.#done({ ok: false, failure }));
+    this.#release(ticket, 1, () => this.#done({ ok: false, failure }));
   }
 
   /** Deletes the key, with retries. If all attempts fail, the key remains until its lease ends. */
-  #release(place: Place, attempt: number, tried: () => void): void {
-    const { key, revision } = place;
+  #release(ticket: Ticket, attempt: number, tried: () => void): void {
+    const { key, revision } = ticket;
     this.#candidates.decide(writtenAt(key, revision), [deletionOf(key)], [], (decision) => {
       tried();
       if (decision.ok || attempt === RELEASE_ATTEMPTS_MAX) return;
       if (decision.failure.message === etcdFailure('Stopped').message) return;
-      setTimeout(() => this.#release(place, attempt + 1, () => {}), RELEASE_PAUSE_MS).unref();
+      setTimeout(() => this.#release(ticket, attempt + 1, () => {}), RELEASE_PAUSE_MS).unref();
     });
   }
 }

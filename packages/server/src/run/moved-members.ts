@@ -2,7 +2,7 @@
  * Finds peers whose addresses changed while this member was down, by asking the members at the join addresses. peer-finder.ts in
  * @quorate/replica decides when to ask.
  */
-import type { MemberPlace } from '@quorate/replica';
+import type { MemberAddress } from '@quorate/replica';
 import type { MemberAccess } from '../http-api/member-status.js';
 import { statusesAt } from './former-cluster.js';
 
@@ -11,7 +11,7 @@ export async function locateMembers(
   addresses: readonly string[],
   clusterId: number,
   access: MemberAccess,
-): Promise<readonly MemberPlace[]> {
+): Promise<readonly MemberAddress[]> {
   const statuses = await statusesAt(addresses, access);
   const own = statuses.filter((status) => status?.clusterId === clusterId);
   return own.flatMap((status) =>

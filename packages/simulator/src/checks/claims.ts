@@ -231,8 +231,8 @@ export class Claims {
   #checkMatches(id: MemberId, { matches }: Seen, raft: Raft): void {
     const { peers, progress } = raft.core;
     // Use an indexed loop: an iterator would allocate an object per peer on every step.
-    for (let place = 0; place < peers.length; place += 1) {
-      const peer = peers[place] as MemberId;
+    for (let i = 0; i < peers.length; i += 1) {
+      const peer = peers[i] as MemberId;
       const match = progress.get(peer)?.match ?? 0;
       if (match <= (matches.get(peer) ?? 0)) continue;
       matches.set(peer, match);
@@ -266,8 +266,8 @@ export class Claims {
     const from = queue === seen.queue ? seen.queueLength : 0;
     seen.queue = queue;
     seen.queueLength = queue.length;
-    for (let place = from; place < queue.length; place += 1) {
-      const message = queue[place] as Message;
+    for (let i = from; i < queue.length; i += 1) {
+      const message = queue[i] as Message;
       if (message.type !== 'vote-response' && message.type !== 'pre-vote-response') continue;
       if (message.granted) this.#checkVote(id, raft, message);
     }

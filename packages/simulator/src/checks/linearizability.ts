@@ -267,7 +267,7 @@ function hashOf({ value, known }: Configuration): number {
  */
 function canDoAll(one: Configuration, other: Configuration): boolean {
   if (one.value !== other.value || one.known.length !== other.known.length) return false;
-  if (one.known.some((position, place) => position !== other.known[place])) return false;
+  if (one.known.some((position, i) => position !== other.known[i])) return false;
   return isSubset(one.unknown, other.unknown);
 }
 
@@ -364,18 +364,18 @@ function neededUntil(steps: readonly Step[]): (step: Step) => number {
 }
 
 function inserted(positions: readonly number[], position: number): readonly number[] {
-  let place = positions.length;
-  while (place > 0 && (positions[place - 1] as number) > position) place -= 1;
-  return positions.toSpliced(place, 0, position);
+  let i = positions.length;
+  while (i > 0 && (positions[i - 1] as number) > position) i -= 1;
+  return positions.toSpliced(i, 0, position);
 }
 
 /** True if every element of `some` is in `others`. Both lists must be sorted in ascending order. */
 function isSubset(some: readonly number[], others: readonly number[]): boolean {
   if (some.length > others.length) return false;
-  let place = 0;
+  let i = 0;
   for (const position of some) {
-    while (place < others.length && (others[place] as number) < position) place += 1;
-    if (others[place] !== position) return false;
+    while (i < others.length && (others[i] as number) < position) i += 1;
+    if (others[i] !== position) return false;
   }
   return true;
 }

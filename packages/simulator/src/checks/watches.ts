@@ -92,11 +92,11 @@ export class WatchRecord {
     require(first >= from, RULE, () => tell('that is not new'));
     require((events.at(-1)?.revision ?? from) <= revision, RULE, () => tell('that is later than it claims'));
     const expected = this.#expected(from, revision);
-    let place = 0;
+    let matched = 0;
     expected.forEach((event, i) => {
-      const found = events[place]?.text;
+      const found = events[matched]?.text;
       if (found !== undefined && this.#isShownAs(event, found, compactRevision)) {
-        place += 1;
+        matched += 1;
         return;
       }
       // If one revision changed a key several times, compacting at that revision keeps only the last change.
@@ -105,7 +105,7 @@ export class WatchRecord {
       );
       require(isSuperseded && event.revision <= compactRevision, RULE, () => tell(`missing ${showModelEvent(event)}`));
     });
-    require(place === events.length, RULE, () => tell(`too much: ${events[place]?.text}`));
+    require(matched === events.length, RULE, () => tell(`too much: ${events[matched]?.text}`));
   }
 
   #isShownAs(event: ModelEvent, found: string, compactRevision: number): boolean {

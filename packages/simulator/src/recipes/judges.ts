@@ -7,17 +7,17 @@ interface Held {
 }
 
 /**
- * Checks that at most `places` processes hold a lock or semaphore at once. A process no longer counts as a holder once its abort signal
+ * Checks that at most `holdersMax` processes hold a lock or semaphore at once. A process no longer counts as a holder once its abort signal
  * fires.
  */
 export class Holders {
   readonly #rule: string;
-  readonly #places: number;
+  readonly #holdersMax: number;
   readonly #held = new Set<Held>();
 
-  constructor(rule: string, places: number) {
+  constructor(rule: string, holdersMax: number) {
     this.#rule = rule;
-    this.#places = places;
+    this.#holdersMax = holdersMax;
   }
 
   async during(held: Held, work: () => Promise<void>): Promise<void> {
@@ -26,7 +26,8 @@ export class Holders {
     if (held.signal.aborted) return;
     this.#held.add(held);
     const { size } = this.#held;
-    require(size <= this.#places, this.#rule, () => `${size} processes hold it at once, and ${this.#places} may`);
+    require(size <= this.#holdersMax, this.#rule, () =>
+      `${size} processes hold it at once, and ${this.#holdersMax} may`);
     try {
       await work();
     } finally {

@@ -68,9 +68,9 @@ export function semaphore(setting: Setting): Crew {
   return {
     processes: 5,
     program: async (store) => {
-      await store.semaphore('few', { count: 2, ttlMs: TTL_MS }, async (place) => {
+      await store.semaphore('few', { count: 2, ttlMs: TTL_MS }, async (permit) => {
         const work = (): Promise<void> => setting.sleep(store, setting.random() * 2_000);
-        await (setting.areClocksRight ? holders.during(place, work) : work());
+        await (setting.areClocksRight ? holders.during(permit, work) : work());
       });
     },
   };
@@ -121,14 +121,14 @@ export function barrier(setting: Setting): Crew {
       const present = round;
       const here = (come[present] ??= new Set());
       here.add(store.processName);
-      const place = await store
+      const arrived = await store
         .barrier(`round-${present}`, { count, ttlMs: TTL_MS, waitMs: 10_000 })
         .catch(unlessAlone);
-      if (place === undefined) return;
+      if (arrived === undefined) return;
       require(here.size >= count, 'barrier', () => `barrier ${present} is open for ${here.size} of ${count} processes`);
       round = Math.max(round, present + 1);
       await setting.sleep(store, setting.random() * 1_000);
-      await place.release();
+      await arrived.release();
     },
   };
 }

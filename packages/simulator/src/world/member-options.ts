@@ -23,13 +23,13 @@ const MEMBER_OPTIONS: Pick<ReplicaOptions, Same> = {
   historyRetentionRevisions: 0,
 };
 
-export interface Place extends Pick<ReplicaOptions, 'initialPeers' | 'peerAddress' | 'versions'> {
+export interface Peering extends Pick<ReplicaOptions, 'initialPeers' | 'peerAddress' | 'versions'> {
   /** True if the member's id comes from the initial member list. Such an id is older than the member's data folder. */
   readonly isIdGiven: boolean;
 }
 
-export function replicaOptions(scenario: Scenario, identity: Identity, place: Place): ReplicaOptions {
+export function replicaOptions(scenario: Scenario, identity: Identity, peering: Peering): ReplicaOptions {
   const { instance, ...ids } = identity;
-  const { isIdGiven, ...addresses } = place;
+  const { isIdGiven, ...addresses } = peering;
   return { ...scenario, ...MEMBER_OPTIONS, ...ids, ...addresses, folderOfGivenId: isIdGiven ? instance : undefined };
 }

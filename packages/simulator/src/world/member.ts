@@ -479,9 +479,9 @@ export class Member implements Resident {
       isBesideFormer: this.#formerLives.length > 0,
     });
     life.endpoint = endpoint;
-    const place = { peerAddress: this.address, initialPeers: peers, isIdGiven: founding.lists(this), versions };
+    const peering = { peerAddress: this.address, initialPeers: peers, isIdGiven: founding.lists(this), versions };
     life.driver = new Driver(
-      replicaOptions(scenario, identity, place),
+      replicaOptions(scenario, identity, peering),
       { ...seams, network: gatedNetwork(life, endpoint, () => this.#isCrashPoint(life, 'a send')) },
       recovered,
       {

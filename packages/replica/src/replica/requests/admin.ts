@@ -81,14 +81,14 @@ export function decodeOperation(bytes: Uint8Array): AdminOperation | undefined {
   return shaped<AdminOperation>(bytes, OPERATIONS[kind as AdminOperation['kind']]);
 }
 
-const isPlace: Check = (value) => value === null || value === NEVER || isInteger(value);
+const isCommandStatus: Check = (value) => value === null || value === NEVER || isInteger(value);
 
 const ANSWER: Shape<AdminAnswer> = {
   clusterId: isInteger,
   memberId: isInteger,
   members: areMembers,
   index: [isInteger],
-  places: [(value) => Array.isArray(value) && value.every(isPlace)],
+  places: [(value) => Array.isArray(value) && value.every(isCommandStatus)],
 };
 
 /** Decodes the response to a membership request. Returns undefined if the bytes are malformed. */

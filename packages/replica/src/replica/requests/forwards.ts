@@ -101,9 +101,9 @@ export class ReplyBodies {
 
 export function readPosition({ body }: ForwardReply): LogPosition {
   const reader = new ByteReader(body);
-  const place = { index: reader.varint(), term: reader.varint() };
+  const position = { index: reader.varint(), term: reader.varint() };
   reader.end();
-  return place;
+  return position;
 }
 
 /**

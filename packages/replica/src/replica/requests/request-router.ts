@@ -256,8 +256,8 @@ export class RequestRouter {
     const { role, term: ownTerm } = this.#owner.raft;
     // The leader can only report on requests that it received in its current term.
     const isKnown = role === 'leader' && term === ownTerm;
-    const places = isKnown ? { places: requestIds.map((id) => this.#taken.find(from, id) ?? null) } : {};
-    done(success({ ...about, ...places }));
+    const statuses = isKnown ? { places: requestIds.map((id) => this.#taken.find(from, id) ?? null) } : {};
+    done(success({ ...about, ...statuses }));
   }
 
   #refuse(from: MemberId, requestId: number, reason: Failure): void {

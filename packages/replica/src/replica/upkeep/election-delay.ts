@@ -36,9 +36,9 @@ export function electionDelays(
     if (!hasLeader()) return random.integer(Math.ceil(Math.max(electionTicks * SPREAD, DRAWS_MIN)));
     const { config, appliedTerm } = applied();
     const count = Math.max(1, config.voters.length);
-    const place = (Math.max(0, config.voters.indexOf(self)) + appliedTerm) % count;
+    const slot = (Math.max(0, config.voters.indexOf(self)) + appliedTerm) % count;
     const slotTicks = (electionTicks * SPREAD) / count;
     // Use only the first half of each time slot, so that vote requests can arrive before the next voter campaigns.
-    return Math.floor(place * slotTicks) + random.integer(Math.max(1, Math.ceil(slotTicks / 2)));
+    return Math.floor(slot * slotTicks) + random.integer(Math.max(1, Math.ceil(slotTicks / 2)));
   };
 }

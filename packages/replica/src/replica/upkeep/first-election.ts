@@ -62,12 +62,12 @@ export class FirstElection {
   }
 
   #turnOf({ voters, votersOutgoing }: ConfigState, term: number, nowTick: number): number | undefined {
-    const place = voters.indexOf(this.#self);
+    const rank = voters.indexOf(this.#self);
     const present = voters.filter((id) => id === this.#self || this.#hasMet(id)).length;
-    if (place < 0 || present < majorityOf(voters.length)) return undefined;
+    if (rank < 0 || present < majorityOf(voters.length)) return undefined;
     // A sole voter need not wait for an existing leader, because no other member can be the leader.
     const isSole = voters.length === 1 && votersOutgoing.length === 0;
-    const heartbeats = place + (term > FOUNDING_TERM && !isSole ? HEARTBEATS_AWAITED : 0);
+    const heartbeats = rank + (term > FOUNDING_TERM && !isSole ? HEARTBEATS_AWAITED : 0);
     return nowTick + heartbeats * this.#heartbeatTicks;
   }
 }
