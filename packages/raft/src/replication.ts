@@ -88,8 +88,8 @@ export function sendAppend(core: Core, to: MemberId, progress: Progress): void {
     return;
   }
   // If too many appends are in flight, send an empty one. The follower's response then shows whether earlier appends were lost.
-  const withheld = progress.state === 'replicate' && progress.inflights.full();
-  const entries = withheld ? [] : log.slice(progress.next, options.appendBytesMax);
+  const isWindowFull = progress.state === 'replicate' && progress.inflights.full();
+  const entries = isWindowFull ? [] : log.slice(progress.next, options.appendBytesMax);
   const bytes = log.weightBetween(previousIndex, previousIndex + entries.length);
   core.send({
     type: 'append',

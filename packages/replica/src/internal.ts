@@ -36,7 +36,7 @@ export type { PeerView } from './replica/members/peer-view.js';
 export type { ReplicaOwner, ReplicaSeams } from './replica/owner.js';
 export type { Replica } from './replica/replica.js';
 export type { AdminAnswer, AdminOperation } from './replica/requests/admin.js';
-export { holdsCommand, raisedTo } from './replica/state/command-version.js';
+export { containsCommand, raisedTo } from './replica/state/command-version.js';
 export { restoredState } from './replica/state/restore.js';
 export { StateMachine } from './replica/state/state-machine.js';
 export { HeldFolder, type Tenure } from './replica/tenure/tenure.js';

@@ -15,7 +15,7 @@ test('frames pass, wait until they are let go, and come again in their order', (
   const inbox = new Inbox((_from, _channel, frame) => void delivered.push(frame[0] ?? -1));
   inbox.frame(1, 'append', bytes(1));
   inbox.remember();
-  inbox.hold((_from, channel) => channel === 'append');
+  inbox.delay((_from, channel) => channel === 'append');
   const lent = bytes(2);
   inbox.frame(1, 'append', lent);
   lent.fill(0xa5);

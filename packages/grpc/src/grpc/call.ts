@@ -101,7 +101,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   uncredited = 0;
   dataBytes = 0;
   isRemoteClosed = false;
-  heldBytes = 0;
+  reservedBytes = 0;
   private inbox: Inbox | undefined = undefined;
   private messages = 0;
   private isParsing = false;
@@ -326,12 +326,12 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   /** Frees the call's buffered input. Those bytes and the call's metadata then stop counting towards the connection's `heldBytesMax`. */
   release(): void {
     this.inbox = undefined;
-    this.unhold(this.heldBytes);
+    this.unreserve(this.reservedBytes);
   }
 
   reserve(bytes: number): boolean {
     if (!this.owner.reserve(bytes)) return false;
-    this.heldBytes += bytes;
+    this.reservedBytes += bytes;
     return true;
   }
 
@@ -347,9 +347,9 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     this.run(handler, undefined);
   }
 
-  private unhold(bytes: number): void {
+  private unreserve(bytes: number): void {
     this.owner.reserve(-bytes);
-    this.heldBytes -= bytes;
+    this.reservedBytes -= bytes;
   }
 
   private cancelled(reason: CancelReason): void {
@@ -398,7 +398,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
       inbox.from = this.parse(inbox.buffer, inbox.from, inbox.to);
       this.isParsing = false;
       if (inbox.from === inbox.to && this.inbox !== undefined) {
-        this.unhold(inbox.buffer.length);
+        this.unreserve(inbox.buffer.length);
         this.inbox = undefined;
       }
     }

@@ -93,7 +93,7 @@ const DEADLINE_SLACK_MS = 20;
  */
 const CALLS_PER_IDLE_FRAME = 8;
 
-const TOO_MUCH_HELD: Refusal = {
+const TOO_MUCH_BUFFERED: Refusal = {
   httpStatus: 200,
   code: GrpcStatus.resourceExhausted,
   message: 'grpc: too much metadata on this connection',
@@ -136,7 +136,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   #isPatient = false;
   #drainingSinceMs = 0;
   #isDrainAnnounced = false;
-  #heldBytes = 0;
+  #reservedBytes = 0;
   /** Number of written bytes already added to `counters.bytesWritten`. */
   #countedBytes = 0;
   /** Calls whose response is complete but whose client has not half-closed yet. */
@@ -229,7 +229,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     call.isRemoteClosed = isLast;
     this.calls.add(call);
     let refusal = head.refusal;
-    if (headBytes > FREE_HEAD_BYTES && !call.reserve(headBytes)) refusal ??= TOO_MUCH_HELD;
+    if (headBytes > FREE_HEAD_BYTES && !call.reserve(headBytes)) refusal ??= TOO_MUCH_BUFFERED;
     if (refusal !== undefined) {
       this.#owner.counters.callsRefused += 1;
       return this.sender.refuse(call, refusal);
@@ -295,8 +295,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   // Methods called by ServerCall and Sender.
 
   reserve(bytes: number): boolean {
-    if (bytes > 0 && this.#heldBytes + bytes > this.limits.heldBytesMax) return false;
-    this.#heldBytes += bytes;
+    if (bytes > 0 && this.#reservedBytes + bytes > this.limits.heldBytesMax) return false;
+    this.#reservedBytes += bytes;
     return true;
   }
 
@@ -369,7 +369,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     if (call.isLocalClosed) this.#lingering.delete(call);
     if (call.deadlineSlot >= 0) this.#owner.deadlines.remove(call);
     if (call.bytesQueued > 0 || call.awaitsRoom) this.sender.drop(call);
-    if (call.heldBytes > 0) call.release();
+    if (call.reservedBytes > 0) call.release();
     if (this.#isDrainAnnounced && this.calls.size === 0) this.#finish();
   }
 

@@ -259,8 +259,8 @@ export class Cluster {
     const { raft } = member;
     for (const [index, { term, text, seenIn }] of this.#committed) {
       if (seenIn >= raft.term) continue;
-      const held = index <= raft.core.log.compactedIndex || raft.entryTerm(index) === term;
-      assert(held, () => `C3 n${raft.id} leads term ${raft.term} without ${text}, committed in term ${seenIn}`);
+      const hasEntry = index <= raft.core.log.compactedIndex || raft.entryTerm(index) === term;
+      assert(hasEntry, () => `C3 n${raft.id} leads term ${raft.term} without ${text}, committed in term ${seenIn}`);
     }
   }
 

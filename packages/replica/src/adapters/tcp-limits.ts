@@ -65,7 +65,7 @@ export function checkTcpLimits(limits: TcpLimits): void {
     [limits.handoverBytes > 0, 'handoverBytes must be positive'],
     [limits.handshakeTimeoutMs > 0, 'handshakeTimeoutMs must be positive'],
   ];
-  for (const [holds, message] of relations) if (!holds) throw new RangeError(message);
+  for (const [isMet, message] of relations) if (!isMet) throw new RangeError(message);
 }
 checkTcpLimits(TCP_LIMITS);
 

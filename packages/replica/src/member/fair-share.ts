@@ -7,7 +7,7 @@ import { systemClock } from '../adapters/system.js';
 import { soon } from '../adapters/timers.js';
 
 /** Maximum milliseconds of back-to-back calls before yielding to the event loop. */
-const HELD_MS_MAX = 10;
+const BLOCKED_MS_MAX = 10;
 const atOnce = Promise.resolve();
 
 export class FairShare {
@@ -16,7 +16,7 @@ export class FairShare {
   #others: Promise<void> | undefined;
 
   /**
-   * Yields to the event loop if back-to-back store calls have blocked the loop for longer than HELD_MS_MAX. Await this method before
+   * Yields to the event loop if back-to-back store calls have blocked the loop for longer than BLOCKED_MS_MAX. Await this method before
    * returning each result to the application.
    */
   turn(): Promise<void> {
@@ -30,6 +30,6 @@ export class FairShare {
         });
       });
     }
-    return nowMs - this.#begunMs < HELD_MS_MAX ? atOnce : this.#others;
+    return nowMs - this.#begunMs < BLOCKED_MS_MAX ? atOnce : this.#others;
   }
 }

@@ -65,7 +65,7 @@ export class MemoryDisk implements Disk {
   #faults: Fault[] = [];
   #capacityBytes = Number.POSITIVE_INFINITY;
   #hanging = false;
-  #held: (() => void)[] = [];
+  #suspended: (() => void)[] = [];
   #over = false;
 
   constructor(options: MemoryDiskOptions) {
@@ -144,7 +144,7 @@ export class MemoryDisk implements Disk {
   /** Resumes the operations suspended by hang(). */
   resume(): void {
     this.#hanging = false;
-    for (const run of this.#held.splice(0)) run();
+    for (const run of this.#suspended.splice(0)) run();
   }
 
   flipBit(path: string, offset: number, bit: number): void {
@@ -334,7 +334,7 @@ export class MemoryDisk implements Disk {
    * Returns true if an operation cannot run now, because the disk has crashed or is hanging. A hanging disk queues `run` until resume().
    */
   #isStill(run: () => void): boolean {
-    if (this.#hanging && !this.#over) this.#held.push(run);
+    if (this.#hanging && !this.#over) this.#suspended.push(run);
     return this.#over || this.#hanging;
   }
 

@@ -10,8 +10,8 @@ import {
   type AuthOperation,
   type Command,
   comparable,
+  containsCommand,
   decodeCommand,
-  holdsCommand,
   type KeyRange,
   type Operation,
   type Permission,
@@ -73,7 +73,7 @@ export class AuthModel {
   #apply({ index, type, data }: Entry): void {
     let why = 'no command';
     this.#store.clusterVersion = (type === 'normal' && raisedTo(data)) || this.#store.clusterVersion;
-    if (type === 'normal' && holdsCommand(data)) {
+    if (type === 'normal' && containsCommand(data)) {
       const command = decodeCommand(this.#platform, data);
       const isPermitted = this.#mayCommand(command);
       if (command.author !== SYSTEM && this.#isEnabled) this.counts[isPermitted ? 'permitted' : 'refused'] += 1;
@@ -145,9 +145,9 @@ export class AuthModel {
         return users.delete(operation.user);
       case 'grant-role': {
         const { user, role } = operation;
-        const held = users.get(user);
-        const isNew = held !== undefined && !held.has(role) && (role === ROOT || roles.has(role));
-        if (isNew) held.add(role);
+        const granted = users.get(user);
+        const isNew = granted !== undefined && !granted.has(role) && (role === ROOT || roles.has(role));
+        if (isNew) granted.add(role);
         return isNew;
       }
       case 'revoke-role':
@@ -155,7 +155,7 @@ export class AuthModel {
       case 'add-role':
         return !roles.has(operation.role) && roles.set(operation.role, []).size > 0;
       case 'delete-role':
-        for (const held of users.values()) if (roles.has(operation.role)) held.delete(operation.role);
+        for (const granted of users.values()) if (roles.has(operation.role)) granted.delete(operation.role);
         return roles.delete(operation.role);
       case 'grant-permission': {
         const { role, type, key, rangeEnd } = operation;

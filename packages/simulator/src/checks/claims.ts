@@ -21,7 +21,7 @@ import { require, violated } from './violation.js';
 
 /** The checker's view of each member's durable entries and term. */
 export interface DurableLogs {
-  holds(id: MemberId, index: number, term: number | undefined): boolean;
+  hasEntry(id: MemberId, index: number, term: number | undefined): boolean;
   /** The highest term on the member's disk; 0 if nothing is known. */
   termOf(id: MemberId): number;
 }
@@ -241,7 +241,7 @@ export class Claims {
   }
 
   #checkMatch(id: MemberId, raft: Raft, peer: MemberId, match: number): void {
-    if (this.#termOf(peer) > raft.term || this.#disks.holds(peer, match, raft.entryTerm(match))) return;
+    if (this.#termOf(peer) > raft.term || this.#disks.hasEntry(peer, match, raft.entryTerm(match))) return;
     violated(
       'matched log',
       `${id} leads term ${raft.term} and believes that ${peer} holds ${match}, which is not on its disk`,

@@ -25,8 +25,8 @@ import {
   snapshotState,
 } from '@quorate/raft';
 import {
+  containsCommand,
   decodeCommand,
-  holdsCommand,
   type Platform,
   type RecoveredState,
   type Replica,
@@ -97,7 +97,7 @@ export class ClusterRules {
   constructor(platform: Platform) {
     this.#platform = platform;
     this.claims = new Claims({
-      holds: (id, index, term) => this.#holds(id, index, term),
+      hasEntry: (id, index, term) => this.#hasEntry(id, index, term),
       termOf: (id) => this.#promised.get(id)?.term ?? 0,
     });
   }
@@ -273,7 +273,7 @@ export class ClusterRules {
    * compactions are not checked, because clients may send identical ones.
    */
   #noteWrite({ index, type, data }: Entry, checksum: number): void {
-    if (type === 'config' || !holdsCommand(data)) return;
+    if (type === 'config' || !containsCommand(data)) return;
     const { kind } = decodeCommand(this.#platform, data).operation;
     if (kind !== 'put' && kind !== 'txn') return;
     const beginning = this.#platform.latin1(data, 0, Math.min(data.length, FINGERPRINT_BYTES));
@@ -322,10 +322,10 @@ export class ClusterRules {
     const { config } = raft.core;
     if (this.#isOnQuorum(watched.config, index, term) || this.#isOnQuorum(config, index, term)) return;
     const { voters, votersOutgoing } = config;
-    const holders = [...voters, ...votersOutgoing].filter((member) => this.#holds(member, index, term));
+    const durableAt = [...voters, ...votersOutgoing].filter((member) => this.#hasEntry(member, index, term));
     violated(
       'durable quorum',
-      `${id} committed ${index} of term ${term} in [${voters.join()}|${votersOutgoing.join()}]; it is durable at ${holders.join()} only`,
+      `${id} committed ${index} of term ${term} in [${voters.join()}|${votersOutgoing.join()}]; it is durable at ${durableAt.join()} only`,
     );
   }
 
@@ -334,12 +334,12 @@ export class ClusterRules {
   }
 
   #isOnMajority(half: readonly MemberId[], index: number, term: number): boolean {
-    let holders = 0;
-    for (const member of half) if (this.#holds(member, index, term)) holders += 1;
-    return half.length === 0 || holders > half.length / 2;
+    let copies = 0;
+    for (const member of half) if (this.#hasEntry(member, index, term)) copies += 1;
+    return half.length === 0 || copies > half.length / 2;
   }
 
-  #holds(member: MemberId, index: number, term: number | undefined): boolean {
+  #hasEntry(member: MemberId, index: number, term: number | undefined): boolean {
     if (this.#unsure.has(member)) return true;
     const promised = this.#promised.get(member);
     if (promised === undefined || promised.lastIndex < index) return false;

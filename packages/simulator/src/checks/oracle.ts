@@ -12,8 +12,8 @@ import type { Entry, MemberId } from '@quorate/raft';
 import {
   type Command,
   comparable,
+  containsCommand,
   decodeCommand,
-  holdsCommand,
   type KeyRange,
   type LeaseInfo,
   type ModelEvent,
@@ -96,7 +96,7 @@ export class Oracle {
   #apply(entry: Entry): void {
     const { index, term, type, data } = entry;
     this.model.clusterVersion = (type === 'normal' && raisedTo(data)) || this.model.clusterVersion;
-    if (type === 'normal' && holdsCommand(data)) {
+    if (type === 'normal' && containsCommand(data)) {
       const command = decodeCommand(this.#options.platform, data);
       const question = this.questions.find(command, index);
       const { response, events } = this.model.apply(command);
@@ -139,8 +139,8 @@ export class Oracle {
     });
     const ids = [...model.leases.keys()].toSorted((a, b) => (a < b ? -1 : 1));
     const kept = tell(ids.map((lease) => [...fieldsOf(model.leases.get(lease)), model.leaseKeys(lease)]));
-    const held = tell(ids.map((lease) => [...fieldsOf(store.lease(lease)), store.leaseKeys(lease)]));
-    require(held === kept, RULE, () => `${name} has the leases ${held}, the model ${kept}`);
+    const stored = tell(ids.map((lease) => [...fieldsOf(store.lease(lease)), store.leaseKeys(lease)]));
+    require(stored === kept, RULE, () => `${name} has the leases ${stored}, the model ${kept}`);
   }
 
   // ---- event history ---------------------------------------------------------------------------------------------

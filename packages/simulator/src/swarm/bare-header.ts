@@ -35,9 +35,9 @@ export function* bareHeader(stage: Stage): Plan {
   });
   if (!(yield* stage.until(() => !victim.isRunning, 10))) return;
   victim.stall.end();
-  victim.holdsAppends = true;
+  victim.delaysAppends = true;
   stage.undoLater(() => {
-    victim.holdsAppends = false;
+    victim.delaysAppends = false;
     victim.inbox?.release();
   });
   let isTaken = false;
@@ -48,7 +48,7 @@ export function* bareHeader(stage: Stage): Plan {
   yield* stage.until(() => isTaken, 2);
   yield* stage.sleep(random.between(0, 8 * world.scenario.diskLatencyMaxMs + 2));
   victim.crash('power', 'bare header');
-  victim.holdsAppends = false;
+  victim.delaysAppends = false;
   victim.start();
   yield* stage.sleep(stage.electionMs / 2);
 }

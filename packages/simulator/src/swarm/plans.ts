@@ -99,7 +99,7 @@ function* cutTail(stage: Stage): Plan {
 
 /**
  * Fault plan that tests stale read confirmations:
- * 1. The leader starts a read, and the followers' acknowledgements are held back.
+ * 1. The leader starts a read, and the followers' acknowledgements are delayed.
  * 2. A new leader is elected, and the old leader starts a second read.
  * 3. The held acknowledgements reach the old leader.
  */
@@ -108,7 +108,7 @@ function* lateAnswers(stage: Stage): Plan {
   if (scene === undefined) return;
   const { leader, others, term } = scene;
   yield* lateInItsCheck(stage, scene);
-  stage.hold(leader, 'everything');
+  stage.delay(leader, 'everything');
   leader.read(() => {});
   const { latencyMaxMs, turnDelayMs, tickMs } = stage.world.scenario;
   yield* stage.sleep(2 * latencyMaxMs + 2 * turnDelayMs + stage.random.between(0, tickMs));
@@ -205,12 +205,12 @@ function* hungVoter(stage: Stage): Plan {
   const [voter, candidate] = others as [Member, Member];
   stage.cut(linksBetween([leader], [candidate]));
   stage.hang(voter);
-  const holdsMore = (): boolean => {
+  const hasMore = (): boolean => {
     const raft = voter.replica?.raft;
     const other = candidate.replica?.raft.lastIndex ?? 0;
     return raft !== undefined && raft.lastIndex > raft.persistedIndex && raft.lastIndex > other;
   };
-  yield* stage.until(holdsMore, 2);
+  yield* stage.until(hasMore, 2);
   stage.cut(linksBetween([leader], others));
   yield* stage.until(() => stage.isSucceeded(term), stage.random.between(1, 4));
 }

@@ -117,10 +117,10 @@ export class Stage {
     this.cut(members.flatMap((a) => members.filter((b) => apart(a, b)).flatMap((b) => linksBetween([a], [b]))));
   }
 
-  /** Holds back the member's incoming frames, either all of them or only appends. */
-  hold(member: Member, what: 'append' | 'everything'): void {
+  /** Delays the member's incoming frames until release(), either all of them or only appends. */
+  delay(member: Member, what: 'append' | 'everything'): void {
     const { inbox } = member;
-    inbox?.hold((_from, channel) => what === 'everything' || channel === what);
+    inbox?.delay((_from, channel) => what === 'everything' || channel === what);
     this.undoLater(() => inbox?.release());
   }
 

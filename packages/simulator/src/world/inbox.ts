@@ -1,5 +1,5 @@
 /**
- * Delivers network frames to one member process. Frames can be held back by kind, or recorded and replayed much later. Held and recorded
+ * Delivers network frames to one member process. Frames can be delayed by kind, or recorded and replayed much later. Delayed and recorded
  * frames are lost when the process ends, as its connections would be.
  */
 import type { MemberId } from '@quorate/raft';
@@ -18,8 +18,8 @@ const REMEMBERED_MAX = 256;
 
 export class Inbox {
   readonly #deliver: Deliver;
-  #isHeld: ((from: MemberId, channel: Channel) => boolean) | undefined;
-  readonly #held: Frame[] = [];
+  #isDelayed: ((from: MemberId, channel: Channel) => boolean) | undefined;
+  readonly #delayed: Frame[] = [];
   #remembered: Frame[] | undefined;
 
   constructor(deliver: Deliver) {
@@ -31,19 +31,19 @@ export class Inbox {
     if (this.#remembered !== undefined && this.#remembered.length < REMEMBERED_MAX) {
       this.#remembered.push({ from, channel, bytes: bytes.slice() });
     }
-    if (this.#isHeld?.(from, channel) === true) this.#held.push({ from, channel, bytes: bytes.slice() });
+    if (this.#isDelayed?.(from, channel) === true) this.#delayed.push({ from, channel, bytes: bytes.slice() });
     else this.#deliver(from, channel, bytes);
   }
 
-  /** Holds back matching frames from now on. */
-  hold(matches: (from: MemberId, channel: Channel) => boolean): void {
-    this.#isHeld = matches;
+  /** Delays matching frames until release(). */
+  delay(matches: (from: MemberId, channel: Channel) => boolean): void {
+    this.#isDelayed = matches;
   }
 
-  /** Delivers the held frames in their order and stops holding. */
+  /** Delivers the delayed frames in their order and stops delaying. */
   release(): void {
-    this.#isHeld = undefined;
-    for (const { from, channel, bytes } of this.#held.splice(0)) this.#deliver(from, channel, bytes);
+    this.#isDelayed = undefined;
+    for (const { from, channel, bytes } of this.#delayed.splice(0)) this.#deliver(from, channel, bytes);
   }
 
   /** Records frames from now on. */

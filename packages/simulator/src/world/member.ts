@@ -76,8 +76,8 @@ export class Member implements Resident {
   onTrace: TraceListener | undefined;
   /** Called before each disk operation. Returns the kind of crash to inject, or undefined for no crash. */
   onDisk: ((operation: string, path: string, bytes: number) => CrashKind | undefined) | undefined;
-  /** If true, incoming appends are held back after the member's next start. */
-  holdsAppends = false;
+  /** If true, incoming appends are delayed after the member's next start. */
+  delaysAppends = false;
   /** Called each time the member has finished handling an input. */
   onStep: (() => void) | undefined;
   /** True if the member knows that it was removed from the cluster. */
@@ -514,7 +514,7 @@ export class Member implements Resident {
       this.#enterFrame(life, from, channel, frame);
     });
     life.inbox = inbox;
-    if (this.holdsAppends) inbox.hold((_from, channel) => channel === 'append');
+    if (this.delaysAppends) inbox.delay((_from, channel) => channel === 'append');
     return {
       frame: (from, channel, frame) => inbox.frame(from, channel, frame),
       unreachable: (peer) => this.enter(life, () => life.driver?.unreachable(peer)),

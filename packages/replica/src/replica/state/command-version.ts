@@ -26,7 +26,7 @@ export function raisedTo(data: Uint8Array): number | undefined {
 }
 
 /** True if an entry is a store command. False for a new leader's empty entry, a member's name or address update, or a version upgrade. */
-export function holdsCommand(data: Uint8Array): boolean {
+export function containsCommand(data: Uint8Array): boolean {
   return data.length > 0 && data[0] !== PUBLICATION_TAG && raisedTo(data) === undefined;
 }
 

@@ -186,11 +186,11 @@ export class StoreDuties {
     // A new leader keeps all revisions until the other members have had time to report what their watchers need.
     if (this.#nowTick - this.#leaderSinceTick < 2 * this.#reportTicks) return { revision: 0 };
     let { revision, pausedRevision } = this.#owner.neededRevisions();
-    for (const [member, hold] of this.#reports) {
-      if (hold.untilTick < this.#nowTick) this.#reports.delete(member);
+    for (const [member, report] of this.#reports) {
+      if (report.untilTick < this.#nowTick) this.#reports.delete(member);
       else {
-        revision = lowest(revision, hold.revision);
-        pausedRevision = lowest(pausedRevision, hold.pausedRevision);
+        revision = lowest(revision, report.revision);
+        pausedRevision = lowest(pausedRevision, report.pausedRevision);
       }
     }
     return { revision, pausedRevision };
