@@ -112,7 +112,7 @@ interface Target {
   get(key: string): Call;
 }
 
-const SEED_CALLS: Omit<Target, 'addresses'> = {
+const KEY_API_CALLS: Omit<Target, 'addresses'> = {
   set: (key, value) => ({ method: 'POST', path: '/key', body: JSON.stringify({ key, value }), status: 201 }),
   get: (key) => ({ method: 'GET', path: `/key/${key}`, status: 200 }),
 };
@@ -188,7 +188,7 @@ async function startQuorate(): Promise<System> {
     async () => {
       const leader = await members.leader();
       const other = members.members.find((member) => member !== leader);
-      return { ...SEED_CALLS, addresses: [leader.address, other?.address ?? ''] };
+      return { ...KEY_API_CALLS, addresses: [leader.address, other?.address ?? ''] };
     },
     () => members.stop(),
   );

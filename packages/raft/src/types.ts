@@ -328,7 +328,7 @@ export interface RaftConfig {
   /**
    * Minimum bytes that each entry counts towards appendBytesMax, inflightBytesMax and committedBytesPerReadyMax. Default: 0.
    *
-   * An Entry object takes about 200 bytes of heap, however small its data. Without a minimum, those byte limits could admit enough tiny
+   * An Entry object takes about 200 bytes of heap, however small its data. Without a minimum, those byte limits could allow enough tiny
    * entries to exhaust the heap.
    */
   readonly entryBytesMin?: number;

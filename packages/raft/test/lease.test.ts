@@ -23,12 +23,12 @@ function leaseHolder(): {
   clock.ticks += ELECTION_TICKS;
   tick(ELECTION_TICKS, ...members);
   cluster.member(1).run((raft) => raft.campaign());
-  cluster.settle();
+  cluster.runUntilIdle();
   clock.ticks += 1;
   tick(1, ...members);
-  cluster.settle();
+  cluster.runUntilIdle();
   cluster.read(1, 1);
-  cluster.settle();
+  cluster.runUntilIdle();
   assert.equal(cluster.readsAnswered, 1);
   return { cluster, clock, tick };
 }
@@ -39,18 +39,18 @@ test('[C5] a leader whose program was busy does not use an expired lease', () =>
   clock.ticks += 3 * ELECTION_TICKS;
   tick(ELECTION_TICKS, 2, 3);
   cluster.member(2).run((raft) => raft.campaign());
-  cluster.settle();
+  cluster.runUntilIdle();
   assert.equal(cluster.member(2).raft.role, 'leader');
   cluster.member(2).run((raft) => raft.propose(Uint8Array.of(1)));
-  cluster.settle();
+  cluster.runUntilIdle();
   // Read from the old leader, which has had no tick since it was replaced. The old leader must notice from the clock alone that its lease
   // has expired. If it answers with a stale index, the test cluster throws.
   cluster.read(1, 2);
-  cluster.settle();
+  cluster.runUntilIdle();
   assert.equal(cluster.readsAnswered, 1);
   cluster.heal();
   tick(1, 2);
-  cluster.settle();
+  cluster.runUntilIdle();
   assert.equal(cluster.member(1).raft.leader, 2);
 });
 
@@ -59,22 +59,22 @@ test('[C5] a follower whose ticks come all at once keeps its promise to the lead
   cluster.cut(1, 3);
   clock.ticks += ELECTION_TICKS - 1;
   tick(1, 1);
-  cluster.settle();
+  cluster.runUntilIdle();
   clock.ticks += 1;
   // Send member 2 three election timeouts' worth of ticks, but do not advance the clock. The leader's lease is still valid, because it
   // expires by the clock and not by ticks. So member 2 must neither campaign nor vote for member 3.
   for (const count of [ELECTION_TICKS, 2 * ELECTION_TICKS]) {
     tick(count, 2);
     tick(2 * ELECTION_TICKS, 3);
-    cluster.settle();
+    cluster.runUntilIdle();
     assert.deepEqual([cluster.member(2).raft.role, cluster.member(3).raft.role], ['follower', 'pre-candidate']);
   }
   cluster.read(1, 2);
-  cluster.settle();
+  cluster.runUntilIdle();
   assert.equal(cluster.readsAnswered, 2);
   // Advance the clock until the lease has expired. No message has renewed it, so member 2 may vote again.
   clock.ticks += ELECTION_TICKS;
   tick(2 * ELECTION_TICKS, 3);
-  cluster.settle();
+  cluster.runUntilIdle();
   assert.equal(cluster.member(3).raft.role, 'leader');
 });

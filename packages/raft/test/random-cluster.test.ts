@@ -218,7 +218,7 @@ class Run {
     this.#slowMember = 0;
     for (const member of cluster.members.values()) if (!member.up) member.start();
     for (let round = 0; round < 200; round++) {
-      cluster.settle();
+      cluster.runUntilIdle();
       this.#ticks();
       const leader = cluster.up.find(({ raft }) => raft.role === 'leader' && raft.commit === raft.lastIndex);
       if (leader === undefined || leader.raft.config.autoLeave) continue;

@@ -38,18 +38,18 @@ export interface Inexpressible {
 }
 
 /** Creates an edit to a file in packages/raft/src. Pass the path relative to that folder, without `.ts`. */
-export function inRaft(room: string, find: string, replace: string): Edit {
-  return { file: `packages/raft/dist/src/${room}.js`, find, replace };
+export function inRaft(path: string, find: string, replace: string): Edit {
+  return { file: `packages/raft/dist/src/${path}.js`, find, replace };
 }
 
 /** Creates an edit to a file in packages/replica/src. Pass the path relative to that folder, without `.ts`. */
-export function inReplica(room: string, find: string, replace: string): Edit {
-  return { file: `packages/replica/dist/src/${room}.js`, find, replace };
+export function inReplica(path: string, find: string, replace: string): Edit {
+  return { file: `packages/replica/dist/src/${path}.js`, find, replace };
 }
 
 /** Creates an edit to a file in packages/server/src. Pass the path relative to that folder, without `.ts`. */
-export function inServer(room: string, find: string, replace: string): Edit {
-  return { file: `packages/server/dist/src/${room}.js`, find, replace };
+export function inServer(path: string, find: string, replace: string): Edit {
+  return { file: `packages/server/dist/src/${path}.js`, find, replace };
 }
 
 export function serverTest(name: string): string {

@@ -205,7 +205,7 @@ export class Cluster {
   }
 
   /** Delivers messages and processes each member's Raft output until the cluster is idle. Returns the number of messages delivered. */
-  settle(rounds: number = 1_000): number {
+  runUntilIdle(rounds: number = 1_000): number {
     let delivered = 0;
     for (let round = 0; round < rounds; round++) {
       for (const { id } of this.up) {
@@ -218,6 +218,11 @@ export class Cluster {
       delivered += batch.length;
     }
     throw new Error(`the cluster does not settle within ${rounds} rounds`);
+  }
+
+  /** @deprecated Use runUntilIdle(). */
+  settle(rounds?: number): number {
+    return this.runUntilIdle(rounds);
   }
 
   #check(member: TestMember): void {

@@ -100,7 +100,7 @@ export class Interaction {
   /**
    * Processes each member's pending Raft output and delivers messages until the cluster is idle. An empty `ids` list selects all members.
    */
-  settle(ids: readonly MemberId[]): void {
+  runUntilIdle(ids: readonly MemberId[]): void {
     const { cluster } = this;
     for (let round = 0; round < 200; round++) {
       for (const { id } of cluster.up) if (ids.length === 0 || ids.includes(id)) this.process(id);
@@ -110,6 +110,11 @@ export class Interaction {
       for (const envelope of batch) this.deliver(envelope);
     }
     throw new Error('does not settle');
+  }
+
+  /** @deprecated Use runUntilIdle(). */
+  settle(ids: readonly MemberId[]): void {
+    this.runUntilIdle(ids);
   }
 }
 
@@ -170,7 +175,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   reverse: (i) => {
     i.cluster.network.reverse();
   },
-  settle: (i, ids) => i.settle(ids.map(Number)),
+  settle: (i, ids) => i.runUntilIdle(ids.map(Number)),
   cut: (i, [from, to]) => i.cluster.cut(Number(from), Number(to)),
   isolate: (i, [id]) => i.cluster.isolate(Number(id)),
   heal: (i) => i.cluster.heal(),

@@ -27,7 +27,7 @@ function cluster(
     /** Learners that are to be promoted to voters once they have caught up. */
     toVote?: number[];
     /** Members that have been connected for a long time. */
-    settled?: number[];
+    stable?: number[];
   } = {},
 ): ClusterView {
   const { unstarted = [], toVote = [] } = options;
@@ -43,7 +43,7 @@ function cluster(
     promoteWhenCaughtUp: toVote.includes(id),
   }));
   directory.applyConfigChange({ changes: [], transition: 'auto', context: encodeMembers(members) }, config);
-  const { unreachable = [], settled = active } = options;
+  const { unreachable = [], stable = active } = options;
   return {
     self,
     directory,
@@ -51,7 +51,7 @@ function cluster(
     isActive: (id) => active.includes(id),
     isUnreachable: (id) => unreachable.includes(id),
     isUp: (id) => active.includes(id) && !unreachable.includes(id),
-    isSettled: (id) => settled.includes(id) && !unreachable.includes(id),
+    isStable: (id) => stable.includes(id) && !unreachable.includes(id),
   };
 }
 
@@ -235,11 +235,11 @@ describe('planAdmit', () => {
   });
 
   it("refuses any member by etcd's rules before enough voters have been connected for five seconds", () => {
-    const young = cluster({ settled: [1, 2] });
+    const young = cluster({ stable: [1, 2] });
     for (const isLearner of [false, true]) {
       assert.equal(admit(young, ['http://new:1'], isLearner, true), 'unhealthy');
       assert.equal(admit(young, ['http://host3:1'], isLearner, true), 'unhealthy');
-      assert.equal(admit(cluster({ voters: [1], settled: [] }), ['http://new:1'], isLearner, true).slice(0, 3), 'to ');
+      assert.equal(admit(cluster({ voters: [1], stable: [] }), ['http://new:1'], isLearner, true).slice(0, 3), 'to ');
     }
     assert.equal(admit(young, ['http://new:1']), 'to vote');
   });
@@ -367,16 +367,16 @@ describe('planRemove', () => {
   });
 
   it("refuses by etcd's rules before enough voters have been connected for five seconds", () => {
-    const young = cluster({ settled: [1] });
+    const young = cluster({ stable: [1] });
     assert.equal(remove(young, 2), 'change');
     assert.equal(remove(young, 2, true), 'unhealthy');
-    assert.equal(remove(cluster({ settled: [1, 3] }), 2, true), 'unhealthy');
-    assert.equal(remove(cluster({ voters: [1, 2, 3, 4], settled: [1, 3, 4] }), 2, true), 'change');
-    assert.equal(remove(cluster({ voters: [1, 2], settled: [1, 2] }), 2, true), 'change');
+    assert.equal(remove(cluster({ stable: [1, 3] }), 2, true), 'unhealthy');
+    assert.equal(remove(cluster({ voters: [1, 2, 3, 4], stable: [1, 3, 4] }), 2, true), 'change');
+    assert.equal(remove(cluster({ voters: [1, 2], stable: [1, 2] }), 2, true), 'change');
   });
 
   it('removes a learner, whichever members are up', () => {
-    assert.equal(remove(cluster({ learners: [4], active: [1, 2], settled: [] }), 4, true), 'change');
+    assert.equal(remove(cluster({ learners: [4], active: [1, 2], stable: [] }), 4, true), 'change');
   });
 
   it('refuses an unknown member', () => {

@@ -153,7 +153,7 @@ export class HttpApi implements RequestHandler {
     const path = mark === -1 ? target : target.slice(0, mark);
     const query = mark === -1 ? '' : target.slice(mark + 1);
     if (this.#gate?.isNeeded === true) {
-      return this.#gate.admit(request, path, (keys) => this.#route(request, path, query, keys));
+      return this.#gate.authorize(request, path, (keys) => this.#route(request, path, query, keys));
     }
     return this.#route(request, path, query, this.#keys);
   }

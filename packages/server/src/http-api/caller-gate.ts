@@ -53,7 +53,7 @@ export class CallerGate {
    * Returns an error response if the request is not authorized. Otherwise calls `serve`, passing the handlers that serve /key with the
    * caller's permissions.
    */
-  admit(request: HttpRequest, path: string, serve: (keys: KeyCalls | undefined) => Answer): Answer {
+  authorize(request: HttpRequest, path: string, serve: (keys: KeyCalls | undefined) => Answer): Answer {
     const need = needOf(request.method, path);
     // The join token or a member certificate grants access to the routes needed for joining.
     const isForMembers = need === 'user' || (request.method === 'POST' && path === '/cluster/members');
@@ -61,7 +61,7 @@ export class CallerGate {
     const authorization = authorizationOf(request.headers);
     const caller = this.#options.callers.identify({ authorization, certificateName: request.peer?.certificateName });
     if (caller !== 'unchecked') return this.#serve(caller, need, serve);
-    return this.#check(authorization ?? '', request.peer?.address ?? '', () => this.admit(request, path, serve));
+    return this.#check(authorization ?? '', request.peer?.address ?? '', () => this.authorize(request, path, serve));
   }
 
   #serve(caller: Caller | 'invalid' | undefined, need: Need, serve: (keys: KeyCalls) => Answer): Answer {

@@ -45,7 +45,7 @@ export function queryParameter(query: string, name: string): string | undefined 
   return new URLSearchParams(query).get(name) ?? undefined;
 }
 
-/** Whether the value exceeds `max` bytes in UTF-8. Counts the bytes only if the string's length alone does not settle the question. */
+/** Whether the value exceeds `max` bytes in UTF-8. Counts the bytes only if the string's length alone does not answer the question. */
 export function isLongerThan(value: string | Uint8Array, max: number): boolean {
   if (typeof value !== 'string') return value.length > max;
   if (value.length > max) return true;

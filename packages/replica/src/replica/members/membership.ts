@@ -44,12 +44,12 @@ export interface ClusterView {
   isUnreachable(id: MemberId): boolean;
   /** Heard from since the request came, over a connection that holds; or itself. */
   isUp(id: MemberId): boolean;
-  /** Connected for SETTLED_MS, or itself. */
-  isSettled(id: MemberId): boolean;
+  /** Connected for STABLE_MS, or itself. */
+  isStable(id: MemberId): boolean;
 }
 
 /** With `isStrict`, voters are changed only where enough of them have been connected for so long, as at etcd. */
-export const SETTLED_MS = 5_000;
+export const STABLE_MS = 5_000;
 
 export type AddPlan =
   | { readonly kind: 'exists'; readonly member: DirectoryMember }
@@ -165,10 +165,10 @@ function checkNewcomer(view: ClusterView, { isLearner, isStrict = false }: Admit
     return refused('not-enough-started', `${started} voters have been started; with another one ${quorum} are needed`);
   }
   const isThere = (id: MemberId): boolean =>
-    isStrict ? view.isSettled(id) : view.isActive(id) && !view.isUnreachable(id);
+    isStrict ? view.isStable(id) : view.isActive(id) && !view.isUnreachable(id);
   const up = voters.filter(isThere).length;
   if (up >= quorum) return undefined;
-  const since = isStrict ? ` and have been connected for ${SETTLED_MS / 1000} s` : '';
+  const since = isStrict ? ` and have been connected for ${STABLE_MS / 1000} s` : '';
   const refusal = refused('unhealthy', `${up} voters are up${since}; with another one ${quorum} are needed`);
   return { ...refusal, transient: isStrict ? false : 'new-leader' };
 }
@@ -269,9 +269,9 @@ function checkRemoval(view: ClusterView, removed: MemberId): Refused | undefined
   }
   // One that is down is no part of the quorum that there is.
   const isDown = removed !== view.self && (view.isUnreachable(removed) || !view.isActive(removed));
-  const settled = votersToBe(view).filter((id) => view.isSettled(id)).length;
-  if (!isDown && settled - 1 < quorum) {
-    const message = `${settled} voters have been connected for ${SETTLED_MS / 1000} s`;
+  const stable = votersToBe(view).filter((id) => view.isStable(id)).length;
+  if (!isDown && stable - 1 < quorum) {
+    const message = `${stable} voters have been connected for ${STABLE_MS / 1000} s`;
     return refused('unhealthy', `${message}; without one of them ${quorum} are needed`);
   }
   const unsafe = checkQuorum(view, removed);

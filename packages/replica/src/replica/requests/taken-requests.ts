@@ -57,7 +57,7 @@ export class TakenRequests {
   }
 
   /**
-   * Looks up a forwarded request and settles its status. Returns:
+   * Looks up a forwarded request and makes its status final. Returns:
    * - its log index, if it was proposed;
    * - PENDING, if it has arrived but is not proposed yet;
    * - NEVER, if it was refused or has not arrived;

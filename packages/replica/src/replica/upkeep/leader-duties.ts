@@ -15,7 +15,7 @@ import {
   planPromote,
   planRemove,
   planUpdate,
-  SETTLED_MS,
+  STABLE_MS,
   type Transience,
 } from '../members/membership.js';
 import type { Peers } from '../members/peers.js';
@@ -347,7 +347,7 @@ export class LeaderDuties {
       isActive: (id) => id === self || active.has(id),
       isUnreachable: (id) => peers.isUnreachable(id),
       isUp: (id) => id === self || peers.isHeardAfter(id, askedTick),
-      isSettled: (id) => id === self || peers.connectedTicks(id) * tickMs >= SETTLED_MS,
+      isStable: (id) => id === self || peers.connectedTicks(id) * tickMs >= STABLE_MS,
     };
   }
 
