@@ -30,40 +30,10 @@ export type ErrorKind =
   | 'cancelled';
 
 /** The precise cause of an error. Each code belongs to one broad category, the error's `kind`. */
-export type AnyErrorCode =
-  | ErrorKind
-  | 'invalid-argument'
-  | 'key-empty'
-  | 'key-too-long'
-  | 'value-too-long'
-  | 'request-too-large'
-  | 'answer-too-large'
-  | 'compacted'
-  | 'future-revision'
-  | 'lease-not-found'
-  | 'member-not-found'
-  | 'member-exists'
-  | 'member-not-caught-up'
-  | 'not-a-learner'
-  | 'too-many-learners'
-  | 'bad-transferee'
-  | 'configuration-refused'
-  | 'too-many-keys'
-  | 'permission-denied'
-  | 'no-leader'
-  | 'not-leader'
-  | 'timeout'
-  | 'busy'
-  | 'stopped'
-  | 'removed'
-  | 'disk'
-  | 'corrupt'
-  | 'data-folder'
-  | 'not-opened'
-  | 'not-enough-started'
-  | 'unhealthy';
+export type AnyErrorCode = ErrorKind | keyof typeof KINDS;
 
-const KINDS: Readonly<Record<AnyErrorCode, ErrorKind>> = {
+/** The kind of each code. The compiler requires a row for every code of a member, because QuorateError extends StoreError. */
+const KINDS = {
   invalid: 'invalid',
   'invalid-argument': 'invalid',
   'key-empty': 'invalid',
@@ -102,7 +72,7 @@ const KINDS: Readonly<Record<AnyErrorCode, ErrorKind>> = {
   'not-opened': 'unavailable',
   'not-enough-started': 'unavailable',
   unhealthy: 'unavailable',
-};
+} as const;
 
 /** The error thrown by every failed call. `kind` is the broad category to handle, and `code` is the precise cause. */
 export class StoreError extends Error {
