@@ -18,6 +18,7 @@ import type { Channel } from '../seams/network.js';
 import { CHANNELS } from '../seams/network.js';
 import type { Platform } from '../seams/platform.js';
 import { WireError } from '../wire/error.js';
+import { ADDRESS_CHARS_MAX, DIRECTORY_BYTES_MAX } from '../wire/limits.js';
 import { ByteReader } from '../wire/reader.js';
 import { commonVersion, FIRST_VERSION, type Versions } from '../wire/versions.js';
 import { ByteWriter } from '../wire/writer.js';
@@ -47,8 +48,6 @@ export interface Answer {
   readonly refusal: RefusalReason | undefined;
 }
 
-/** Maximum address length: a 253-character DNS name, a colon and a port, plus headroom. */
-export const ADDRESS_CHARS_MAX = 280;
 /** Maximum body size of a handshake message, in every protocol version. */
 export const HANDSHAKE_BYTES_MAX = 512;
 
@@ -57,8 +56,6 @@ const ANSWER_MAGIC: readonly number[] = [0x51, 0x52, 0x54, 0x32]; // "QRT2"
 const QUERY_MAGIC: readonly number[] = [0x51, 0x52, 0x54, 0x33]; // "QRT3"
 const VIEW_MAGIC: readonly number[] = [0x51, 0x52, 0x54, 0x34]; // "QRT4"
 const ENVELOPE_BYTES = 12;
-/** Maximum body size of the response to a membership query. The member list in a snapshot has the same limit. */
-export const VIEW_BYTES_MAX: number = 16 * 1024 * 1024;
 /** Refusal reasons, indexed by their wire code. Code 0 means that the connection was accepted. */
 const REFUSALS: readonly (RefusalReason | undefined)[] = [
   undefined,
@@ -77,7 +74,7 @@ const SIDES: Readonly<Record<HandshakeSide, { readonly magic: readonly number[];
   hello: { magic: HELLO_MAGIC, bytesMax: HANDSHAKE_BYTES_MAX },
   answer: { magic: ANSWER_MAGIC, bytesMax: HANDSHAKE_BYTES_MAX },
   query: { magic: QUERY_MAGIC, bytesMax: HANDSHAKE_BYTES_MAX },
-  view: { magic: VIEW_MAGIC, bytesMax: VIEW_BYTES_MAX },
+  view: { magic: VIEW_MAGIC, bytesMax: DIRECTORY_BYTES_MAX },
 };
 
 /** Returns a member's address in a form that a handshake message can carry, or '' if the address has no such form. */
@@ -180,12 +177,12 @@ export function decodeQuery(body: Uint8Array): number | undefined {
   return about;
 }
 
-/** Encodes the response to a membership query. Throws a RangeError if the response exceeds VIEW_BYTES_MAX. */
+/** Encodes the response to a membership query. Throws a RangeError if the response exceeds DIRECTORY_BYTES_MAX. */
 export function encodeView(platform: Platform, json: Uint8Array): Uint8Array {
   const writer = new ByteWriter(platform);
   writer.varint(QUERY_VERSION);
   writer.bytes(json);
-  return envelope(platform, VIEW_MAGIC, writer.take(), VIEW_BYTES_MAX);
+  return envelope(platform, VIEW_MAGIC, writer.take(), DIRECTORY_BYTES_MAX);
 }
 
 /**

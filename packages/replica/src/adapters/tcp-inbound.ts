@@ -5,9 +5,11 @@
  * The hello must arrive within handshakeTimeoutMs, and at most a few hundred bytes are buffered for it. Malformed input closes the
  * connection and has no other effect.
  */
+
 import type { Socket } from 'node:net';
 import type { Platform } from '../seams/platform.js';
 import { WireError } from '../wire/error.js';
+import { DIRECTORY_BYTES_MAX } from '../wire/limits.js';
 import { commonVersion, FIRST_VERSION, type Versions } from '../wire/versions.js';
 import { readDirectly } from './direct-reads.js';
 import { FRAME_HEADER_BYTES, FrameError, FrameParser } from './tcp-framing.js';
@@ -19,7 +21,6 @@ import {
   encodeView,
   HandshakeReader,
   type Hello,
-  VIEW_BYTES_MAX,
 } from './tcp-handshake.js';
 import type { PeerCounters, TcpLimits } from './tcp-limits.js';
 import { forget, later } from './timers.js';
@@ -126,7 +127,7 @@ export class TcpInbound {
       // If the query's version is unsupported, send a response without content. That response still tells the sender which query version
       // this member uses.
       const view = about === undefined ? new Uint8Array(0) : this.#options.view(about);
-      if (view.length >= VIEW_BYTES_MAX) throw new WireError(`a view of ${view.length} bytes cannot be sent`);
+      if (view.length >= DIRECTORY_BYTES_MAX) throw new WireError(`a view of ${view.length} bytes cannot be sent`);
       this.#socket.write(encodeView(platform, view));
       this.#finish('answered a query');
       return;

@@ -8,7 +8,8 @@
 import { inspect, types } from 'node:util';
 import { type Bytes, QuorateError } from '../api/api.js';
 import { DIRECTORY_FULL_BYTES, NAME_CHARS_MAX } from '../replica/members/directory.js';
-import { URL_CHARS_MAX, URLS_MAX } from '../replica/members/peer-urls.js';
+import { URLS_MAX } from '../replica/members/peer-urls.js';
+import { ADDRESS_CHARS_MAX } from '../wire/limits.js';
 import { nearest } from './nearest.js';
 
 export type Check<T> = (name: string, value: unknown) => T;
@@ -92,8 +93,8 @@ export const urls: Check<readonly string[]> = listOf(text, 'a list of URLs');
 
 /** Validates an address or URL that will be stored in the cluster's member list. */
 export const publishedAddress: Check<string> = kind(
-  `a text of at most ${URL_CHARS_MAX} characters`,
-  (value) => typeof value === 'string' && value.length <= URL_CHARS_MAX,
+  `a text of at most ${ADDRESS_CHARS_MAX} characters`,
+  (value) => typeof value === 'string' && value.length <= ADDRESS_CHARS_MAX,
 );
 
 export const publishedUrls: Check<readonly string[]> = (name, value) => {

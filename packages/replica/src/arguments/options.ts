@@ -1,13 +1,14 @@
 /** The options of open(): units, defaults and checks. */
+
 import { parseAddress } from '../adapters/tcp-sockets.js';
 import { CIPHER_SUITES } from '../adapters/tls-ciphers.js';
 import type { TlsOptions } from '../adapters/tls-options.js';
 import type { JoinRequest, JoinResult, MemberAddress } from '../api/api.js';
 import { LEARNERS_MAX, SNAPSHOT_LOG_BYTES_MIN } from '../replica/common/limits.js';
 import type { QuotaOptions } from '../replica/common/options.js';
-import { URL_CHARS_MAX } from '../replica/members/peer-urls.js';
 import type { Trace } from '../seams/index.js';
 import { SEGMENT_BYTES_DEFAULT } from '../wal/log.js';
+import { ADDRESS_CHARS_MAX } from '../wire/limits.js';
 import { VERSIONS } from '../wire/versions.js';
 import { type AuthOptions, authOptions } from './auth-options.js';
 import {
@@ -253,14 +254,14 @@ export const folder: Check<string> = kind(
 
 /** Builds a validator for a host:port address. Port 0 is allowed only for listening. */
 function address(portMin: 0 | 1): Check<string> {
-  const allowed = `host:port or [IPv6 address]:port with a port from ${portMin} to 65535, of at most ${URL_CHARS_MAX} characters`;
+  const allowed = `host:port or [IPv6 address]:port with a port from ${portMin} to 65535, of at most ${ADDRESS_CHARS_MAX} characters`;
   return kind(allowed, (value) => typeof value === 'string' && isAddress(value, portMin));
 }
 
 function isAddress(value: string, portMin: 0 | 1): boolean {
   try {
     parseAddress(portMin === 0 ? value.replace(/:0$/, ':1') : value);
-    return value.length <= URL_CHARS_MAX;
+    return value.length <= ADDRESS_CHARS_MAX;
   } catch {
     return false;
   }

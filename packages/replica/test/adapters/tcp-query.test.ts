@@ -2,19 +2,15 @@
  * Tests the queries that a process sends to its peers before it joins a cluster. A peer answers even if it has not joined a cluster itself.
  * A query sent to an unrelated program fails cleanly.
  */
+
 import assert from 'node:assert/strict';
 import { createServer, type Server } from 'node:net';
 import { afterEach, describe, it } from 'node:test';
-import {
-  encodeQuery,
-  encodeView,
-  HandshakeReader,
-  helloAddress,
-  VIEW_BYTES_MAX,
-} from '../../src/adapters/tcp-handshake.js';
+import { encodeQuery, encodeView, HandshakeReader, helloAddress } from '../../src/adapters/tcp-handshake.js';
 import { askPeer, QueryListener } from '../../src/adapters/tcp-query.js';
 import { waitUntil } from '../../src/testing/conditions.js';
 import { freePorts } from '../../src/testing/free-ports.js';
+import { DIRECTORY_BYTES_MAX } from '../../src/wire/limits.js';
 import { platform } from '../wire/platform.js';
 import { helloBytes, knock, TestMember } from './tcp-support.js';
 
@@ -82,15 +78,15 @@ describe('a query', () => {
   });
 
   it('is answered by views up to the longest one', async () => {
-    const longest = 'x'.repeat(VIEW_BYTES_MAX - 1);
+    const longest = 'x'.repeat(DIRECTORY_BYTES_MAX - 1);
     assert.equal(await ask(await listener(longest)), longest);
-    assert.throws(() => encodeView(platform, Buffer.alloc(VIEW_BYTES_MAX)), RangeError);
+    assert.throws(() => encodeView(platform, Buffer.alloc(DIRECTORY_BYTES_MAX)), RangeError);
   });
 
   it('fails, and leaves the member running, if the view is too long', async () => {
     const member = await TestMember.start(1, { view: (about) => Buffer.alloc(about, 'x') });
     ends.push(() => member.network.close());
-    await assert.rejects(ask(member.port, VIEW_BYTES_MAX), /closed without an answer|ECONNRESET/);
+    await assert.rejects(ask(member.port, DIRECTORY_BYTES_MAX), /closed without an answer|ECONNRESET/);
     assert.equal((await ask(member.port, 70_000)).length, 70_000);
   });
 

@@ -5,7 +5,9 @@
  * another instance is a member that lost its folder. It must not vote as if it still had its log [B35] [B66], so its
  * old identity is removed and a new one added in the same configuration change.
  */
+
 import { type ConfigChange, type ConfigState, isLearner, isVoter, type MemberId, majorityOf } from '@quorate/raft';
+import { ADDRESS_CHARS_MAX } from '../../wire/limits.js';
 import { type Failure, failure } from '../common/failure.js';
 import {
   DIRECTORY_FULL_BYTES,
@@ -15,7 +17,7 @@ import {
   NAME_CHARS_MAX,
   type Publication,
 } from './directory.js';
-import { dialAddress, orderedPeerUrls, URL_CHARS_MAX, urlsOf } from './peer-urls.js';
+import { dialAddress, orderedPeerUrls, urlsOf } from './peer-urls.js';
 
 export interface AddRequest {
   readonly name: string;
@@ -289,9 +291,9 @@ function isSameFolder(present: DirectoryMember, request: AddRequest): boolean {
 
 const CHARS_MAX = [
   ['name', NAME_CHARS_MAX],
-  ['peerAddress', URL_CHARS_MAX],
-  ['clientAddress', URL_CHARS_MAX],
-  ['instance', URL_CHARS_MAX],
+  ['peerAddress', ADDRESS_CHARS_MAX],
+  ['clientAddress', ADDRESS_CHARS_MAX],
+  ['instance', ADDRESS_CHARS_MAX],
 ] as const;
 
 /** Describes the first field that exceeds its limit, if any. */

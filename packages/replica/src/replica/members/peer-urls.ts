@@ -1,14 +1,14 @@
 /** Peer URLs as in etcd: `http://host:port`, or https. Members connect to the host and port of the first one. */
+import { ADDRESS_CHARS_MAX } from '../../wire/limits.js';
 
 const PEER_URL = /^https?:\/\/((?:\[[0-9A-Fa-f:.]+(?:%[\w.-]+)?\]|[^\s:/@[\]?#]+):(\d{1,5}))\/?$/;
 const PORT_MAX = 65_535;
 /** Maximum number of URLs per member. */
 export const URLS_MAX = 64;
-export const URL_CHARS_MAX = 280;
 
 /** host:port of a peer URL; undefined if the URL is invalid. */
 export function dialAddress(url: string): string | undefined {
-  const match = url.length > URL_CHARS_MAX ? null : PEER_URL.exec(url);
+  const match = url.length > ADDRESS_CHARS_MAX ? null : PEER_URL.exec(url);
   const port = Number(match?.[2]);
   return port >= 1 && port <= PORT_MAX ? match?.[1] : undefined;
 }

@@ -1,10 +1,9 @@
 /** The serialised form of a state machine: the member directory's length, the directory, then the serialised store. */
+import { DIRECTORY_BYTES_MAX } from '../../wire/limits.js';
 import { Directory } from '../members/directory.js';
 
 /** Size of the little-endian length field that precedes the directory. */
 const DIRECTORY_LENGTH_BYTES = 4;
-/** Sanity limit: a larger directory length is treated as corruption. */
-const DIRECTORY_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Encodes the header that precedes the serialised store. Throws a RangeError for a directory that StateStream would refuse. */
 export function encodeHead(directory: Uint8Array): Uint8Array {
