@@ -1,10 +1,10 @@
 /** Tests watches when the connection goes silent, when the token becomes invalid, and when a waiting watch is closed. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { SERVICES } from '@quorate/proto';
 import { waitUntil } from '@quorate/replica/testing';
 import { Client } from '../src/index.js';
+import { TestClock } from './clock.js';
 import { answeringServer } from './fake-server.js';
 import { Link } from './link.js';
 import { type Kind, type Servers, skipOf, startServers } from './servers.js';
@@ -22,7 +22,24 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       await servers.stop();
     });
 
-    test('a watch goes on after its connection was silent for longer than any call may take', async () => {
+    /** Advances the clock in steps until `isDone`. A round trip after each step lets the sockets keep up with the clock. */
+    async function passUntil(clock: TestClock, isDone: () => boolean): Promise<void> {
+      for (const endMs = clock.nowMs + 30_000; !isDone(); clock.pass(10)) {
+        assert.ok(clock.nowMs < endMs, `still false: ${isDone.toString()}`);
+        await client.kv.get('s/1');
+      }
+    }
+
+    /** Advances the clock until the promise settles. */
+    async function passDuring<T>(clock: TestClock, promise: Promise<T>): Promise<T> {
+      let isSettled = false;
+      void Promise.allSettled([promise]).then(() => (isSettled = true));
+      await passUntil(clock, () => isSettled);
+      return await promise;
+    }
+
+    test('a watch goes on after its connection was silent for longer than any call may take', async (t) => {
+      const clock = new TestClock(t);
       const link = await Link.to(servers.endpoints[0] as string);
       const far = new Client({
         endpoints: [link.endpoint],
@@ -34,16 +51,21 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       const watch = far.watch({ prefix: 's/' });
       const events = watch[Symbol.asyncIterator]();
       const first = events.next();
-      await waitUntil(() => watch.nextRevision > 0, 'the watch stands');
+      await passUntil(clock, () => watch.nextRevision > 0);
+      const { resumptions } = watch;
       link.isSilent = true;
       await client.kv.put('s/1', 'x');
-      await delay(1_500);
+      const silenceEndMs = clock.nowMs + 1_500;
+      await passUntil(clock, () => clock.nowMs >= silenceEndMs);
       link.isSilent = false;
       await client.kv.put('s/2', 'x');
-      const seen = [await first, await events.next()].map(({ value }) => value?.keyValue.key.toString());
+      const seen = [await passDuring(clock, first), await passDuring(clock, events.next())].map(({ value }) =>
+        value?.keyValue.key.toString(),
+      );
       assert.deepEqual(seen, ['s/1', 's/2']);
+      assert.ok(watch.resumptions > resumptions, 'the client gave up the silent connection');
       await events.return(undefined);
-      await Promise.all([far.close(), link.close()]);
+      await passDuring(clock, Promise.all([far.close(), link.close()]));
     });
 
     test('a watch can be left while it waits, and is iterated once', async () => {
