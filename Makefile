@@ -3,6 +3,8 @@ SHELL := /bin/bash
 NPM_STAMP := node_modules/.quorate-installed
 MANIFESTS := package.json package-lock.json $(wildcard packages/*/package.json)
 BIN := node_modules/.bin
+# The generator writes this file last, so the file stands for all generated sources.
+GENERATED := packages/proto/src/messages/services.generated.ts
 SERVE := node packages/server/dist/programs/quorate.js serve
 
 .PHONY: help cluster run1 run2 run3 run-test test clients check format build package image simulate calls bench bench-etcd mutants clean
@@ -40,7 +42,7 @@ check: build ## formatting, lint and the repository's own rules
 format: $(NPM_STAMP) ## format every file
 	@$(BIN)/biome check --write .
 
-build: $(NPM_STAMP) ## compile everything that changed
+build: $(NPM_STAMP) $(GENERATED) ## compile everything that changed
 	@$(BIN)/tsc -b
 	@node tools/dist/bundle.js
 
@@ -67,7 +69,11 @@ mutants: build ## plant known bugs in copies of the code, see which of them the 
 	@node packages/simulator/dist/mutants/bin.js --jobs 2 --write docs/mutants.md
 
 clean: ## remove what was built and installed, and the members' data
-	rm -rf node_modules dist archives packages/*/dist packages/*/node_modules tools/dist bench/dist bench/results node1 node2 node3
+	rm -rf node_modules dist archives packages/*/dist packages/*/node_modules packages/proto/src/*/*.generated.ts tools/dist bench/dist bench/results node1 node2 node3
+
+$(GENERATED): $(NPM_STAMP) $(wildcard packages/proto/api/*.proto packages/proto/generator/*.ts)
+	@$(BIN)/tsc -b packages/proto/generator
+	@node packages/proto/dist/generator/main.js
 
 $(NPM_STAMP): $(MANIFESTS)
 	@node -e 'const [a, b] = process.versions.node.split(".").map(Number); if (a < 20 || a === 21 || (a === 20 && b < 19) || (a === 22 && b < 2)) { console.error("Quorate needs Node.js 20.19 or a later 20, or 22.2 or anything newer; this is " + process.version); process.exit(1); }'

@@ -1,22 +1,13 @@
-/** The generated sources belong to api/*.proto, and their codecs merge messages as protobuf requires. */
+/** The generated codecs merge messages as protobuf requires. */
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
-import path from 'node:path';
 import { test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import * as fc from 'fast-check';
-import { generatedFiles } from '../generator/files.js';
 import { type MessageDescriptor, propertyName } from '../src/common/descriptor.js';
 import { CODECS, type Codec } from '../src/index.js';
 import { MESSAGE_NAMES, MESSAGE_TABLE, message } from './arbitrary.js';
 
 type AnyMessage = Record<string, unknown>;
-
-for (const [file, text] of generatedFiles()) {
-  test(`${path.basename(file)} is what the generator makes`, () => {
-    assert.ok(readFileSync(file, 'utf8') === text, 'run `node packages/proto/dist/generator/main.js` and build again');
-  });
-}
 
 /** Returns the result of reading `later` into `earlier`. */
 function merged(name: string, earlier: AnyMessage, later: AnyMessage): AnyMessage {
