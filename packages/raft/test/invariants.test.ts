@@ -6,7 +6,7 @@ import { configOf, initialOf } from './support/member.js';
 
 const DATA = new Uint8Array(10);
 
-function settle(raft: Raft): Raft {
+function drain(raft: Raft): Raft {
   while (raft.hasReady()) {
     const ready = raft.ready();
     raft.persisted(ready.id);
@@ -20,9 +20,9 @@ function settle(raft: Raft): Raft {
 function leader(): Raft {
   const raft = new Raft(configOf(), initialOf([1]));
   raft.campaign();
-  settle(raft);
+  drain(raft);
   raft.propose(DATA);
-  return settle(raft);
+  return drain(raft);
 }
 
 /** Returns the core's state, cast to a type that lets the test modify it. */

@@ -2,15 +2,15 @@
  * Reproduces figure 8 of the Raft paper, with variations. Three members have special roles:
  *
  * - `leader`: the original leader.
- * - `follower`: the only follower that receives the original leader's new entries.
+ * - `mirror`: the only follower that receives the original leader's new entries.
  * - `second`: the next leader.
  *
  * Braces show which members are connected in each step.
  *
- *   1  {leader, holder}            only these two get the new entries; the rest elect `second`, which cannot replicate
- *   2  {second, leader or holder}  `second` overwrites that member's new entries with an entry of its own term
+ *   1  {leader, mirror}            only these two get the new entries; the rest elect `second`, which cannot replicate
+ *   2  {second, leader or mirror}  `second` overwrites that member's new entries with an entry of its own term
  *   3  {leader, two others}        `leader` is elected again, but still has no quorum for its entries
- *   4  {holder, two others}        `follower` may be elected with its own log (`leader` instead, if `follower` was overwritten)
+ *   4  {mirror, two others}        `mirror` may be elected with its own log (`leader` instead, if `mirror` was overwritten)
  *
  * The other members vote but receive no appends until step 4. Frames that `leader` received in step 1 are replayed in step 3.
  */
@@ -21,19 +21,19 @@ export function* figureEight(stage: Stage): Plan {
   const scene = yield* stage.scene(4);
   if (scene === undefined) return;
   const { leader, others, term } = scene;
-  const [follower, ...rest] = others as [Member, ...Member[]];
+  const [mirror, ...rest] = others as [Member, ...Member[]];
 
   for (const member of rest) stage.delay(member, 'append');
   leader.inbox?.remember();
-  stage.allow([leader, follower], rest);
+  stage.allow([leader, mirror], rest);
   const isReplicated = (): boolean => {
     const raft = leader.replica?.raft;
     return (
-      raft !== undefined && raft.lastIndex > raft.commit + 1 && follower.replica?.raft.persistedIndex === raft.lastIndex
+      raft !== undefined && raft.lastIndex > raft.commit + 1 && mirror.replica?.raft.persistedIndex === raft.lastIndex
     );
   };
   yield* stage.until(isReplicated, 2);
-  // Wait until the acknowledgements from `follower` have reached the leader.
+  // Wait until the acknowledgements from `mirror` have reached the leader.
   yield* stage.sleep(2 * stage.world.scenario.latencyMaxMs);
   const entries = lastIndex(leader);
   yield* stage.until(() => rest.some((member) => lead(member, term)), 4);
@@ -41,7 +41,7 @@ export function* figureEight(stage: Stage): Plan {
   if (second === undefined) return;
   const secondTerm = second.replica?.raft.term ?? 0;
 
-  const [overwritten, other] = stage.random.chance(0.5) ? [leader, follower] : [follower, leader];
+  const [overwritten, other] = stage.random.chance(0.5) ? [leader, mirror] : [mirror, leader];
   stage.release(second);
   stage.allow([second, overwritten]);
   yield* stage.until(() => overwritten.replica?.raft.core.log.lastTerm === secondTerm, 3);
