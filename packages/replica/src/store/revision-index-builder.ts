@@ -160,7 +160,7 @@ export class RevisionIndexBuilder {
   /** Builds the next part of the index. Returns true if work remains. */
   step(): boolean {
     if (this.#ordering !== undefined) return this.#ordering.next().done !== true;
-    this.#place();
+    this.#distribute();
     return true;
   }
 
@@ -170,7 +170,7 @@ export class RevisionIndexBuilder {
   }
 
   /** Takes the next batch of keys and groups their changes by revision. */
-  #place(): void {
+  #distribute(): void {
     const cursor = this.#cursor;
     const { versions, record } = this.#keyspace;
     let work = 0;

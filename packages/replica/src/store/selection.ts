@@ -33,7 +33,7 @@ export class Selection {
   readonly #keys: Key[] = [];
   #versions: Int32Array = new Int32Array(FIRST_SLOTS);
   #ranks: Float64Array = new Float64Array(FIRST_SLOTS);
-  #places: Uint32Array = new Uint32Array(FIRST_SLOTS);
+  #positions: Uint32Array = new Uint32Array(FIRST_SLOTS);
   /** Slot numbers of the results. The first `#heapSize` entries form the heap, and the remaining entries are already sorted. */
   #heap: Uint32Array = new Uint32Array(FIRST_SLOTS);
   #heapSize = 0;
@@ -49,16 +49,16 @@ export class Selection {
   }
 
   /**
-   * Adds a key to the selection if the key is among the first N results so far, in sort order. `place` is the key's position in key order.
+   * Adds a key to the selection if the key is among the first N results so far, in sort order. `position` is the key's position in key order.
    * The shared RecordReader must be at the key's record.
    */
-  offer(key: Key, version: Version, place: number): void {
+  offer(key: Key, version: Version, position: number): void {
     const slot = this.#spare;
     if (slot >= this.#heap.length) this.#grow();
     this.#keys[slot] = key;
     this.#versions[slot] = version;
-    this.#ranks[slot] = this.#rank(place);
-    this.#places[slot] = place;
+    this.#ranks[slot] = this.#rank(position);
+    this.#positions[slot] = position;
     const heap = this.#heap;
     if (this.size < this.#sizeMax) {
       heap[this.size] = slot;
@@ -98,11 +98,11 @@ export class Selection {
     const slots = 2 * this.#heap.length;
     this.#versions = copied(this.#versions, new Int32Array(slots));
     this.#ranks = copied(this.#ranks, new Float64Array(slots));
-    this.#places = copied(this.#places, new Uint32Array(slots));
+    this.#positions = copied(this.#positions, new Uint32Array(slots));
     this.#heap = copied(this.#heap, new Uint32Array(slots));
   }
 
-  #rank(place: number): number {
+  #rank(position: number): number {
     switch (this.#target) {
       case 'version':
         return this.#record.version;
@@ -111,7 +111,7 @@ export class Selection {
       case 'mod':
         return this.#record.modRevision;
       case 'key':
-        return place;
+        return position;
       case 'value':
         return this.#prefix();
       default:
@@ -126,7 +126,9 @@ export class Selection {
   #isBefore(slot: number, other: number): boolean {
     let order = (this.#ranks[slot] as number) - (this.#ranks[other] as number);
     if (order === 0 && this.#target === 'value') order = this.#compareValues(slot, other);
-    return order === 0 ? (this.#places[slot] as number) < (this.#places[other] as number) : this.#sign * order < 0;
+    return order === 0
+      ? (this.#positions[slot] as number) < (this.#positions[other] as number)
+      : this.#sign * order < 0;
   }
 
   /** The first bytes of the value as a number. */
