@@ -130,8 +130,8 @@ export const requests: readonly Mutant[] = [
       ),
       inReplica(
         'store/loader',
-        'const { modRevision, isNewest, isDelete, lease, order } = item;',
-        'const { modRevision, isNewest, isDelete, lease, order } = item;\n        this.seen = Math.max(this.seen ?? 1, modRevision);',
+        'const { key, modRevision, isNewest, isDelete, lease, order } = item;',
+        'const { key, modRevision, isNewest, isDelete, lease, order } = item;\n        this.seen = Math.max(this.seen ?? 1, modRevision);',
       ),
       inReplica(
         'store/loader',

@@ -38,6 +38,7 @@ export class StoreLoader<Store> {
   readonly #content: Content;
   readonly #reader: StateReader;
   #changes: RevisionIndexBuilder | undefined;
+  #laterBytes = 0;
 
   constructor(platform: Platform, slabBytes: number, open: (state: LoadedState) => Store) {
     this.#open = open;
@@ -46,9 +47,13 @@ export class StoreLoader<Store> {
     this.#reader = new StateReader(platform, this.#content);
   }
 
-  /** Preallocates memory for a snapshot stream of about `bytes` bytes. */
-  expect(bytes: number): void {
-    this.#keyspace.slabs.expect(bytes);
+  /**
+   * Preallocates memory for a snapshot stream of about `bytes` bytes, and `laterBytes` for writes to the loaded store. After those writes,
+   * call Store.endExpecting().
+   */
+  expect(bytes: number, laterBytes = 0): void {
+    this.#keyspace.slabs.expect(bytes + laterBytes);
+    this.#laterBytes += laterBytes;
   }
 
   /** Consumes the next chunk of the stream. The caller may reuse the array. Throws a StoreCodecError for invalid data. */
@@ -72,7 +77,7 @@ export class StoreLoader<Store> {
   /** Returns the loaded store. Call this after the whole stream has been pushed. */
   finish(): Store {
     this.#reader.finish();
-    this.#keyspace.slabs.endExpecting();
+    this.#keyspace.slabs.endExpecting(this.#laterBytes);
     this.#keyspace.changes = this.#indexChanges().finish();
     return this.#open({ keyspace: this.#keyspace, rights: this.#content.rights, ...this.#content.state });
   }
@@ -93,7 +98,6 @@ class Content implements StateSink {
   readonly tree: TreeBuilder = Tree.builder();
   state: StateHeader = EMPTY;
   rights: LoadedRights | undefined;
-  #key: Key = '';
   /** The most recently loaded key version. */
   #newer: Version = NO_VERSION;
 
@@ -114,10 +118,6 @@ class Content implements StateSink {
     return this.#keyspace.leases.has(lease);
   }
 
-  key(key: Key): void {
-    this.#key = key;
-  }
-
   plain(key: Key, modRevision: number, source: Uint8Array, _start: number, recordStart: number, end: number): void {
     const version = this.#store(modRevision, source, recordStart, end);
     this.#keyspace.bytes += VERSION_OVERHEAD_BYTES + end - recordStart + KEY_OVERHEAD_BYTES + key.length;
@@ -125,13 +125,13 @@ class Content implements StateSink {
   }
 
   version(item: VersionItem, source: Uint8Array, _start: number, recordStart: number, end: number): void {
-    const { modRevision, isNewest, isDelete, lease, order } = item;
+    const { key, modRevision, isNewest, isDelete, lease, order } = item;
     const keyspace = this.#keyspace;
     const version = isDelete
       ? keyspace.versions.addTombstone(modRevision, order, NO_VERSION)
       : this.#store(modRevision, source, recordStart, end);
-    this.#link(version, isNewest, isDelete ? 0 : end - recordStart);
-    if (isNewest) keyspace.leases.move(this.#key, NO_LEASE, lease);
+    this.#link(key, version, isNewest, isDelete ? 0 : end - recordStart);
+    if (isNewest) keyspace.leases.move(key, NO_LEASE, lease);
   }
 
   flush(): void {}
@@ -148,14 +148,14 @@ class Content implements StateSink {
     return this.#keyspace.versions.add(modRevision, slab, offset, NO_VERSION);
   }
 
-  #link(version: Version, isNewest: boolean, recordBytes: number): void {
+  #link(key: Key, version: Version, isNewest: boolean, recordBytes: number): void {
     const keyspace = this.#keyspace;
     keyspace.bytes += VERSION_OVERHEAD_BYTES + recordBytes;
     if (isNewest) {
-      const keyBytes = KEY_OVERHEAD_BYTES + this.#key.length;
+      const keyBytes = KEY_OVERHEAD_BYTES + key.length;
       keyspace.bytes += keyBytes;
       if (isTombstone(version)) keyspace.historyBytes += keyBytes + VERSION_OVERHEAD_BYTES;
-      this.tree.push(this.#key, version);
+      this.tree.push(key, version);
     } else {
       keyspace.historyBytes += VERSION_OVERHEAD_BYTES + recordBytes;
       keyspace.versions.setPrevious(this.#newer, version);

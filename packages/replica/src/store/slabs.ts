@@ -81,9 +81,9 @@ export class Slabs {
     }
   }
 
-  /** Releases the unused buffers that expect() preallocated. */
-  endExpecting(): void {
-    this.#spare = [];
+  /** Releases the unused buffers that expect() preallocated, except for `keptBytes` of them. */
+  endExpecting(keptBytes: number): void {
+    this.#spare.splice(Math.floor(keptBytes / this.slabBytes));
   }
 
   /** Returns a slab with at least `bytesMax` free bytes, starting at offset `usedBytes`. Call commit() after writing. */

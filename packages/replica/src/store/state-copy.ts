@@ -2,7 +2,6 @@
  * Reads a snapshot stream without building a store from it. StateSummary hashes the state, and StateCopy writes a copy of the stream. Both
  * need little memory, even for a large state.
  */
-import { VARINT_BYTES_MAX, writeVarint } from '../codec/integers.js';
 import type { Platform } from '../seams/platform.js';
 import { NO_AUTH } from './auth/types.js';
 import { view } from './bytes.js';
@@ -17,11 +16,9 @@ const EMPTY: Uint8Array = new Uint8Array(0);
  * Forwards encoded snapshot entries to a callback, and can compact them on the way.
  *
  * If `compactRevision` is set, the filter drops the entries that a compaction at that revision would remove. The input must then contain no
- * version newer than `compactRevision`. A key is forwarded only after its newest version has arrived, because that version decides whether
- * the key is dropped.
+ * version newer than `compactRevision`.
  */
 class EntryFilter {
-  readonly #platform: Platform;
   readonly #compactRevision: number | undefined;
   /** Output callback. `piece` is valid only during the call. */
   readonly #take: (piece: Uint8Array) => void;
@@ -29,18 +26,12 @@ class EntryFilter {
   #source: Uint8Array = EMPTY;
   #start = 0;
   #end = 0;
-  #key: Key = '';
   entries = 0;
   live = 0;
 
-  constructor(platform: Platform, compactRevision: number | undefined, take: (piece: Uint8Array) => void) {
-    this.#platform = platform;
+  constructor(compactRevision: number | undefined, take: (piece: Uint8Array) => void) {
     this.#compactRevision = compactRevision;
     this.#take = take;
-  }
-
-  key(key: Key): void {
-    this.#key = key;
   }
 
   version(item: VersionItem, source: Uint8Array, start: number, recordStart: number, end: number): void {
@@ -49,7 +40,6 @@ class EntryFilter {
       compactRevision !== undefined && (!item.isNewest || (item.isDelete && item.modRevision < compactRevision));
     if (isDropped) return;
     if (item.isNewest) {
-      this.#passKey();
       this.entries++;
       this.live += item.isDelete ? 0 : 1;
     }
@@ -84,13 +74,6 @@ class EntryFilter {
     this.#start = 0;
     this.#end = 0;
   }
-
-  #passKey(): void {
-    const key = this.#key;
-    const bytes = this.#platform.allocate(VARINT_BYTES_MAX + key.length);
-    const start = writeVarint(bytes, 0, key.length);
-    this.pass(bytes, 0, start + this.#platform.writeLatin1(key, bytes, start));
-  }
 }
 
 /** A StateSink that passes each snapshot entry to an EntryFilter. */
@@ -117,10 +100,6 @@ abstract class EntrySink implements StateSink {
   /** Number of live keys. */
   get keys(): number {
     return this.filter.live;
-  }
-
-  key(key: Key): void {
-    this.filter.key(key);
   }
 
   version(item: VersionItem, source: Uint8Array, start: number, recordStart: number, end: number): void {
@@ -157,7 +136,7 @@ export class StateSummary extends EntrySink {
   }
 
   #hashed(revision: number): EntryFilter {
-    return new EntryFilter(this.#platform, revision, (piece) => {
+    return new EntryFilter(revision, (piece) => {
       this.hash = this.#platform.crc32(piece, this.hash);
     });
   }
@@ -177,7 +156,7 @@ export class StateCopy extends EntrySink {
     this.#platform = platform;
     this.#raiseBy = raiseBy;
     this.#write = write;
-    this.filter = new EntryFilter(platform, undefined, this.#pass);
+    this.filter = new EntryFilter(undefined, this.#pass);
   }
 
   override header(...[header, rights, source, start, end]: Parameters<StateSink['header']>): void {
@@ -190,7 +169,7 @@ export class StateCopy extends EntrySink {
     }
     const { revision } = this;
     this.compactRevision = revision;
-    this.filter = new EntryFilter(this.#platform, revision, this.#pass);
+    this.filter = new EntryFilter(revision, this.#pass);
     const raised = { ...header, revision, compactRevision: revision };
     const authors = rights?.authors.blocks() ?? [];
     this.#pass(encodeStateHeader(this.#platform, raised, rights?.state ?? NO_AUTH, authors));

@@ -24,8 +24,9 @@ import {
 } from './snapshot.js';
 import { type Alarm, type Key, type LeaseId, type LeaseInfo, NO_LEASE } from './types.js';
 
-/** A version of the most recently read key. */
+/** One version of a key. */
 export interface VersionItem {
+  readonly key: Key;
   readonly modRevision: number;
   /** Whether the key has no newer version. */
   readonly isNewest: boolean;
@@ -41,9 +42,10 @@ export interface StateSink {
   /** Receives a lease, encoded in source[start, end). */
   lease(lease: LeaseInfo, source: Uint8Array, start: number, end: number): void;
   hasLease(lease: LeaseId): boolean;
-  /** Receives a key. The key's versions come next. */
-  key(key: Key): void;
-  /** Receives a version, encoded in source[start, end). Its record (record.ts) begins at `recordStart`. */
+  /**
+   * Receives a version, encoded in source[start, end). For a key's newest version, these bytes begin with the key. The version's record
+   * (record.ts) begins at `recordStart`.
+   */
   version(version: VersionItem, source: Uint8Array, start: number, recordStart: number, end: number): void;
   /**
    * Receives a key and its only version in one call. This shortcut covers the most common entry, which has no lease and an `order` field of
@@ -57,7 +59,7 @@ export interface StateSink {
 }
 
 /** The next item of the stream. */
-type Expectation = 'header' | 'lease' | 'key' | 'newest-version' | 'older-version' | 'nothing';
+type Expectation = 'header' | 'lease' | 'key' | 'older-version' | 'nothing';
 
 /**
  * Limit on a version's `order`, the index of its operation within a transaction. Valid snapshots never reach the limit, because no log
@@ -190,9 +192,8 @@ export class StateReader {
           this.#entry(reader);
         }
         break;
-      case 'newest-version':
       case 'older-version':
-        this.#version(reader, this.#expected === 'newest-version');
+        this.#version(reader, reader.position, this.#key, false);
         break;
       case 'nothing':
         throw new StoreCodecError('bytes after the end of the snapshot');
@@ -258,13 +259,14 @@ export class StateReader {
     this.#expected = this.#leases > 0 ? 'lease' : 'key';
   }
 
+  /** Parses a key and its newest version as one item, so that a sink can copy many entries in one piece. */
   #entry(reader: ByteReader): void {
+    const from = reader.position;
     const key = reader.latin1();
     if (key <= this.#key) throw new StoreCodecError('the keys of the snapshot are not in order');
+    this.#version(reader, from, key, true);
     this.#key = key;
     this.#entries++;
-    this.#sink.key(key);
-    this.#expected = 'newest-version';
   }
 
   /**
@@ -322,8 +324,8 @@ export class StateReader {
     this.#expected = 'nothing';
   }
 
-  #version(reader: ByteReader, isNewest: boolean): void {
-    const from = reader.position;
+  /** Parses a version of `key`. The item that the sink receives begins at offset `from`. */
+  #version(reader: ByteReader, from: number, key: Key, isNewest: boolean): void {
     const modRevision = reader.varint();
     const start = reader.position;
     const flags = reader.byte();
@@ -354,7 +356,8 @@ export class StateReader {
       throw new StoreCodecError(`a key of lease ${lease}, which is not there`);
     }
     if (isNewest && !isDelete) this.#live++;
-    this.#sink.version({ modRevision, isNewest, isDelete, lease, order }, reader.source, from, start, reader.position);
+    const item = { key, modRevision, isNewest, isDelete, lease, order };
+    this.#sink.version(item, reader.source, from, start, reader.position);
     this.#newerModRevision = modRevision;
     this.#newerCreateRevision = modRevision - age;
     this.#newerNumber = number;

@@ -142,6 +142,11 @@ export class Store {
     return new StoreLoader(platform, slabBytes, (loaded) => new Store(platform, options, loaded));
   }
 
+  /** Releases the memory that StoreLoader.expect() preallocated and that no write has used. */
+  endExpecting(): void {
+    this.#keyspace.slabs.endExpecting(0);
+  }
+
   /** Revision of the last change; 1 in an empty store. */
   get revision(): number {
     return this.#revision;

@@ -82,6 +82,16 @@ export function* recoverWal(
   return yield* new Recovery(disk, platform, options, snapshot).run();
 }
 
+/** Total size of the log's files, including their unwritten parts. */
+export function logBytes(disk: Disk): number {
+  let bytes = 0;
+  for (const name of disk.list(WAL_DIRECTORY)) {
+    const sequence = segmentSequence(name);
+    if (sequence !== undefined) bytes += disk.size(segmentPath(sequence));
+  }
+  return bytes;
+}
+
 class Recovery {
   readonly #disk: Disk;
   readonly #platform: Platform;

@@ -5,7 +5,7 @@ import { crc32 } from 'node:zlib';
 import * as fc from 'fast-check';
 import { StateCopy, StateReader, type StateSink, StateSummary, Store } from '../../src/store/index.js';
 import { anyCommand } from './arbitraries.js';
-import { hashOf, load, platform, put, serialise } from './support.js';
+import { apply, hashOf, load, platform, put, serialise, txn } from './support.js';
 
 function read(stream: Uint8Array, chunkBytes: number, sink: StateSink): void {
   const reader = new StateReader(platform, sink);
@@ -48,6 +48,38 @@ test('a stream has the same hash, and the same copy, whether a store is built fr
     ),
     { numRuns: 300 },
   );
+});
+
+test('keys with history, or from transactions, are copied in one piece', () => {
+  const store = new Store(platform);
+  for (let n = 0; n < 200; n++) apply(store, txn([], [put(`a${n % 100}`, 'value'), put(`b${n}`, 'value')]));
+  let pieces = 0;
+  const stream = serialise(store.freeze());
+  read(stream, stream.length, new StateCopy(platform, 0, () => pieces++));
+  // The second piece is the trailer.
+  assert.equal(pieces, 2);
+});
+
+test('a loaded store uses the memory that was preallocated for later writes, until that memory is released', () => {
+  const slabBytes = 4096;
+  let slabs = 0;
+  const allocate = (bytes: number): Uint8Array => {
+    if (bytes === slabBytes) slabs++;
+    return platform.allocate(bytes);
+  };
+  const loader = Store.loader({ ...platform, allocate }, { slabBytes });
+  loader.expect(10 * slabBytes, 3 * slabBytes);
+  loader.push(serialise(new Store(platform).freeze()));
+  const store = loader.finish();
+  const fillSlab = (): void => {
+    for (let n = 0; n < 10; n++) apply(store, put('key', 'v'.repeat(400)));
+  };
+  fillSlab();
+  fillSlab();
+  assert.equal(slabs, 13);
+  store.endExpecting();
+  fillSlab();
+  assert.equal(slabs, 14);
 });
 
 test('a copy keeps a header that earlier releases wrote with other bytes', () => {

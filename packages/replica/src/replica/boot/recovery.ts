@@ -9,11 +9,14 @@ import type { Disk, Platform, Tracer } from '../../seams/index.js';
 import type { Store } from '../../store/index.js';
 import type { EntryRun } from '../../wal/entry-run.js';
 import type { LogPosition } from '../../wal/log.js';
-import { recoverWal } from '../../wal/recovery.js';
+import { logBytes, recoverWal } from '../../wal/recovery.js';
 import { listSnapshots, readSnapshot, removeSnapshots, type SnapshotFile } from '../../wal/snapshot-file.js';
 import type { Wal, WalOptions } from '../../wal/wal.js';
 import { ENTRY_BYTES_MIN, LOG_MEMORY_BYTES, SWEEP_KEYS_PER_TICK } from '../common/limits.js';
 import { StateMachine } from '../state/state-machine.js';
+
+/** Limits how much memory is preallocated for replaying the log, relative to the size of the snapshot. */
+const LOG_BYTES_PER_SNAPSHOT_BYTE = 3;
 
 /** The contents of the data folder. */
 export interface RecoveredState {
@@ -46,6 +49,7 @@ export function* recover(seams: RecoverySeams, options: WalOptions): Generator<v
     yield* garbage.sweepIfDue();
     step = reader.next(recent.before.index);
   }
+  state.store.endExpecting();
   const recovered = step.value;
   if (recovered.tornTail !== undefined) seams.trace.event('log-torn-tail', { ...recovered.tornTail });
   const entries = [...recent.entries(), ...recovered.entries];
@@ -72,7 +76,8 @@ function* loadSnapshot(
 ): Generator<void, StateMachine> {
   if (snapshot === undefined) return new StateMachine(seams.platform);
   const loader = StateMachine.loader(seams.platform);
-  loader.expect(snapshot.bytes);
+  // Preallocate for the log too, while the heap is still small. Snapshots are taken when the log reaches about the size of the state.
+  loader.expect(snapshot.bytes, Math.min(logBytes(seams.disk), LOG_BYTES_PER_SNAPSHOT_BYTE * snapshot.bytes));
   const reader = readSnapshot(seams.disk, seams.platform, options, snapshot);
   for (;;) {
     const step = reader.next();

@@ -225,9 +225,9 @@ export class StateMachineLoader {
     this.#stream = new StateStream(this.#store);
   }
 
-  /** Passes the expected stream size to the store, so that it can preallocate. */
-  expect(bytes: number): void {
-    this.#store.expect(bytes);
+  /** Preallocates the store's memory. See StoreLoader.expect(). */
+  expect(bytes: number, laterBytes = 0): void {
+    this.#store.expect(bytes, laterBytes);
   }
 
   push(chunk: Uint8Array): void {
