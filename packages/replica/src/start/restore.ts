@@ -61,6 +61,8 @@ const DIGEST_MISSING =
 const WRITTEN = [SNAPSHOT_DIRECTORY, WAL_DIRECTORY, IDENTITY_FILE, `${IDENTITY_FILE}.tmp`];
 /** Bytes read or written at a time. */
 const PIECE_BYTES = 1024 * 1024;
+/** Maximum number of pieces that wait for the disk. The queue lets the restore go on reading while the disk syncs. */
+const WRITES_MAX = 16;
 
 /** Reads and checks a saved state. Rejects with `invalid-argument` if it is damaged. */
 export async function inspectSnapshot(source: SavedState): Promise<SnapshotSummary> {
@@ -132,7 +134,9 @@ class RestoredCopy extends StateCopy {
 /** Buffers small writes into chunks of PIECE_BYTES. */
 class Output {
   readonly full: Uint8Array[] = [];
-  #piece = new Uint8Array(PIECE_BYTES);
+  /** Buffers that can be filled again. A new buffer for each chunk would cause many full garbage collections. */
+  readonly #free: Uint8Array[] = [];
+  #piece: Uint8Array = new Uint8Array(PIECE_BYTES);
   #usedBytes = 0;
 
   add(bytes: Uint8Array): void {
@@ -148,8 +152,13 @@ class Output {
   /** Moves the current chunk to the list of finished chunks (`full`), even if the chunk is only partly filled. */
   end(): void {
     this.full.push(this.#piece.subarray(0, this.#usedBytes));
-    this.#piece = new Uint8Array(PIECE_BYTES);
+    this.#piece = this.#free.pop() ?? new Uint8Array(PIECE_BYTES);
     this.#usedBytes = 0;
+  }
+
+  /** Takes back a finished chunk after the disk has written that chunk. */
+  reuse(piece: Uint8Array): void {
+    this.#free.push(new Uint8Array(piece.buffer));
   }
 }
 
@@ -164,25 +173,29 @@ class Target {
   readonly #plan: RestorePlan;
   #open: OpenTarget | undefined;
   #isNew = false;
-  /** The most recent disk write. While it is in progress, the next piece of the backup is read and checked. */
-  #writing: Promise<void> = Promise.resolve();
+  /** Disk writes that may still be in progress, oldest first. */
+  readonly #writing: Promise<void>[] = [];
 
   constructor(plan: RestorePlan) {
     this.#plan = plan;
   }
 
-  async write({ full }: Output): Promise<void> {
+  async write(output: Output): Promise<void> {
+    const isFirst = this.#open === undefined;
     const { folder } = this.#open ?? (await this.#make());
-    for (const piece of full.splice(0)) {
-      await this.#writing;
-      this.#writing = written((callback) => folder.write(piece, callback));
-      // Ignore a failure here: the next write() or finish() awaits this promise and throws the error.
-      this.#writing.catch(() => {});
+    for (const piece of output.full.splice(0)) {
+      if (this.#writing.length === WRITES_MAX) await this.#writing.shift();
+      const writing = written((callback) => folder.write(piece, callback)).then(() => output.reuse(piece));
+      // Ignore a failure here: a later write() or finish() awaits this promise and throws the error.
+      writing.catch(() => {});
+      this.#writing.push(writing);
     }
+    // Wait until the unfinished snapshot exists. If the restore is killed, that file stops a member from founding an empty cluster here.
+    if (isFirst) await this.#writing[0];
   }
 
   async finish(): Promise<void> {
-    await this.#writing;
+    await Promise.all(this.#writing);
     await written((callback) => this.#open?.folder.finish(callback));
     await this.#close();
   }
@@ -190,7 +203,7 @@ class Target {
   /** Deletes everything written so far, so that a retry starts with an empty folder. */
   async abort(): Promise<void> {
     const { dir } = this.#plan;
-    await this.#writing.catch(() => {});
+    await Promise.allSettled(this.#writing);
     await this.#close(async ({ lock }) => {
       // Delete nothing if another machine may have taken over the folder while this process was paused.
       if (lock.isDoubtful) return;

@@ -4,10 +4,10 @@
  * A file contains a member's state, padded with zeros to a multiple of 512 bytes. A SHA-256 checksum of the padded state follows.
  */
 import { createHash } from 'node:crypto';
-import { createReadStream, type Stats } from 'node:fs';
+import type { Stats } from 'node:fs';
 import { open, realpath, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
-import { inspectSnapshot, QuorateError, type SavedState, type SnapshotSummary } from '@quorate/replica';
+import { inspectSnapshot, QuorateError, type SnapshotSummary } from '@quorate/replica';
 import { nodePlatform, SnapshotUnframer, WalError } from '@quorate/replica/internal';
 import { CliFailure, EXIT } from './io.js';
 import type { SavedPosition } from './restore-plan.js';
@@ -35,7 +35,7 @@ export async function inspectFile(file: string, skipHashCheck: boolean): Promise
 export async function readPosition(file: string): Promise<SavedPosition> {
   const reader = new SnapshotUnframer(nodePlatform, 'the snapshot', () => undefined);
   try {
-    for await (const piece of readFileStream(file) as AsyncIterable<Buffer>) {
+    for await (const piece of readFileStream(file)) {
       reader.push(piece);
       if (reader.header !== undefined) break;
     }
@@ -47,8 +47,27 @@ export async function readPosition(file: string): Promise<SavedPosition> {
   }
 }
 
-export function readFileStream(file: string): SavedState {
-  return createReadStream(file, { highWaterMark: TRANSFER_BYTES }) as AsyncIterable<Buffer>;
+/**
+ * Reads a file, one piece ahead of the caller. Each piece is valid only until the caller asks for the next. Two buffers take turns, because
+ * a new buffer for each piece would cause many full garbage collections.
+ */
+export async function* readFileStream(file: string): AsyncGenerator<Buffer> {
+  const handle = await open(file, 'r');
+  try {
+    let spare = Buffer.allocUnsafeSlow(TRANSFER_BYTES);
+    let reading = handle.read(Buffer.allocUnsafeSlow(TRANSFER_BYTES), 0, TRANSFER_BYTES, null);
+    for (;;) {
+      const { buffer, bytesRead } = await reading;
+      if (bytesRead === 0) return;
+      reading = handle.read(spare, 0, TRANSFER_BYTES, null);
+      // The read may fail while the caller is busy. The `await` above then throws the error.
+      reading.catch(() => {});
+      spare = buffer;
+      yield buffer.subarray(0, bytesRead);
+    }
+  } finally {
+    await handle.close();
+  }
 }
 
 /** Converts read and restore errors into CLI failures that include the file name. */
