@@ -7,7 +7,7 @@ BIN := node_modules/.bin
 GENERATED := packages/proto/src/messages/services.generated.ts
 SERVE := node packages/server/dist/programs/quorate.js serve
 
-.PHONY: help cluster run1 run2 run3 run-test test clients check format build package image simulate calls bench bench-etcd mutants clean
+.PHONY: help cluster run1 run2 run3 run-test test test-all clients check format build package image simulate calls bench bench-etcd mutants clean
 
 help: ## show this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 20
@@ -27,9 +27,12 @@ run3: build ## start the third member (.env3)
 run-test: test ## the same as `make test`
 
 # The installer mostly waits for downloads, so it runs beside the checks. It needs node_modules, which `npm ci` replaces.
-test: $(NPM_STAMP) ## check, then run every test; the last line counts them
+test: $(NPM_STAMP) ## check, then run all tests but the slowest; the last line counts them
 	@bash tools/install-test-tools.sh & $(MAKE) --no-print-directory check; checked=$$?; wait; exit $$checked
-	@node tools/dist/run-tests.js
+	@node tools/dist/run-tests.js $(TEST_FILES)
+
+test-all: ## `make test`, plus the slow tests of packaging, deployment, upgrades, migration and heap limits
+	@$(MAKE) --no-print-directory test TEST_FILES=.
 
 clients: build ## etcd's clients for Go, Java and Python with certificates and passwords; needs these languages
 	@CLIENTS=1 node tools/dist/run-tests.js foreign/clients

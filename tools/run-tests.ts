@@ -4,6 +4,8 @@
  * Each compiled test file runs in its own process, unless its folder is listed in `SHARED`. Arguments restrict the run to files whose path
  * contains one of the arguments, as in `node tools/dist/run-tests.js wal http`.
  *
+ * Without `CI=true` or an argument, the files in `SLOW` are left out. The argument `.` matches all files.
+ *
  * Without `CI=true`, long random tests run a third of their rounds (`FEWER_ROUNDS=false` runs all), and most members start from
  * precompiled code. In CI, property-based tests have a fixed seed; the simulator and the fuzzers also run fresh seeds.
  */
@@ -45,6 +47,12 @@ const LONG = [
   '/store/',
   'test/replica/',
 ];
+
+/**
+ * Path fragments of slow tests that everyday changes rarely affect: packaging, deployment, upgrades, copying from etcd and heap limits.
+ * Leaving them out keeps `make test` within five minutes on two cores. CI and `make test-all` run them.
+ */
+const SLOW = ['installed', '/deploy/', 'processes/upgrades', 'test/migrat', 'little-memory'];
 
 /**
  * Maps each folder whose test files share processes to its number of processes. Sharing saves time, because most test files take longer to
@@ -103,10 +111,14 @@ function hasSource(compiled: string): boolean {
   return statSync(source, { throwIfNoEntry: false }) !== undefined;
 }
 
+/** Whether the file's path within the repository contains `part`. */
+function matches(file: string, part: string): boolean {
+  return path.relative(ROOT, file).replaceAll(path.sep, '/').includes(part);
+}
+
 /** Returns the test file's position in LONG, the list of long-running tests. All unlisted files share the last position. */
 function rankOf(file: string): number {
-  const name = file.replaceAll(path.sep, '/');
-  const rank = LONG.findIndex((part) => name.includes(part));
+  const rank = LONG.findIndex((part) => matches(file, part));
   return rank === -1 ? LONG.length : rank;
 }
 
@@ -154,11 +166,12 @@ function entryOf(group: readonly string[], scratch: string): string {
 
 const wanted = process.argv.slice(2);
 const folders = readdirSync(path.join(ROOT, 'packages')).map((name) => path.join(ROOT, 'packages', name));
-const files = [...folders, path.join(ROOT, 'bench')]
+const chosen = [...folders, path.join(ROOT, 'bench')]
   .flatMap((folder) => testFiles(path.join(folder, 'dist', 'test')))
   .filter((file) => hasSource(file))
   .filter((file) => wanted.length === 0 || wanted.some((part) => file.includes(part)))
   .toSorted((a, b) => rankOf(a) - rankOf(b) || (a < b ? -1 : 1));
+const files = chosen.filter((file) => IS_CI || wanted.length > 0 || !SLOW.some((part) => matches(file, part)));
 
 // Turn off inlining in the test processes, which inherit this flag. Inlining takes most of V8's compile time, and these processes exit too
 // soon to benefit from it.
@@ -202,6 +215,8 @@ report.on('end', () => {
   const [idleMs, allMs] = processorTimes();
   const idle = Math.round((100 * (idleMs - idleBeforeMs)) / Math.max(1, allMs - allBeforeMs));
   process.stdout.write(`\n${Math.round(performance.now() / 1000)} s, in which the processors were idle for ${idle} %`);
+  const leftOut = chosen.length - files.length;
+  if (leftOut > 0) process.stdout.write(`\n${leftOut} files of slow tests were left out: make test-all runs them too`);
   process.stdout.write(`\n${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}\n`);
   process.exitCode = failed === 0 && passed > 0 ? 0 : 1;
 });
