@@ -9,6 +9,7 @@
  * disk       size of a member's folder after the load
  * restart    time from a member's start until it serves the last key from its own state. Measured for each member after SIGTERM (the
  *            leader last), and for one follower after kill -9
+ * all        kill -9 of all members, which then start together: time until a put succeeds
  * catch-up   a follower is stopped while up to 100,000 keys are put again: time from its start until it serves the last of them
  * wiped      a follower is wiped and rejoins as a new member: time from its start until it serves the last key
  *
@@ -58,6 +59,7 @@ interface Figures {
   readonly failoverMs: number[];
   readonly restartMs: number[];
   readonly restartAfterKillMs: number[];
+  readonly restartTogetherMs: number[];
   readonly catchUpMs: number[];
   readonly wipedMs: number[];
   /** Resident memory of each member, the leader first. */
@@ -119,6 +121,12 @@ async function restartAll(system: System, last: Uint8Array): Promise<readonly nu
   return tookMs;
 }
 
+async function restartTogether(system: System): Promise<number> {
+  await Promise.all(system.members.map((member) => member.stop('SIGKILL')));
+  system.start();
+  return await poll(() => put(system.members[0] as SystemMember));
+}
+
 async function catchUp(system: System): Promise<number> {
   const member = await follower(system);
   const { origin } = await leaderMember(system);
@@ -152,6 +160,7 @@ async function run(name: SystemName): Promise<Figures> {
     failoverMs: [],
     restartMs: [],
     restartAfterKillMs: [],
+    restartTogetherMs: [],
     catchUpMs: [],
     wipedMs: [],
     loadedMB: [],
@@ -179,6 +188,7 @@ async function run(name: SystemName): Promise<Figures> {
       figures.restartMs.push(...(await restartAll(system, last)));
       figures.restartedMB = await residentMB(system);
       figures.restartAfterKillMs.push(await restart(await follower(system), 'SIGKILL', last));
+      figures.restartTogetherMs.push(await restartTogether(system));
     }
     figures.catchUpMs.push(await catchUp(system));
     for (let trial = 0; trial < trials; trial++) figures.wipedMs.push(await replaceWiped(system, last));
@@ -210,6 +220,7 @@ const lines = (
     ['kill -9 of the leader to the next put, ms', ({ failoverMs }) => shown(failoverMs)],
     [`restart with ${keys} keys after SIGTERM, ms`, ({ restartMs }) => shown(restartMs)],
     [`restart with ${keys} keys after kill -9, ms`, ({ restartAfterKillMs }) => shown(restartAfterKillMs)],
+    ['kill -9 of all members to the next put, ms', ({ restartTogetherMs }) => shown(restartTogetherMs)],
     [`catch-up with ${Math.min(keys, MISSED_MAX)} puts, ms`, ({ catchUpMs }) => shown(catchUpMs)],
     [`wiped member with ${keys} keys, ms`, ({ wipedMs }) => shown(wipedMs)],
     ['resident memory after the load, leader / followers, MB', ({ loadedMB }) => loadedMB.map(whole).join(' / ')],
