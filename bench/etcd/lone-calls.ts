@@ -63,7 +63,9 @@ async function startBare(): Promise<Side> {
   cleanUps.push(() => rmSync(folder, { recursive: true, force: true }));
   const members: ChildProcess[] = [];
   const start = async (...followers: string[]): Promise<string> => {
-    const member = spawn(process.execPath, [BARE_MEMBER, folder, ...followers], { stdio: ['ignore', 'pipe', 'inherit'] });
+    const member = spawn(process.execPath, [BARE_MEMBER, folder, ...followers], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
     members.push(member);
     cleanUps.push(() => member.kill());
     return String((await once(member.stdout, 'data'))[0]).trim();
