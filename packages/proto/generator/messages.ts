@@ -197,7 +197,7 @@ function readCase(code: FieldCode): string {
         }\n`;
   }
   const assign = `message.${property} = ${code.read(`message.${property}`)};`;
-  // Reading one field of a oneof clears the other fields, so the last one in the input wins.
+  // A protobuf oneof holds at most one of its fields. The generated code clears the oneof's other fields, so the field read last wins.
   const others = (field.partOf?.fieldsArray ?? []).filter((other) => other !== field);
   const clear = others.map((other) => ` message.${propertyName(other.name)} = undefined;`).join('');
   return `${indent}case ${tag}: ${assign}${clear} break;\n`;

@@ -49,7 +49,7 @@ export class FakeMember implements Member {
     this.stopped = new Promise((resolve) => (this.settleStopped = resolve));
   }
 
-  /** The member's low-level interface. It is backed by a separate store, so writes through it do not change the fake's Map. */
+  /** The callback-based API that protocol servers use. It has a store of its own, so writes through `door` do not appear in `entries`. */
   readonly door: MemberDoor = openStandalone().door;
   readonly kv: Kv = {
     get: async (key, options = {}) => {

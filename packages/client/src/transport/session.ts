@@ -177,8 +177,8 @@ export class Session {
   }
 
   #begin(onReady: () => void): void {
-    // The Gate checks for expired leases before each socket write. Use it only if the client has leases, because Node.js is faster when it
-    // writes to the socket directly.
+    // A Gate (gate.ts) wraps the socket and stops requests whose lease has expired from being sent. A client without leases skips the Gate,
+    // because Node.js writes faster to a bare socket.
     if (this.#isGated) this.#gate = new Gate(this.#socket, () => this.#maySend());
     const http2 = connect('http://localhost', {
       createConnection: () => this.#gate ?? this.#socket,

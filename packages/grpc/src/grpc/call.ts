@@ -86,7 +86,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   isQueueLong = false;
   /** True while the handler is waiting for backpressure to ease. */
   awaitsRoom = false;
-  /** Number of timer ticks since this call last sent any queued data. */
+  /** Number of connection ticks (one per `tickMs`) for which this call has had data queued but has sent none of it. */
   stalledTicks = 0;
   isReady = false;
   readyPrevious: ServerCall | undefined = undefined;

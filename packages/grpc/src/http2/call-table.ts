@@ -1,9 +1,10 @@
 /**
- * Maps stream ids to calls, using a hash table with linear probing and backward-shift deletion (Knuth, TAOCP 3, 6.4, algorithm R).
+ * A hash table from HTTP/2 stream ids to calls. It uses linear probing, and a deletion shifts later entries back to close the gap (Knuth,
+ * TAOCP 3, 6.4, algorithm R).
  *
- * A Map would put pressure on the garbage collector. When entries come and go quickly, V8 keeps replacing the Map's internal table, and
- * each replaced table points to its successor. Once one replaced table reaches the old generation, it keeps all later tables and their
- * calls alive until the next full GC. Until then, minor GCs have to copy those calls instead of freeing them.
+ * A built-in Map would cause more garbage collection (GC) work. When entries come and go quickly, V8 keeps replacing the Map's internal
+ * table, and each discarded table points to its successor. Minor GCs treat the old generation as alive, so one discarded table there keeps
+ * all later tables and their calls alive. Until the next full GC, minor GCs must copy those finished calls instead of freeing them.
  */
 import type { ServerCall } from '../grpc/call.js';
 

@@ -164,10 +164,10 @@ export class Room {
   }
 
   /**
-   * Counts one more tick for each call whose queued data is stuck. Call this every `tickMs`.
+   * Increments `stalledTicks` of every call that has queued data; sending data resets that counter. Run this method every `tickMs`.
    *
-   * Returns the calls whose client has read nothing for `unreadMs`. Calls with a request stream, such as watches, are exempt until their
-   * final status is known.
+   * Returns the calls to abort because their client has read nothing for `unreadMs`. A call with a request stream, such as a watch, is
+   * returned only once the call is ending, that is, once its final gRPC status is known.
    */
   tick(tickMs: number): readonly ServerCall[] {
     const unread: ServerCall[] = [];

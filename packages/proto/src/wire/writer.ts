@@ -118,8 +118,8 @@ export class Writer {
     if (length > this.#position) throw new RangeError('a writer cannot be truncated to more than its length');
     this.#position = length;
     this.#depth = 0;
-    // Drop the references to uncopied byte strings that lie after the new end. Keep a reference at exactly the new end: it holds the data
-    // of the last remaining field.
+    // A reference is a byte string that was not copied into the buffer; `at` is the offset where the string belongs. Drop the references
+    // after `length`, but keep one at exactly `length`, which is the content of the last remaining field.
     for (let last = this.#references.at(-1); last !== undefined && last.at > length; last = this.#references.at(-1)) {
       this.#references.pop();
       this.#referencedBytes -= last.bytes.length;

@@ -20,9 +20,9 @@ export async function transformedTwice(
   const suspects = [...copiedAndChanged(old, JSON.parse(json), output, [])];
   if (suspects.length === 0) return undefined;
   try {
-    // Report a field only if it passes two checks:
-    // - Parsing the same input again gives the same value. This excludes random values.
-    // - Parsing the output changes the value again. This excludes transforms that are safe to repeat, such as trimming a string.
+    // The schema changed each suspect field. Report a suspect only if both conditions hold:
+    // - A second parse of the input (`again`) gives the field the same value as in `output`. This rules out randomly generated values.
+    // - A parse of the output (`further`) changes the field once more. This rules out transforms that are safe to repeat, such as trimming.
     const [again, further] = [await parse(json), await parse(JSON.stringify(output))];
     return suspects.find((path) => at(again, path) === at(output, path) && at(further, path) !== at(output, path));
   } catch {

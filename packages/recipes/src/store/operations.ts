@@ -168,8 +168,10 @@ export function putOf(
 }
 
 /**
- * A combination of put fields that etcd rejects. The client deliberately adds these fields to puts that use Quorate's `ttlMs` or `change`
- * extension. A server without the extensions then rejects the put, instead of silently ignoring the extension.
+ * Put fields that make etcd reject a put: etcd forbids `lease` together with `ignoreLease`, while Quorate accepts the pair here.
+ *
+ * The client adds the pair to every put that uses Quorate's `ttlMs` or `change` extension. Otherwise, a server without these extensions
+ * would accept the put and silently ignore the extension.
  */
 const REFUSED_ELSEWHERE = { lease: 1n, ignoreLease: true } as const;
 

@@ -13,15 +13,16 @@ const CHUNKS_MAX = 1024;
  */
 const ZEROS_BYTES: number = 1024 * 1024;
 /**
- * Minimum size of one write when a log file is filled with zeros.
+ * Default size of one write when a log file is filled with zeros. Writes grow larger only after a slow write (see PIECE_MS).
  *
- * The size is small because Linux caches a file in units (folios) as large as the write that created them. A later synced write to the log
- * must process the whole unit that it touches. That write needs a third less processor time with 64 KiB units than with 1 MiB units.
+ * Small writes of zeros make later log appends cheaper. Linux caches a file in blocks (folios) as large as the write that created them, and
+ * a synced append must process the whole block that it touches. An append needs a third less processor time with 64 KiB blocks than with 1
+ * MiB blocks.
  */
 const PIECE_BYTES: number = 64 * 1024;
 /**
- * Expected milliseconds for one write of zeros. After a slower write, the next write is larger in proportion. Example: after a write that
- * took three times this long, the next one has 3 * PIECE_BYTES.
+ * Expected milliseconds for one write of zeros. A slower write suggests a busy event loop, so the next write grows in proportion to keep
+ * the file filling fast enough. Example: after a write that took 3 * PIECE_MS, the next write has 3 * PIECE_BYTES.
  */
 const PIECE_MS = 0.75;
 

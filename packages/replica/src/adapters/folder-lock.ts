@@ -169,8 +169,8 @@ class ClaimedFolder implements FolderLock {
   }
 
   /**
-   * Watches other processes' lock files for `stillMs`, then revokes the files. Throws as soon as one of the files is renewed, which shows
-   * that its owner is alive.
+   * Takes the folder from other processes: revokes their lock files if none is renewed within `stillMs`. If a file is renewed during that
+   * wait, its owner is alive, and this method throws at once.
    */
   async #takeFrom(former: FormerHolders, names: readonly string[], stillMs: number): Promise<void> {
     const vigil = new Vigil(former, names, stillMs, performance.now());

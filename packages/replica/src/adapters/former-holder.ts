@@ -60,11 +60,11 @@ export class FormerHolders implements ForeignClaims {
   async shutOut(confirm: () => Promise<void>): Promise<void> {
     const taken = takenIn(this.#folder);
     if (taken.length === 0) return;
-    // Delete the revoked lock files, which so far have only been renamed. On NFS, a former owner could still renew a renamed file through a
-    // cached file handle.
+    // take() revoked the former owners' lock files by renaming them. Now delete those files, because on NFS a former owner could still
+    // renew a renamed file through a cached file handle.
     //
-    // Before the deletion, create a marker file. After a crash, the marker tells the next owner that the log files must still be replaced
-    // with copies.
+    // The renamed files are also the only sign of an unfinished takeover, so create a marker file first. If this process crashes, the
+    // marker shows the next owner that the log files must still be replaced with copies.
     const mark = `${this.#ownClaim}${TAKEN_SUFFIX}`;
     writeFileSync(join(this.#folder, mark), '');
     for (const name of taken) removeClaim(this.#folder, name);

@@ -136,8 +136,8 @@ function leaseOf(version: Version, record: RecordReader): LeaseId {
 }
 
 /**
- * Checks that the key is attached to the lease that its newest version names. Then removes the key from `attached`, so that the caller can
- * detect leftover keys.
+ * Checks that `attached` maps the key to the lease stored in `head`, the key's newest version. Then removes the key from `attached`: once
+ * the caller has checked all keys, any remaining entry is a key that a lease holds wrongly.
  */
 function checkLease(key: Key, head: Version, attached: Map<Key, LeaseId>, record: RecordReader): void {
   record.read(head);

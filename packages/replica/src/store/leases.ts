@@ -54,8 +54,8 @@ export class Leases {
    */
   expandAt: ((key: Key) => void) | undefined;
   /**
-   * Leases that were created for a key's TTL and lost a key during the current command. Keyspace.endLeft() ends those that have no keys
-   * left.
+   * Leases from which the current command has detached a key. Lists only the leases that the store created itself, for puts with `ttlMs`.
+   * After the command, Keyspace.endLeft() ends each listed lease that is empty.
    */
   readonly left: LeaseId[] = [];
 

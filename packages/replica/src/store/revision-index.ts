@@ -2,19 +2,24 @@
  * An ordered index of all changes since the last compaction. A lagging watcher finds its start revision here by binary search, instead of
  * scanning every key's versions.
  *
- * Each entry has a key, a Version and a revision, stored in chunks of parallel arrays at 16 bytes per change. Entries are sorted by
- * (modRevision, order, key), which is the order in which commands make changes.
+ * Each entry holds a key, a revision and a Version, which is an integer handle to a row in versions.ts. Entries take 16 bytes each, in
+ * chunks of parallel arrays. They are sorted as commands make changes: by modRevision, then by `order` (the operation's index in its
+ * transaction), then by key.
  *
- * A large range deletion is a single entry whose version field is the deletion's id, negated. Cursors look up the deleted keys in the tree
- * (range-deletion.ts). When a lease with many keys ends, the deletion of its keys is also a single entry (scattered-deletion.ts).
+ * Two kinds of deletion take one entry for all their keys:
  *
- * Compaction removes the entries below its revision, so that they do not pin memory. Entries at exactly the compacted revision need care:
+ * - The deletion of a large range (range-deletion.ts). The entry holds the deletion's negated id in place of a Version, and cursors look up
+ *   the deleted keys in the tree.
+ * - The deletion of a lease's keys, when a lease with many keys ends (scattered-deletion.ts).
  *
- * - If a key changed several times in that revision, only its last change is visible. The earlier changes are hidden, but stay in the index
- *   until the next compaction. Filter them out with isCurrentAt().
- * - The store's garbage collection (compaction.ts) may free the version of a hidden change, but no other version in the index. The entry's
- *   version handle then dangles. You may compare such a handle, but never dereference it.
- * - The comparison is safe even if the handle has been reused, because the new version has a later revision than the entry.
+ * Compaction at revision R removes the entries below R, so that they do not pin memory. The entries at R stay until the next compaction,
+ * and need care if a key changed several times in R:
+ *
+ * - Readers must see only the key's last change in R. Use isCurrentAt() to skip the earlier changes.
+ * - The store's garbage collection (compaction.ts) may free the versions of those earlier changes, but frees no other version in the index.
+ *   Never dereference the handle of an earlier change.
+ * - Comparing that handle, as isCurrentAt() does, is safe even if the handle has been reused. The new version has a revision after R, so it
+ *   cannot be mistaken for the key's version at R.
  */
 
 import { EVERY_KEY_FROM } from './cursor.js';

@@ -387,8 +387,9 @@ export class StateReader {
   }
 
   /**
-   * Throws if a snapshot contains a version that compaction should have dropped (see Versions.visibleBelow()). `more` says that an older
-   * version of the key follows, which is checked too.
+   * Throws if the snapshot contains a version that compaction should have dropped (see Versions.visibleBelow()). There are two cases:
+   * - This version is a delete from before the compacted revision.
+   * - An older version of the key follows (`more`), although this version replaced it at or before the compacted revision.
    */
   #checkVisible(modRevision: number, isDelete: boolean, more: boolean): void {
     if ((isDelete && modRevision < this.#compactRevision) || (more && modRevision <= this.#compactRevision)) {

@@ -117,7 +117,10 @@ export class Versions {
     return this.#slabs.byNumber[this.#intsOf(version)[startOf(version) + SLAB] as number] as Slab;
   }
 
-  /** Returns the record's offset in its slab. A tombstone has no record, so this field holds its `order` instead. */
+  /**
+   * Returns the offset of the version's record in its slab. A tombstone has no record; for a tombstone, returns `order`, the index of the
+   * delete operation in its transaction.
+   */
   offset(version: Version): number {
     return this.#intsOf(version)[startOf(version) + OFFSET] as number;
   }

@@ -437,8 +437,8 @@ export class Writer {
   }
 
   /**
-   * Deletes a large range lazily: marks its keys as deleted and leaves the tombstones for later. Visits only the watched keys, to create
-   * their events.
+   * Deletes a large range by marking whole subtrees as deleted; each key's tombstone is written later (range-deletion.ts). Only watched
+   * keys are visited one by one, because watchers need a delete event for each key.
    */
   #deleteMany(range: KeyRange, deleted: number): DeleteResponse {
     this.#changes++;

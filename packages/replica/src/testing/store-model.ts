@@ -253,8 +253,8 @@ export class StoreModel {
     }
     const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = operation;
     const filtered = minModRevision + maxModRevision + minCreateRevision + maxCreateRevision !== 0;
-    // A request may give a sort target but no sort order. etcd then applies the limit first, and sorts only the keys that remain. A request
-    // with revision filters is sorted first.
+    // etcd normally sorts before applying the limit. But if a request has no sort order and no revision filter, etcd takes the first `limit
+    // + 1` keys in key order and sorts only those by the sort target.
     const cutFirst = operation.sortOrder === 'none' && operation.limit > 0 && !filtered;
     const chosen = (cutFirst ? all.slice(0, operation.limit + 1) : all)
       .filter(([, { mod }]) => maxModRevision === 0 || mod <= maxModRevision)

@@ -36,7 +36,10 @@ export const FIRST_SEGMENT_BYTES: number = 4 * 1024 * 1024;
 const SEGMENT_GROWTH = 1.25;
 /** Queued batches are combined into one write until the write reaches this size. */
 export const GATHERED_BYTES: number = 4 * 1024 * 1024;
-/** Maximum number of bytes that may be written without a sync. Only a write that changes nothing but the commit index may skip its sync. */
+/**
+ * Maximum number of written log bytes that may remain unsynced. A write may skip its sync only if it changes nothing but the commit index
+ * and stays within this limit.
+ */
 export const UNSYNCED_BYTES_MAX: number = 64 * 1024;
 
 assert(FIRST_SEGMENT_BYTES >= SEGMENT_BYTES_MIN && SEGMENT_BYTES_DEFAULT <= SEGMENT_BYTES_MAX, 'sizes of segments fit');

@@ -3,8 +3,9 @@
 export const MARK_SPACING_BYTES: number = 64 * 1024;
 
 interface Mark {
-  /** The log's last index when this sample was taken. `bytes` is the total number of bytes written to the log by then. */
+  /** Index of the last log entry when this sample was taken. */
   readonly index: number;
+  /** Total bytes written to the log when this sample was taken. */
   readonly bytes: number;
 }
 

@@ -13,7 +13,7 @@
  * A frame's last byte is not zero either. So every portion (the part of a frame within one sector) ends with a nonzero byte. A portion
  * that ends with zero was not written, or not completely.
  */
-/** The unit that every disk writes atomically. A 4 KiB physical sector counts as eight such units. */
+/** Bytes that every disk writes atomically. On a disk with 4 KiB physical sectors, the log treats each physical sector as eight sectors. */
 export const SECTOR_BYTES = 512;
 export const SECTOR_DATA_BYTES: number = SECTOR_BYTES - 1;
 /** The last byte of every written sector. It has five bits set, so one flipped bit cannot make the sector look unwritten. */

@@ -33,7 +33,10 @@ export interface CatchUpOwner {
   hand(watcher: HubWatcher, match: Match, through: number): void;
   /** Reports that the watcher has entered the synced set. */
   caughtUp(watcher: HubWatcher): void;
-  /** Closes a watcher because its next revision has been compacted or has too many events. A new watch can start at `compactRevision`. */
+  /**
+   * Closes a watcher that cannot receive its next revision: that revision was compacted, or its events exceed `eventsPerRevisionMax`. Both
+   * cases are reported as a compaction, and `compactRevision` is the revision at which a new watch can start.
+   */
   endCompacted(watcher: HubWatcher, compactRevision: number): void;
 }
 

@@ -317,11 +317,11 @@ export class WatchHub {
   }
 
   /**
-   * Removes and returns the synced watchers for which the published events may be incomplete. These watchers must catch up from the
-   * history.
+   * Finds the watchers that could miss events of `revision`, removes them from the synced (up-to-date) set, and returns them. These
+   * watchers must catch up from the store's history instead.
    *
-   * A command may omit the events of keys that nobody watches. A watcher that became synced between such a command and its publication may
-   * need the omitted events.
+   * A command may create events only for the keys that are watched when the command runs (`isPartial`). The events are published later, and
+   * a watcher that joined the synced set in between may need the omitted events.
    */
   #takeLate(revision: number, isPartial: boolean): readonly HubWatcher[] {
     const late: HubWatcher[] = [];

@@ -75,7 +75,7 @@ export class MemberLog {
   readonly received: { readonly from: number; readonly channel: Channel; readonly text: string }[] = [];
   readonly unreachable: number[] = [];
   readonly introduced: PeerAddress[] = [];
-  /** versions[i] is the highest protocol version of the member introduced[i]. */
+  /** The highest protocol version that each peer in `introduced` supports, in the same order as `introduced`. */
   readonly versions: number[] = [];
   readonly refused: Refusal[] = [];
   readonly events: Readonly<Record<string, unknown>>[] = [];

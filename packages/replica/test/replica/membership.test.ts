@@ -75,7 +75,7 @@ function admit(view: ClusterView, peerUrls: string[], isLearner = false, isStric
   return plan.member.promoteWhenCaughtUp ? 'to vote' : 'to learn';
 }
 
-/** Plans the removal of a member. Returns the kind of plan, or the error code if the removal is refused. */
+/** Calls planRemove() for member `id`. Returns the result's `kind`, such as 'change', or the error code if the removal is refused. */
 function remove(view: ClusterView, id: number, isStrict = false): string {
   const plan = planRemove(view, id, isStrict);
   return plan.kind === 'refused' ? plan.failure.code : plan.kind;

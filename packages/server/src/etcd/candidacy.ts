@@ -97,8 +97,8 @@ export class Candidacy {
     const ticket: Ticket = { key, lease, createRevision, revision, hasWaited: !isOldest };
     const { call, name } = this.#options;
     if (call.isCancelled) {
-      // A cancelled call deletes its key, unless an earlier call of the same session holds the lock with that key. The earlier call holds
-      // the lock if the key already existed and is first in the queue.
+      // If the key already existed and is first in the queue, an earlier call of the same session holds the lock: keep the key. Otherwise,
+      // this cancelled call gives up the key and leaves the queue.
       if (isNew || !isOldest) this.#giveUp(ticket, etcdFailure('RequestCanceled'));
       else this.#end(etcdFailure('RequestCanceled'));
       return;

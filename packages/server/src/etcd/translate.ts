@@ -181,8 +181,9 @@ function compareOf(compare: CompareMessage): Compare {
 }
 
 /**
- * Translates a comparison with an unknown operator. As in etcd, the result is true. The exception is a value comparison on a missing key,
- * which is false.
+ * Translates a comparison whose operator is unknown. etcd evaluates the comparison as true, unless it compares the value of a missing key.
+ *
+ * A version comparison gives the same result: `version > -1` is always true, and `version > 0` is true only if the key exists.
  */
 function unknownResult(range: Pick<Compare, 'key' | 'rangeEnd'>, isOfValue: boolean): Compare {
   return { ...range, target: 'version', result: 'greater', operand: isOfValue ? 0 : -1 };

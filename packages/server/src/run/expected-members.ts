@@ -43,8 +43,8 @@ export class ExpectedMembers {
   readonly #expected: number;
   readonly #self: Founder;
   /**
-   * The founder that last responded at each join address, keyed by the address's position in the list. An entry is kept if its address
-   * stops responding, because that founder may just be busy starting up.
+   * The last founder seen at each join address, keyed by the address's index in the list of join addresses. A founder that stops responding
+   * stays in this map, because it may only be busy starting up.
    */
   readonly #known = new Map<number, Founder>();
 

@@ -1,4 +1,7 @@
-/** Starts members with the environments from the Compose file and the systemd unit. They must form a cluster and rejoin it. */
+/**
+ * Starts members with the environment variables from the Compose file, and in another test with those from the systemd unit. The members
+ * must form a cluster, and form it again after all are killed and one has lost its data.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';

@@ -137,8 +137,8 @@ class Run {
   }
 
   /**
-   * Kills members and restarts them immediately. The restart cannot wait, because the cluster may have no quorum without these members: the
-   * fuzzer's calls may have added members and so raised the quorum size.
+   * Kills `victims` after `afterMs`, then restarts them at once, because the other members may have no quorum without them. Even one victim
+   * can break the quorum: the test's random calls may have added members, which raises the quorum size.
    */
   async #kill(victims: readonly ProcessMember[], afterMs: number, writer: ProcessMember): Promise<void> {
     if (victims.length === 0) return;
@@ -181,7 +181,7 @@ class Run {
       for await (const line of createInterface({ input: socket })) return JSON.parse(line) as Report;
       return undefined;
     } catch (error) {
-      // The socket gets a reset if the member's process is killed before it reads the task.
+      // A connection reset means that the member's process was killed before reading the task. Treat the reset like any other exit.
       if (isReset(error)) return undefined;
       throw error;
     } finally {

@@ -31,8 +31,8 @@ export const RIGHTS = 'rights';
 /** The keys and range bounds used in runs with authentication. */
 export const AUTH_KEYS = ['a', 'b', 'c', 'd', 'e', 'f'] as const;
 /**
- * The sample keys at which the model checks permissions: each key in AUTH_KEYS, and that key followed by a zero byte. The second form
- * stands for all keys between two neighbours in AUTH_KEYS.
+ * The keys that the model tests to decide whether permissions cover a range: each key in AUTH_KEYS, plus that key with a zero byte
+ * appended. Ranges are bounded by AUTH_KEYS, so one key such as 'a\0' represents all keys between 'a' and 'b'.
  */
 const POINTS = AUTH_KEYS.flatMap((key) => [key, `${key}\0`]);
 

@@ -52,8 +52,10 @@ interface Step {
   /** The value after the operation. */
   readonly leaves: number;
   /**
-   * A label shared by interchangeable operations of unknown outcome, so that the search needs to try only one of them. Undefined for all
+   * A label for writes of unknown outcome that can substitute for each other: the search tries only one write per label. Undefined for all
    * other operations.
+   *
+   * All deletes share one label. Writes whose values no operation saw share a label if their `finds` is the same.
    */
   readonly alike: string | undefined;
 }

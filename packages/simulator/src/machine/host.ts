@@ -24,7 +24,9 @@ interface Pending {
   readonly done: (answer: Answer) => void;
 }
 
-/** The interface through which a simulated member (Host) uses its group. */
+/**
+ * The state and services that a Host, one simulated member, needs from the simulated cluster. Group (group.ts) implements this interface.
+ */
 export interface HostOwner {
   readonly scenario: MachineScenario;
   readonly tested: MachineUnderTest;

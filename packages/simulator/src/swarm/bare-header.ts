@@ -18,7 +18,8 @@ export function* bareHeader(stage: Stage): Plan {
   const [victim, next] = before.others as [Member, Member];
   before.leader.administer({ kind: 'transfer', target: next.memberId }, () => {});
   yield* stage.until(() => stage.isSucceeded(before.term), 2);
-  // Stall the snapshot write of `victim`, so that the snapshot never completes. A snapshot is then still due when `victim` restarts.
+  // Keep `victim` from finishing its snapshot before the crash, by stalling the write of the snapshot file. After its restart, `victim`
+  // must then take the overdue snapshot (step 3 above).
   let isDue = false;
   stage.watch(victim, (name, data) => {
     if (name !== 'snapshot-begin') return;

@@ -271,8 +271,8 @@ class Run {
     const idle = (): readonly string[] =>
       members.filter((member, i) => !member.removed && (clients[i]?.served ?? 0) < SERVED_MIN).map(({ name }) => name);
     const served = (): boolean => {
-      // Let each client check whether its member has restarted. Restarts are still possible here, because a graceful stop that began during
-      // fault injection may not have finished.
+      // A client abandons its pending operation if its member has restarted. Fault injection is over, but a member that began a graceful
+      // stop during fault injection may restart only now.
       for (const client of clients) client.look();
       return idle().length === 0;
     };

@@ -4,7 +4,10 @@ import type { Disk, DiskDone } from '@quorate/replica/internal';
 export interface DiskGate {
   /** Called before an operation starts. Returns false to drop the operation because the member has crashed. */
   begin(operation: string, path: string, bytes: number): boolean;
-  /** Called when an operation completes; runs `done` now, later, or never. */
+  /**
+   * Called when the disk has finished an operation. The gate passes the result to the member by calling `done`: normally at once, later to
+   * simulate a pause, or never after a crash.
+   */
   complete(operation: string, path: string, done: () => void): void;
 }
 

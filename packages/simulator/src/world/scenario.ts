@@ -425,7 +425,10 @@ function withStoreWork(random: Stream, scenario: Scenario): Scenario {
   };
 }
 
-/** Adapts a scenario to a fault plan: enough time, members and requests, and few other faults. */
+/**
+ * Returns a copy of `scenario` that runs `plan`, a scripted sequence of faults (swarm/plans.ts). The copy has enough time, members and
+ * requests for the plan, and few random faults that could disturb the plan.
+ */
 export function withPlan(random: Stream, scenario: Scenario, plan: PlanName = random.pick(PLANS_BY_CHANCE)): Scenario {
   const { electionTicks, tickMs } = scenario;
   const electionMs = electionTicks * tickMs;

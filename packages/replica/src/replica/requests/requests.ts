@@ -29,7 +29,10 @@ interface RequestBase {
 
 export interface CommandWaiter {
   done(result: Result<Response>): void;
-  /** Called once the command is in the log. May return a listener, which then receives the entry's outcome in place of this waiter. */
+  /**
+   * Called once the command is in the log. If this method returns a listener, the log entry's outcome goes to that listener instead of to
+   * done().
+   */
   logged?(position: LogPosition): Proposed | undefined;
 }
 

@@ -21,7 +21,7 @@ export class StateStream {
   #head = new Uint8Array(0);
   #directory: Directory | undefined;
 
-  /** The `store` argument receives all bytes that follow the member directory. */
+  /** `store` receives the serialised store: the rest of the stream after the member directory (the members' names and addresses). */
   constructor(store: { push(chunk: Uint8Array): void }) {
     this.#store = store;
   }

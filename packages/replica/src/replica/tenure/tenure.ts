@@ -33,8 +33,8 @@ export interface TenureOptions {
 }
 
 /**
- * Number of times that a member renews its folder lock per takeover timeout (`stillMs`). Renewing this often lets the member keep its data
- * folder even if several renewals fail or are late.
+ * Number of lock file renewals per `stillMs`, the time without a renewal after which another process may take over the data folder. The
+ * member therefore keeps the folder even if several renewals fail or are late.
  */
 const RENEWALS = 10;
 
