@@ -58,12 +58,13 @@ export interface Trailers {
   readonly metadata: MetadataFields | undefined;
 }
 
+/** This class uses TypeScript's `private` instead of `#` fields, because `#` fields made gRPC calls about 10% slower in Node.js 20. */
 export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   readonly id: number;
   readonly head: RequestHead;
   readonly deadlineMs: number;
   readonly startedMs: number;
-  readonly #owner: CallOwner;
+  private readonly owner: CallOwner;
 
   // Sending.
   /**
@@ -101,11 +102,11 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   dataBytes = 0;
   isRemoteClosed = false;
   reservedBytes = 0;
-  #inbox: Inbox | undefined = undefined;
-  #messages = 0;
-  #isParsing = false;
-  #isPaused = false;
-  #hasSeenEnd = false;
+  private inbox: Inbox | undefined = undefined;
+  private messages = 0;
+  private isParsing = false;
+  private isPaused = false;
+  private hasSeenEnd = false;
 
   // Lifecycle.
   isCancelled = false;
@@ -116,15 +117,15 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   deadlineNext: DeadlineEntry | undefined = undefined;
   deadlineSlot = -1;
   cancelReason: CancelReason | undefined = undefined;
-  #cancelHandler: ((reason: CancelReason) => void) | undefined = undefined;
-  #messageHandler: ((message: Uint8Array) => void) | undefined = undefined;
-  #halfCloseHandler: (() => void) | undefined = undefined;
+  private cancelHandler: ((reason: CancelReason) => void) | undefined = undefined;
+  private messageHandler: ((message: Uint8Array) => void) | undefined = undefined;
+  private halfCloseHandler: (() => void) | undefined = undefined;
   /** Called when backpressure eases. A unary call uses this callback once; a stream keeps it registered. */
-  #roomHandler: (() => void) | undefined = undefined;
+  private roomHandler: (() => void) | undefined = undefined;
 
   constructor(owner: CallOwner, id: number, head: RequestHead, nowMs: number) {
     if (id > STREAM_ID_MAX) throw new Error('a stream id has 31 bits');
-    this.#owner = owner;
+    this.owner = owner;
     this.id = id;
     this.head = head;
     this.deadlineMs = nowMs + head.timeoutMs;
@@ -145,40 +146,40 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   }
 
   get peer(): string {
-    return this.#owner.peer;
+    return this.owner.peer;
   }
 
   get certificateName(): string | undefined {
-    return this.#owner.certificateName;
+    return this.owner.certificateName;
   }
 
   // Methods called by handlers.
 
   reply(message: Uint8Array, trailers?: MetadataFields): void {
     if (this.isCancelled) return;
-    this.#mustBeOpen();
-    this.#owner.sender.reply(this, message, trailers);
+    this.mustBeOpen();
+    this.owner.sender.reply(this, message, trailers);
   }
 
   replyParts(parts: readonly Uint8Array[], trailers?: MetadataFields): void {
     if (this.isCancelled) return;
-    this.#mustBeOpen();
-    this.#owner.sender.replyParts(this, parts, trailers);
+    this.mustBeOpen();
+    this.owner.sender.replyParts(this, parts, trailers);
   }
 
   replyBegin(bytes: number): void {
     if (this.isCancelled) return;
-    this.#mustBeOpen();
-    this.#owner.sender.replyBegin(this, bytes);
+    this.mustBeOpen();
+    this.owner.sender.replyBegin(this, bytes);
   }
 
   replyPart(part: Uint8Array): void {
-    if (!this.isCancelled) this.#owner.sender.replyPart(this, part);
+    if (!this.isCancelled) this.owner.sender.replyPart(this, part);
   }
 
   whenRoom(fn: () => void): void {
-    if (this.isCancelled || this.#owner.sender.room.mayRespond(this)) this.#run(fn, undefined);
-    else this.#roomHandler = fn;
+    if (this.isCancelled || this.owner.sender.room.mayRespond(this)) this.run(fn, undefined);
+    else this.roomHandler = fn;
   }
 
   fail(code: GrpcStatus, message: string, trailers?: MetadataFields): void {
@@ -187,64 +188,64 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   end(code: GrpcStatus, message = '', trailers?: MetadataFields): void {
     if (this.isCancelled) return;
-    this.#mustBeOpen();
-    this.#owner.sender.end(this, { code, message, metadata: trailers });
+    this.mustBeOpen();
+    this.owner.sender.end(this, { code, message, metadata: trailers });
   }
 
   send(message: Uint8Array, head?: Uint8Array): boolean {
     if (this.isCancelled) return false;
-    this.#mustBeOpen();
-    this.#owner.sender.send(this, message, head);
-    return !this.#owner.sender.room.isLong(this);
+    this.mustBeOpen();
+    this.owner.sender.send(this, message, head);
+    return !this.owner.sender.room.isLong(this);
   }
 
   sendParts(parts: readonly Uint8Array[], head?: Uint8Array): boolean {
     if (this.isCancelled) return false;
-    this.#mustBeOpen();
-    this.#owner.sender.sendParts(this, parts, head);
-    return !this.#owner.sender.room.isLong(this);
+    this.mustBeOpen();
+    this.owner.sender.sendParts(this, parts, head);
+    return !this.owner.sender.room.isLong(this);
   }
 
   get isFull(): boolean {
-    return this.isCancelled || this.#owner.sender.room.isFull(this);
+    return this.isCancelled || this.owner.sender.room.isFull(this);
   }
 
   sendMetadata(metadata: MetadataFields): void {
     if (this.isCancelled) return;
-    this.#mustBeOpen();
+    this.mustBeOpen();
     if (this.hasSentHead) throw new Error('the response head has been sent already');
-    this.#owner.sender.sendHead(this, metadata);
+    this.owner.sender.sendHead(this, metadata);
   }
 
   onCancel(fn: (reason: CancelReason) => void): void {
-    this.#cancelHandler = fn;
-    if (this.cancelReason !== undefined) this.#run(fn, this.cancelReason);
+    this.cancelHandler = fn;
+    if (this.cancelReason !== undefined) this.run(fn, this.cancelReason);
   }
 
   onMessage(fn: (message: Uint8Array) => void): void {
-    this.#messageHandler = fn;
-    this.#drainInbox();
+    this.messageHandler = fn;
+    this.drainInbox();
   }
 
   onHalfClose(fn: () => void): void {
-    this.#halfCloseHandler = fn;
-    if (this.#hasSeenEnd && !this.isEnding) this.#run(fn, undefined);
+    this.halfCloseHandler = fn;
+    if (this.hasSeenEnd && !this.isEnding) this.run(fn, undefined);
   }
 
   onDrain(fn: () => void): void {
-    this.#roomHandler = fn;
+    this.roomHandler = fn;
   }
 
   pause(): void {
-    this.#isPaused = true;
+    this.isPaused = true;
   }
 
   resume(): void {
-    this.#isPaused = false;
-    this.#drainInbox();
+    this.isPaused = false;
+    this.drainInbox();
   }
 
-  #mustBeOpen(): void {
+  private mustBeOpen(): void {
     if (this.isEnding) throw new Error(`the call of ${this.path} has ended already`);
   }
 
@@ -253,9 +254,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   /** Whether incoming messages can be delivered: a handler is set, the call is not paused, and the send queue is not backed up. */
   get isReceiving(): boolean {
     return (
-      !this.#isPaused &&
-      !this.isQueueLong &&
-      (this.#messageHandler !== undefined || this.head.method?.kind !== 'stream')
+      !this.isPaused && !this.isQueueLong && (this.messageHandler !== undefined || this.head.method?.kind !== 'stream')
     );
   }
 
@@ -269,18 +268,18 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   /** Starts the handler now if the call is client-streaming or bidirectional. Other handlers start when their request message arrives. */
   begin(): void {
-    if (this.head.method?.kind === 'stream') this.#run(this.head.method.handler, this);
+    if (this.head.method?.kind === 'stream') this.run(this.head.method.handler, this);
   }
 
   /** Handles a DATA frame's payload. For the last frame, the caller must set `isRemoteClosed` first. */
   receive(bytes: Buffer, start: number, end: number): void {
     let from = start;
-    if (this.#inbox === undefined) {
-      this.#isParsing = true;
-      from = this.#parse(bytes, from, end);
-      this.#isParsing = false;
+    if (this.inbox === undefined) {
+      this.isParsing = true;
+      from = this.parse(bytes, from, end);
+      this.isParsing = false;
     }
-    if (from < end && !this.isEnding) this.#gather(bytes, from, end);
+    if (from < end && !this.isEnding) this.gather(bytes, from, end);
   }
 
   /**
@@ -288,15 +287,15 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
    * a streaming handler is notified.
    */
   receiveEnd(): void {
-    if (!this.isRemoteClosed || this.#hasSeenEnd || this.isEnding) return;
-    if (this.#inbox !== undefined) {
+    if (!this.isRemoteClosed || this.hasSeenEnd || this.isEnding) return;
+    if (this.inbox !== undefined) {
       if (this.isReceiving) this.abort(GrpcStatus.internal, 'unexpected EOF', 'protocol');
       return;
     }
-    this.#hasSeenEnd = true;
+    this.hasSeenEnd = true;
     if (this.head.method?.kind === 'stream') {
-      if (this.#halfCloseHandler !== undefined) this.#run(this.#halfCloseHandler, undefined);
-    } else if (this.#messages === 0) {
+      if (this.halfCloseHandler !== undefined) this.run(this.halfCloseHandler, undefined);
+    } else if (this.messages === 0) {
       this.abort(GrpcStatus.internal, 'cardinality violation: received no request message', 'protocol');
     }
   }
@@ -312,72 +311,72 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   abort(code: GrpcStatus, message: string, reason: CancelReason): void {
     if (this.isLocalClosed || this.isGone) return;
     const wasEnding = this.isEnding;
-    this.#owner.sender.drop(this);
-    this.#owner.sender.end(this, { code, message, metadata: undefined });
-    if (!wasEnding) this.#cancelled(reason);
+    this.owner.sender.drop(this);
+    this.owner.sender.end(this, { code, message, metadata: undefined });
+    if (!wasEnding) this.cancelled(reason);
   }
 
   /** Ends the call without a status, because its stream was reset or its connection is closed. */
   cancel(reason: CancelReason): void {
     const wasEnding = this.isEnding;
     this.isEnding = true;
-    if (!wasEnding) this.#cancelled(reason);
+    if (!wasEnding) this.cancelled(reason);
   }
 
   /** Frees the call's buffered input. Those bytes and the call's metadata then stop counting towards the connection's `heldBytesMax`. */
   release(): void {
-    this.#inbox = undefined;
-    this.#unreserve(this.reservedBytes);
+    this.inbox = undefined;
+    this.unreserve(this.reservedBytes);
   }
 
   reserve(bytes: number): boolean {
-    if (!this.#owner.reserve(bytes)) return false;
+    if (!this.owner.reserve(bytes)) return false;
     this.reservedBytes += bytes;
     return true;
   }
 
   /** Delivers incoming messages that were buffered while the send queue was backed up. */
   receiveMore(): void {
-    if (!this.isEnding) this.#drainInbox();
+    if (!this.isEnding) this.drainInbox();
   }
 
   runRoomHandler(): void {
-    const handler = this.#roomHandler;
+    const handler = this.roomHandler;
     if (handler === undefined || this.isEnding) return;
-    if (this.head.method?.kind === 'unary') this.#roomHandler = undefined;
-    this.#run(handler, undefined);
+    if (this.head.method?.kind === 'unary') this.roomHandler = undefined;
+    this.run(handler, undefined);
   }
 
-  #unreserve(bytes: number): void {
-    this.#owner.reserve(-bytes);
+  private unreserve(bytes: number): void {
+    this.owner.reserve(-bytes);
     this.reservedBytes -= bytes;
   }
 
-  #cancelled(reason: CancelReason): void {
+  private cancelled(reason: CancelReason): void {
     this.isCancelled = true;
     this.cancelReason = reason;
-    if (this.#cancelHandler !== undefined) this.#run(this.#cancelHandler, reason);
+    if (this.cancelHandler !== undefined) this.run(this.cancelHandler, reason);
     // Wake a handler that is waiting in whenRoom(), so that it notices the cancellation.
-    if (this.head.method?.kind === 'unary' && this.#roomHandler !== undefined) this.#run(this.#roomHandler, undefined);
+    if (this.head.method?.kind === 'unary' && this.roomHandler !== undefined) this.run(this.roomHandler, undefined);
   }
 
   /** Runs a handler. If the handler throws, only this call fails. */
-  #run<T>(fn: (argument: T) => void, argument: T): void {
+  private run<T>(fn: (argument: T) => void, argument: T): void {
     try {
       fn(argument);
     } catch (error) {
-      this.#handlerFailed(error);
+      this.handlerFailed(error);
     }
   }
 
-  #handlerFailed(error: unknown): void {
+  private handlerFailed(error: unknown): void {
     this.abort(GrpcStatus.internal, 'internal error', 'protocol');
-    this.#owner.handlerFailed(error);
+    this.owner.handlerFailed(error);
   }
 
-  #gather(bytes: Buffer, start: number, end: number): void {
-    this.#inbox ??= new Inbox();
-    const growth = Math.ceil(this.#inbox.capacityFor(end - start)) - this.#inbox.buffer.length;
+  private gather(bytes: Buffer, start: number, end: number): void {
+    this.inbox ??= new Inbox();
+    const growth = Math.ceil(this.inbox.capacityFor(end - start)) - this.inbox.buffer.length;
     if (growth > 0 && !this.reserve(growth)) {
       return this.abort(
         GrpcStatus.resourceExhausted,
@@ -385,33 +384,33 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
         'protocol',
       );
     }
-    this.#inbox.append(bytes, start, end);
-    this.#drainInbox();
+    this.inbox.append(bytes, start, end);
+    this.drainInbox();
   }
 
   /** Delivers all complete messages in the inbox. */
-  #drainInbox(): void {
+  private drainInbox(): void {
     // Return if a handler has re-entered this method from within parse(). The running parse() will deliver the next message.
-    if (this.#isParsing) return;
-    const inbox = this.#inbox;
+    if (this.isParsing) return;
+    const inbox = this.inbox;
     if (inbox !== undefined && this.isReceiving) {
-      this.#isParsing = true;
-      inbox.from = this.#parse(inbox.buffer, inbox.from, inbox.to);
-      this.#isParsing = false;
-      if (inbox.from === inbox.to && this.#inbox !== undefined) {
-        this.#unreserve(inbox.buffer.length);
-        this.#inbox = undefined;
+      this.isParsing = true;
+      inbox.from = this.parse(inbox.buffer, inbox.from, inbox.to);
+      this.isParsing = false;
+      if (inbox.from === inbox.to && this.inbox !== undefined) {
+        this.unreserve(inbox.buffer.length);
+        this.inbox = undefined;
       }
     }
     if (this.isReceiving && !this.isGone) {
-      this.#owner.credit(this);
+      this.owner.credit(this);
       this.receiveEnd();
     }
   }
 
   /** Delivers the complete messages between `start` and `end`. Returns the offset of the first incomplete message. */
-  #parse(bytes: Buffer, start: number, end: number): number {
-    const max = this.#owner.limits.messageBytesMax;
+  private parse(bytes: Buffer, start: number, end: number): number {
+    const max = this.owner.limits.messageBytesMax;
     let from = start;
     while (end - from >= PREFIX_BYTES && this.isReceiving && !this.isEnding) {
       const flag = bytes[from] as number;
@@ -426,38 +425,38 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
       if (this.isEnding || next > end) break;
       // `new Uint8Array` is faster than a Buffer's subarray(), which runs one more constructor.
       const message = new Uint8Array(bytes.buffer, bytes.byteOffset + from + PREFIX_BYTES, length);
-      if (flag === 0) this.#deliver(message);
-      else this.#deliverCompressed(message);
+      if (flag === 0) this.deliver(message);
+      else this.deliverCompressed(message);
       from = next;
     }
     // If the call is ending, report all bytes as consumed, so that the rest of the input is dropped.
     return this.isEnding ? end : from;
   }
 
-  #deliver(message: Uint8Array): void {
+  private deliver(message: Uint8Array): void {
     const method = this.head.method;
-    this.#messages += 1;
+    this.messages += 1;
     if (method === undefined) return;
     if (method.kind === 'stream') {
-      if (this.#messageHandler !== undefined) this.#run(this.#messageHandler, message);
+      if (this.messageHandler !== undefined) this.run(this.messageHandler, message);
       return;
     }
-    if (this.#messages > 1) {
+    if (this.messages > 1) {
       return this.abort(GrpcStatus.internal, 'cardinality violation: received multiple request messages', 'protocol');
     }
     try {
       method.handler(this, message);
     } catch (error) {
-      this.#handlerFailed(error);
+      this.handlerFailed(error);
     }
   }
 
-  #deliverCompressed(message: Uint8Array): void {
+  private deliverCompressed(message: Uint8Array): void {
     if (!this.head.isGzip) {
       const text = 'grpc: compressed flag set with identity or empty encoding';
       return this.abort(GrpcStatus.internal, text, 'protocol');
     }
-    const max = this.#owner.limits.messageBytesMax;
+    const max = this.owner.limits.messageBytesMax;
     let plain: Uint8Array;
     try {
       plain = gunzipSync(message, { maxOutputLength: max });
@@ -469,6 +468,6 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
       const text = `grpc: failed to decompress the received message: ${(error as Error).message}`;
       return this.abort(GrpcStatus.internal, text, 'protocol');
     }
-    this.#deliver(plain);
+    this.deliver(plain);
   }
 }
