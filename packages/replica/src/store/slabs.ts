@@ -58,6 +58,8 @@ export class Slabs {
   #current: Slab = NO_SLAB;
   /** Preallocated buffers for full-size slabs: see expect(). */
   #spare: Uint8Array[] = [];
+  /** Bytes allocated for slabs of other sizes, for which no preallocated buffer has been released yet. */
+  #unmatchedBytes = 0;
   /** Memory of all slabs, in bytes. */
   allocatedBytes = 0;
   /** Bytes of all records that are still needed. */
@@ -73,7 +75,7 @@ export class Slabs {
    * Preallocates slabs for this many bytes of records, before a snapshot is loaded. V8 runs a full garbage collection after every 64 MB of
    * new arrays. These collections are much cheaper before the keys are on the heap.
    *
-   * Overestimating costs nothing, because the OS commits memory only on first write.
+   * Unused buffers cost only address space, because the OS commits memory on first write.
    */
   expect(bytes: number): void {
     for (let left = bytes; left >= this.slabBytes; left -= this.slabBytes) {
@@ -144,10 +146,20 @@ export class Slabs {
   #add(bytes: number): Slab {
     const number = this.#freeNumbers.pop() ?? this.byNumber.length;
     const spare = bytes === this.slabBytes ? this.#spare.pop() : undefined;
+    if (spare === undefined && this.#spare.length > 0) this.#expectLess(bytes);
     const slab = new Slab(spare ?? this.#platform.allocate(bytes), number);
     this.byNumber[number] = slab;
     this.allocatedBytes += bytes;
     return slab;
+  }
+
+  /**
+   * Releases as much preallocated memory as a slab of another size has taken. Otherwise a store of large values would need twice its
+   * address space, which `ulimit` may not allow.
+   */
+  #expectLess(bytes: number): void {
+    this.#unmatchedBytes += bytes;
+    for (; this.#unmatchedBytes >= this.slabBytes; this.#unmatchedBytes -= this.slabBytes) this.#spare.pop();
   }
 
   #forget(slab: Slab): void {

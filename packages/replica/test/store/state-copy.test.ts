@@ -1,9 +1,10 @@
 /** Reading a snapshot stream directly gives the same results as loading it into a store. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { mock, test } from 'node:test';
 import { crc32 } from 'node:zlib';
 import * as fc from 'fast-check';
 import { StateCopy, StateReader, type StateSink, StateSummary, Store } from '../../src/store/index.js';
+import { Slabs } from '../../src/store/slabs.js';
 import { anyCommand } from './arbitraries.js';
 import { apply, hashOf, load, platform, put, serialise, txn } from './support.js';
 
@@ -80,6 +81,19 @@ test('a loaded store uses the memory that was preallocated for later writes, unt
   store.endExpecting();
   fillSlab();
   assert.equal(slabs, 14);
+});
+
+test('a large value, which has a slab of its own, releases as much of the preallocated memory', () => {
+  const slabs = new Slabs(platform, 4096);
+  slabs.expect(3 * 4096);
+  const allocate = mock.method(platform, 'allocate');
+  slabs.reserve(3 * 4096);
+  slabs.reserve(100);
+  allocate.mock.restore();
+  assert.deepEqual(
+    allocate.mock.calls.map((call) => call.arguments[0]),
+    [3 * 4096, 4096],
+  );
 });
 
 test('a copy keeps a header that earlier releases wrote with other bytes', () => {

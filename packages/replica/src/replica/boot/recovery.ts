@@ -16,7 +16,7 @@ import { ENTRY_BYTES_MIN, LOG_MEMORY_BYTES, SWEEP_KEYS_PER_TICK } from '../commo
 import { StateMachine } from '../state/state-machine.js';
 
 /** Limits how much memory is preallocated for replaying the log, relative to the size of the snapshot. */
-const LOG_BYTES_PER_SNAPSHOT_BYTE = 3;
+const LOG_BYTES_PER_SNAPSHOT_BYTE = 2;
 
 /** The contents of the data folder. */
 export interface RecoveredState {
