@@ -7,7 +7,9 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { directDoor, inspectSnapshot, type Member, open, openStandalone, restore } from '../src/index.js';
+import { RestoredFolder } from '../src/replica/boot/restored-folder.js';
 import { HeldFolder } from '../src/replica/tenure/tenure.js';
+import { type DiskDone, DiskError } from '../src/seams/index.js';
 import type { Store } from '../src/store/index.js';
 import { freePorts, waitUntil } from '../src/testing/index.js';
 
@@ -230,6 +232,26 @@ describe('a restored folder', () => {
     await assert.rejects(restore({ ...fresh, name: 'a', members: pair }), { code: 'invalid-argument', message: /ids/ });
     await assert.rejects(restore({ ...fresh, name: 'c', members: pair }), { code: 'invalid-argument' });
     await assert.rejects(restore({ ...fresh, bumpRevision: -1 }), { code: 'invalid-argument' });
+  });
+
+  it('reports a failed write soon, and not a later failure of the source', async (t) => {
+    const whole = await withFilled(async (member) => {
+      for (const key of ['a', 'b', 'c', 'd']) await member.kv.put(key, Buffer.alloc(1_200_000, 'x'));
+      return Buffer.concat(save(member));
+    });
+    async function* source(): AsyncGenerator<Uint8Array> {
+      yield whole.subarray(0, 2_600_000);
+      const failed = new Promise<void>((resolve) => {
+        t.mock.method(RestoredFolder.prototype, 'write', (_chunk: Uint8Array, done: DiskDone) => {
+          done(new DiskError('full', 'write', 'snapshot', 'no space left'));
+          setImmediate(resolve);
+        });
+      });
+      yield whole.subarray(2_600_000, -1);
+      await failed;
+      throw new Error('the source died');
+    }
+    await assert.rejects(restore({ source: source(), dir: folder() }), { code: 'disk', message: /no space left/ });
   });
 
   it('is made by a second try after the first one was killed, and no member starts in between', async () => {

@@ -90,6 +90,7 @@ export async function restore(options: RestoreOptions): Promise<RestoreResult> {
   const target = new Target(plan);
   try {
     for await (const piece of understoodPieces(plan.source)) {
+      if (target.failure !== undefined) throw target.failure;
       await understood(() => reader.push(piece));
       if (output.full.length > 0) await target.write(output);
     }
@@ -99,8 +100,10 @@ export async function restore(options: RestoreOptions): Promise<RestoreResult> {
     await target.write(output);
     await target.finish();
   } catch (error) {
+    // Report a failed write even if the source has failed since then.
+    const cause = target.failure ?? error;
     await target.abort();
-    throw error;
+    throw cause;
   }
   const { revision, compactRevision, keys } = copy;
   return { clusterId: plan.clusterId, memberId: plan.memberId, revision, compactRevision, keys };
@@ -175,6 +178,8 @@ class Target {
   #isNew = false;
   /** Disk writes that may still be in progress, oldest first. */
   readonly #writing: Promise<void>[] = [];
+  /** The error of the first write that failed. */
+  failure: unknown;
 
   constructor(plan: RestorePlan) {
     this.#plan = plan;
@@ -186,8 +191,9 @@ class Target {
     for (const piece of output.full.splice(0)) {
       if (this.#writing.length === WRITES_MAX) await this.#writing.shift();
       const writing = written((callback) => folder.write(piece, callback)).then(() => output.reuse(piece));
-      // Ignore a failure here: a later write() or finish() awaits this promise and throws the error.
-      writing.catch(() => {});
+      writing.catch((error: unknown) => {
+        this.failure ??= error;
+      });
       this.#writing.push(writing);
     }
     // Wait until the unfinished snapshot exists. If the restore is killed, that file stops a member from founding an empty cluster here.

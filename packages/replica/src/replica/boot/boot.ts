@@ -93,19 +93,19 @@ export function* boot(options: BootOptions, seams: BootSeams): Booting<Booted> {
   return { identity, peers, isListed, recovered };
 }
 
+const RESTORE_ADVICE = 'if a restore was interrupted, delete the folder and restore again';
+
 /** Returns the folder's identity. If the folder is empty, creates an identity from the member's name and a new instance id. */
 function* claimFolder(name: string, { disk, platform, random }: BootSeams): Booting<Identity> {
   const present = readIdentity(disk, platform);
   if (present === undefined) {
     if (disk.list(WAL_DIRECTORY).length > 0) {
-      throw new StartRefused('the data folder has a log but no identity: its member is unknown');
+      throw new StartRefused(`the data folder has a log but no identity: its member is unknown; ${RESTORE_ADVICE}`);
     }
     // A snapshot without an identity file suggests an interrupted restore. Refuse to start: a new, empty cluster would make it seem that
     // the restored data was lost.
     if (disk.list(SNAPSHOT_DIRECTORY).length > 0) {
-      throw new StartRefused(
-        'the data folder has a snapshot but no identity: if a restore was interrupted, delete the folder and restore again',
-      );
+      throw new StartRefused(`the data folder has a snapshot but no identity: ${RESTORE_ADVICE}`);
     }
     if (/\p{Cc}/u.test(name)) {
       throw new StartRefused(`a new member's name has no control characters: ${JSON.stringify(name)}`);
