@@ -3,11 +3,10 @@ SHELL := /bin/bash
 NPM_STAMP := node_modules/.quorate-installed
 MANIFESTS := package.json package-lock.json $(wildcard packages/*/package.json)
 BIN := node_modules/.bin
-# The generator writes this file last, so the file stands for all generated sources.
-GENERATED := packages/proto/src/messages/services.generated.ts
+GENERATED := $(patsubst %,packages/proto/src/%.generated.ts,common/tables messages/messages messages/services)
 SERVE := node packages/server/dist/programs/quorate.js serve
 
-.PHONY: help cluster run1 run2 run3 run-test test test-all clients check format build package image simulate calls bench bench-etcd mutants clean
+.PHONY: help cluster run1 run2 run3 run-test test test-all clients check format build build-in-turn package image simulate calls bench bench-etcd mutants clean
 
 help: ## show this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 20
@@ -15,13 +14,13 @@ help: ## show this list
 cluster: build ## start three members on this machine; Ctrl-C stops them
 	@node tools/dist/cluster.js .env1 .env2 .env3
 
-run1: build ## start the first member (.env1), which founds the cluster
+run1: build-in-turn ## start the first member (.env1), which founds the cluster
 	@exec $(SERVE) --env-file .env1
 
-run2: build ## start the second member (.env2)
+run2: build-in-turn ## start the second member (.env2)
 	@exec $(SERVE) --env-file .env2
 
-run3: build ## start the third member (.env3)
+run3: build-in-turn ## start the third member (.env3)
 	@exec $(SERVE) --env-file .env3
 
 run-test: test ## the same as `make test`
@@ -49,6 +48,10 @@ build: $(NPM_STAMP) $(GENERATED) ## compile everything that changed
 	@$(BIN)/tsc -b
 	@node tools/dist/bundle.js
 
+# The members may be started at the same time, and two installs at once would leave node_modules broken.
+build-in-turn:
+	@$(if $(shell command -v flock),flock Makefile) $(MAKE) --no-print-directory build
+
 package: build ## make the archive that `npm install` takes, and print its path
 	@node tools/dist/assemble.js
 	@node tools/dist/pack.js
@@ -72,9 +75,10 @@ mutants: build ## plant known bugs in copies of the code, see which of them the 
 	@node packages/simulator/dist/mutants/bin.js --jobs 2 --write docs/mutants.md
 
 clean: ## remove what was built and installed, and the members' data
-	rm -rf node_modules dist archives packages/*/dist packages/*/node_modules packages/proto/src/*/*.generated.ts tools/dist bench/dist bench/results node1 node2 node3
+	rm -rf node_modules dist archives packages/*/dist packages/*/node_modules $(GENERATED) tools/dist bench/dist bench/results node1 node2 node3
 
-$(GENERATED): $(NPM_STAMP) $(wildcard packages/proto/api/*.proto packages/proto/generator/*.ts)
+# With a pattern, make knows that one run of the generator writes all files.
+$(GENERATED:.ts=.%): $(NPM_STAMP) $(wildcard packages/proto/api/*.proto packages/proto/generator/*.ts)
 	@$(BIN)/tsc -b packages/proto/generator
 	@node packages/proto/dist/generator/main.js
 
