@@ -1,5 +1,5 @@
 /**
- * Runs all tests. The last line of output is `N passed, N failed`.
+ * Runs the tests. The last line of output is `N passed, N failed`.
  *
  * Each compiled test file runs in its own process, unless its folder is listed in `SHARED`. Arguments restrict the run to files whose path
  * contains one of the arguments, as in `node tools/dist/run-tests.js wal http`.

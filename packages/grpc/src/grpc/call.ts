@@ -58,7 +58,10 @@ export interface Trailers {
   readonly metadata: MetadataFields | undefined;
 }
 
-/** This class uses TypeScript's `private` instead of `#` fields, because `#` fields made gRPC calls about 10% slower in Node.js 20. */
+/**
+ * This class uses TypeScript's `private` instead of `#` fields. With `#` fields, gRPC calls are about 10% slower in Node.js 20, and a
+ * handler cannot wrap its call in a Proxy.
+ */
 export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   readonly id: number;
   readonly head: RequestHead;

@@ -101,7 +101,7 @@ function* cutTail(stage: Stage): Plan {
  * Fault plan that tests stale read confirmations:
  * 1. The leader starts a read, and the followers' acknowledgements are delayed.
  * 2. A new leader is elected, and the old leader starts a second read.
- * 3. The held acknowledgements reach the old leader.
+ * 3. The delayed acknowledgements reach the old leader.
  */
 function* lateAnswers(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
