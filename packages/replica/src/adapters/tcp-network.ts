@@ -290,7 +290,10 @@ export class TcpNetwork implements Network {
    * accept an unknown peer's messages.
    */
   #judge(hello: Hello): RefusalReason | undefined {
-    if (hello.clusterId !== this.#options.clusterId) return 'other-cluster';
+    if (hello.clusterId !== this.#options.clusterId) {
+      this.#trace.event('network.other-cluster', { clusterId: hello.clusterId, address: hello.address });
+      return 'other-cluster';
+    }
     // Also refuse a peer that claims this member's own id. Such a peer can only be running on a copy of this member's data folder.
     if (hello.to !== this.#options.memberId || hello.from === hello.to) return 'other-member';
     return this.#options.isRemoved(hello.from) ? 'removed' : undefined;

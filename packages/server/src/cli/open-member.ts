@@ -32,7 +32,7 @@ export function openWith(open: (options: OpenOptions) => Promise<Member>): OpenM
       ...options,
       ...(join && { join }),
       peer: { ...peer, listen: withHost(peer.listen) },
-      trace: traceToLog(log),
+      trace: traceToLog(log, options.trace),
     });
   };
 }

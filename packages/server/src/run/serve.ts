@@ -20,7 +20,7 @@ import { HttpServer, type HttpServerOptions } from '../listen/server.js';
 import { Metrics } from '../metrics/metrics.js';
 import type { EtcdOptions } from './etcd-options.js';
 import type { Founder } from './expected-members.js';
-import { FormerCluster } from './former-cluster.js';
+import { ForeignCallers, FormerCluster } from './former-cluster.js';
 import { foundersOf, writeFounders } from './founders-file.js';
 import { joinCluster } from './join.js';
 import { listenForClients } from './listening.js';
@@ -160,25 +160,25 @@ async function startWith(
     onForeign: users.audit && auditedForeign(users.audit),
     onFault,
   });
+  const callers = new ForeignCallers();
   let taken: Address;
   try {
     taken = await listenForClients(http, tls, config, etcdOptions);
     log.info({ address: formatAddress(taken) }, 'listening');
-    opened.member = await openMember(config, { ...modules, onFault }, taken, api, etcdOptions, tls);
+    opened.member = await openMember(config, { ...modules, onFault, trace: callers }, taken, api, etcdOptions, tls);
   } catch (error) {
     await closeHttp(http, 0);
     throw error;
   }
   const { member } = opened;
-  const { clusterId } = member.cluster.status();
-  api.attach(member, config.expect === undefined ? undefined : foundersOf(config.raftStoreDir ?? '', clusterId));
+  api.attach(member, recordedFounders(config, member));
   etcd.attach(member);
   announceReady(member, log);
   const claimed = (reason: string | undefined): void => {
     api.health.misplaced = reason;
   };
   const access = { security: tls.calls, token: config.joinToken };
-  const former = new FormerCluster({ member, addresses: config.raftJoinAddresses, access, log, claimed });
+  const former = new FormerCluster({ member, addresses: config.raftJoinAddresses, callers, access, log, claimed });
   former.watch();
   void member.stopped.then(() => tls.close());
   const server = new Server(config, log, { api, http, etcd, former, users }, member, formatAddress(taken));
@@ -186,9 +186,17 @@ async function startWith(
   return server;
 }
 
+/** The founders that the data folder records. Undefined without QUORATE_EXPECT. */
+function recordedFounders(
+  { expect, raftStoreDir = '' }: Config,
+  member: Member,
+): ReturnType<typeof foundersOf> | undefined {
+  return expect === undefined ? undefined : foundersOf(raftStoreDir, member.cluster.status().clusterId);
+}
+
 async function openMember(
   config: Config,
-  modules: ServerModules & Pick<OpenMemberOptions, 'onFault'>,
+  modules: ServerModules & Required<Pick<OpenMemberOptions, 'onFault' | 'trace'>>,
   taken: Address,
   api: HttpApi,
   etcdOptions: EtcdOptions | undefined,
@@ -233,6 +241,7 @@ async function openMember(
     // list would be useless to them.
     ...(tls.isRequired && { clientUrls: etcdOptions?.member.clientUrls ?? [`https://${clientAddress}`] }),
     log,
+    trace: modules.trace,
     onFault,
     signal,
     place: { ...(config.quotaBytes !== undefined && { quotaBytes: config.quotaBytes }), ...etcdOptions?.member },

@@ -42,11 +42,13 @@ const LEVELS: ReadonlyMap<string, Level> = new Map<TraceEventName, Level>([
   ['halted', 'error'],
 ]);
 
-export function traceToLog(log: Log): TraceSink {
+/** Returns a sink that logs each event, and then passes the event to `next`. */
+export function traceToLog(log: Log, next?: TraceSink): TraceSink {
   return {
     event(name, data) {
       const level = LEVELS.get(name) ?? 'debug';
       if (log.isLevelEnabled(level)) log[level](data, name);
+      next?.event(name, data);
     },
   };
 }

@@ -3,6 +3,7 @@
  * creates a second cluster. When the other members return, it must notice that the original cluster still exists.
  */
 import assert from 'node:assert/strict';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { it } from 'node:test';
 import { expectStatus, startCluster } from './support.js';
 
@@ -30,6 +31,27 @@ it('a founder that lost its folder waits for the others, founds alone, and is no
     await cluster.waitReady();
     const read = await founder.call({ method: 'GET', path: '/key/a' });
     assert.equal(read.kind === 'answer' && read.body, '{ "a" : "kept" }');
+  } finally {
+    await cluster.stop();
+  }
+});
+
+it('a founder without join addresses is not ready while its old cluster dials it', async () => {
+  const cluster = await startCluster({ size: 3 });
+  try {
+    const founder = cluster.member('node1');
+    const others = cluster.members.filter((member) => member !== founder);
+    await Promise.all(cluster.members.map((member) => member.kill('SIGKILL')));
+    founder.wipe();
+    const envFile = `${founder.dataFolder}.env`;
+    writeFileSync(envFile, readFileSync(envFile, 'utf8').replace(/^SERVICE_RAFT_JOIN_ADDR=.*\n/m, ''));
+    founder.start();
+    await founder.waitReady();
+    for (const other of others) other.start();
+    await founder.waitLog(/node1 is a cluster of its own, .* dials its peer address/);
+    expectStatus(await founder.call({ method: 'GET', path: '/readyz' }), 503);
+    await Promise.all(others.map((member) => member.kill('SIGKILL')));
+    await founder.waitReady();
   } finally {
     await cluster.stop();
   }
