@@ -8,7 +8,7 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
@@ -21,7 +21,7 @@ import { framed } from './h2load.js';
 import { headerBlock, LoadConnection } from './load-connection.js';
 import { median } from './report.js';
 import { spreadKey, VALUE } from './rows.js';
-import { System, type SystemName } from './systems.js';
+import { residentBytes, System, type SystemName } from './systems.js';
 
 const BARE_MEMBER = fileURLToPath(new URL('bare-member.js', import.meta.url));
 const KINDS = ['put', 'read'] as const;
@@ -83,10 +83,6 @@ async function startBare(): Promise<Side> {
   return { name: 'bare Node.js', call, pids: members.map(({ pid }) => pid ?? 0) };
 }
 
-function residentMB(pid: number): number {
-  return (Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) * 1024) / 1e6;
-}
-
 try {
   const sides = [await startSystem('etcd'), await startSystem('quorate'), await startBare()];
   const results = sides.map((side) => ({ side, put: [] as number[], read: [] as number[] }));
@@ -104,7 +100,7 @@ try {
   }
   console.log(`${machine()}, Node.js ${process.version}\n\n| | put, ms | read, ms | a member, MB |\n|---|---|---|---|`);
   for (const { side, put, read } of results) {
-    const memory = median(side.pids.map(residentMB)).toFixed(0);
+    const memory = (median(side.pids.map(residentBytes)) / 1e6).toFixed(0);
     console.log(`| ${side.name} | ${median(put).toFixed(2)} | ${median(read).toFixed(2)} | ${memory} |`);
   }
 } finally {

@@ -34,6 +34,12 @@ export interface Usage {
   readonly residentBytes: number;
 }
 
+/** Resident memory of a process, read from /proc. */
+export function residentBytes(pid: number): number {
+  const [, kibibytes = '0'] = /VmRSS:\s+(\d+) kB/.exec(readFileSync(`/proc/${pid}/status`, 'latin1')) ?? [];
+  return Number(kibibytes) * 1024;
+}
+
 /** How clients reach the members of one system. */
 interface Access {
   readonly scheme: 'http' | 'https';
@@ -129,8 +135,7 @@ export class SystemMember {
       (sum, thread) => sum + Number(readFileSync(`${threads}/${thread}/schedstat`, 'latin1').split(' ')[0]),
       0,
     );
-    const [, resident = '0'] = /VmRSS:\s+(\d+) kB/.exec(readFileSync(`/proc/${pid}/status`, 'latin1')) ?? [];
-    return { cpuSeconds: nanoseconds / 1e9, residentBytes: Number(resident) * 1024 };
+    return { cpuSeconds: nanoseconds / 1e9, residentBytes: residentBytes(pid) };
   }
 
   diskBytes(): number {

@@ -84,12 +84,15 @@ export function* recoverWal(
 
 /** Total size of the log's files, including their unwritten parts. */
 export function logBytes(disk: Disk): number {
-  let bytes = 0;
-  for (const name of disk.list(WAL_DIRECTORY)) {
-    const sequence = segmentSequence(name);
-    if (sequence !== undefined) bytes += disk.size(segmentPath(sequence));
-  }
-  return bytes;
+  return segmentSequences(disk).reduce((bytes, sequence) => bytes + disk.size(segmentPath(sequence)), 0);
+}
+
+/** Sequence numbers of the log's files, oldest first. */
+function segmentSequences(disk: Disk): readonly number[] {
+  return disk
+    .list(WAL_DIRECTORY)
+    .map(segmentSequence)
+    .filter((sequence) => sequence !== undefined);
 }
 
 class Recovery {
@@ -157,10 +160,7 @@ class Recovery {
 
   /** The headers of all segments that were used, oldest first. */
   *#readHeaders(): Generator<RecoveredBatch, readonly SegmentHeader[], ReleasedIndex> {
-    const sequences = this.#disk
-      .list(WAL_DIRECTORY)
-      .map(segmentSequence)
-      .filter((sequence) => sequence !== undefined);
+    const sequences = segmentSequences(this.#disk);
     const headers: SegmentHeader[] = [];
     for (const [position, sequence] of sequences.entries()) {
       const path = segmentPath(sequence);
