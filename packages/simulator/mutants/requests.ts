@@ -135,8 +135,8 @@ export const requests: readonly Mutant[] = [
       ),
       inReplica(
         'store/loader',
-        '#store(modRevision, source, start, end) {',
-        '#store(modRevision, source, start, end) {\n        this.seen = Math.max(this.seen ?? 1, modRevision);',
+        '#store(key, modRevision, source, start, end) {',
+        '#store(key, modRevision, source, start, end) {\n        this.seen = Math.max(this.seen ?? 1, modRevision);',
       ),
       inReplica(
         'store/loader',

@@ -1,9 +1,10 @@
 /**
  * The sweep: incremental garbage collection of versions that compaction and later writes have made obsolete.
  *
- * A pass visits all keys in order, and does three things:
+ * A pass visits all keys in order, and does four things:
  * - It unlinks compacted versions from their key's chain of versions.
  * - It moves records out of mostly empty memory blocks (slabs.ts).
+ * - It moves keys out of mostly empty pages (key-table.ts).
  * - It removes keys that have only a compacted tombstone left.
  *
  * The pass runs in bounded slices, and any command may run in between. Its only state is the current key and, within a long chain, the
@@ -17,9 +18,10 @@
  * soon as they are unlinked.
  *
  * If that newest version is a tombstone, the sweep unlinks it too, but frees it only after all current views are released. A view may still
- * read the tombstone's revision to learn that the tombstone is compacted.
+ * read the tombstone's key and revision. For the same reason, the slot of a removed or moved key waits for all current views.
  */
-import { Cursor } from './cursor.js';
+import { Cursor, EVERY_KEY_FROM } from './cursor.js';
+import type { KeyHandle } from './key-table.js';
 import { KEY_OVERHEAD_BYTES, type Keyspace, VERSION_OVERHEAD_BYTES } from './keyspace.js';
 import type { Key } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
@@ -28,7 +30,7 @@ import { isTombstone, NO_VERSION, type Version } from './versions.js';
 const MOVED_BYTES_PER_KEY = 4096;
 
 /**
- * Tombstones that cannot be freed yet, because read-only views of the store may still read them.
+ * Tombstones and keys that cannot be freed yet, because read-only views of the store may still read them.
  *
  * Views are numbered in creation order. `freezes` is the number of the newest view that may read the tombstones. Example: if `freezes` is
  * 3, the tombstones can be freed once views 1 to 3 are released.
@@ -36,6 +38,8 @@ const MOVED_BYTES_PER_KEY = 4096;
 interface Waiting {
   readonly freezes: number;
   readonly tombstones: Version[];
+  /** Freed after the tombstones, which may refer to these keys. */
+  readonly keys: KeyHandle[];
 }
 
 interface Pass {
@@ -78,6 +82,11 @@ export class Sweeper {
     return [...this.#detached, ...this.#waiting.flatMap(({ tombstones }) => tombstones)];
   }
 
+  /** Keys that no longer belong to the tree but are not yet freed. Used by invariant checks. */
+  get waitingKeys(): readonly KeyHandle[] {
+    return this.#waiting.flatMap(({ keys }) => keys);
+  }
+
   /**
    * Garbage-collects the old versions of about `keysMax` keys. Returns true if more work is ready.
    * - `trimRevision`: the lowest compacted revision of any reader.
@@ -110,22 +119,24 @@ export class Sweeper {
 
   /** Continues the garbage collection pass over all keys. Returns true when the pass is complete. */
   #walk(pass: Pass): boolean {
-    const { tree, versions } = this.#keyspace;
-    const cursor = new Cursor(tree.root, pass.position);
-    for (let key = cursor.key; key !== undefined; key = cursor.key) {
+    const { tree, keys, versions } = this.#keyspace;
+    const cursor = new Cursor(tree.root, versions, { key: pass.position, rangeEnd: EVERY_KEY_FROM });
+    for (let head = cursor.version; head !== NO_VERSION; head = cursor.version) {
       if (this.#budget <= 0) {
-        pass.position = key;
+        pass.position = versions.key(head);
         return false;
       }
-      const head = cursor.version;
-      const resume = key === pass.position ? pass.resume : undefined;
+      // Only the sweep removes keys, so the key at which the pass paused is still the cursor's first key.
+      const { resume } = pass;
       pass.resume = undefined;
       this.#budget--;
       if (resume === undefined && isTombstone(head) && versions.modRevision(head) < pass.trimRevision) {
+        const key = versions.key(head);
         this.#dropKey(key, head);
         cursor.seek(tree.root, key);
         continue;
       }
+      if (keys.isInSparsePage(versions.keyHandle(head))) this.#moveKey(head);
       // Most keys need no work: the key has a single version, and that version's memory block (slab) is not being defragmented.
       if (versions.previous(head) !== NO_VERSION || versions.slab(head).evacuating) {
         const isDone =
@@ -133,7 +144,7 @@ export class Sweeper {
             ? this.#sweepChain(pass, NO_VERSION, head)
             : this.#sweepChain(pass, resume.newer, resume.version);
         if (!isDone) {
-          pass.position = key;
+          pass.position = versions.key(head);
           return false;
         }
       }
@@ -181,7 +192,28 @@ export class Sweeper {
     const bytes = KEY_OVERHEAD_BYTES + key.length;
     this.#keyspace.bytes -= bytes;
     this.#keyspace.historyBytes -= bytes;
+    this.#freeKey(this.#keyspace.versions.keyHandle(head));
     this.#detach(head);
+  }
+
+  /**
+   * Moves a key to a fuller page. Call this before cutting the key's chain, so that the versions that are cut off also get the new handle.
+   * Versions that an earlier pass cut off are already freed, or are waiting ahead of the old slot.
+   */
+  #moveKey(head: Version): void {
+    const { keys, versions } = this.#keyspace;
+    const old = versions.keyHandle(head);
+    this.#budget -= versions.setKey(head, keys.add(keys.text(old)));
+    this.#freeKey(old);
+  }
+
+  #freeKey(key: KeyHandle): void {
+    if (this.#hasViews) this.#newestWaiting().keys.push(key);
+    else this.#keyspace.keys.free(key);
+  }
+
+  get #hasViews(): boolean {
+    return this.#oldestView <= this.#keyspace.tree.freezes;
   }
 
   #cutBehind(version: Version): void {
@@ -213,8 +245,14 @@ export class Sweeper {
   /** Frees the versions that were unlinked from their keys, until the work budget of the current call runs out. */
   #free(): void {
     for (let waiting = this.#released(); waiting !== undefined && this.#budget > 0; waiting = this.#released()) {
-      this.#freeVersion(waiting.tombstones.pop() as Version);
-      if (waiting.tombstones.length === 0) this.#waiting.shift();
+      const { tombstones, keys } = waiting;
+      if (tombstones.length > 0) {
+        this.#freeVersion(tombstones.pop() as Version);
+      } else {
+        this.#keyspace.keys.free(keys.pop() as KeyHandle);
+        this.#budget--;
+      }
+      if (tombstones.length + keys.length === 0) this.#waiting.shift();
     }
     while (this.#budget > 0) {
       const chain = this.#detached.pop();
@@ -227,13 +265,14 @@ export class Sweeper {
    * Frees a chain of versions, newest first. If the work budget runs out, the rest of the chain is queued in #detached for a later call.
    */
   #freeChain(chain: Version): void {
-    const { tree, versions } = this.#keyspace;
+    const { versions } = this.#keyspace;
     let version = chain;
     while (version !== NO_VERSION && this.#budget > 0) {
       const older = versions.previous(version);
-      if (isTombstone(version) && this.#oldestView <= tree.freezes) {
+      if (isTombstone(version) && this.#hasViews) {
         versions.setPrevious(version, NO_VERSION);
-        this.#wait(version, tree.freezes);
+        this.#newestWaiting().tombstones.push(version);
+        this.#budget--;
       } else {
         this.#freeVersion(version);
       }
@@ -242,14 +281,11 @@ export class Sweeper {
     if (version !== NO_VERSION) this.#detach(version);
   }
 
-  #wait(tombstone: Version, freezes: number): void {
-    this.#budget--;
-    const last = this.#waiting.at(-1);
-    if (last?.freezes === freezes) {
-      last.tombstones.push(tombstone);
-    } else {
-      this.#waiting.push({ freezes, tombstones: [tombstone] });
-    }
+  /** Returns the batch that waits for all current views. */
+  #newestWaiting(): Waiting {
+    const { freezes } = this.#keyspace.tree;
+    if (this.#waiting.at(-1)?.freezes !== freezes) this.#waiting.push({ freezes, tombstones: [], keys: [] });
+    return this.#waiting.at(-1) as Waiting;
   }
 
   #freeVersion(version: Version): void {

@@ -70,8 +70,10 @@ export class EarlierCounts {
 class Differences {
   readonly #keyspace: Keyspace;
   readonly #revision: number;
-  readonly #created: Tree = new Tree();
-  readonly #deleted: Tree = new Tree();
+  // Each tree serves as a set of keys, and holds one live version per key. The sweep cannot free these versions before #revision is
+  // compacted, because each was live at #revision or later.
+  readonly #created: Tree;
+  readonly #deleted: Tree;
   /** Cursor at the first unprocessed change. A compaction resets it to undefined. */
   #next: ChangeCursor | undefined;
   /** Revision of the most recently processed change. */
@@ -80,6 +82,8 @@ class Differences {
   constructor(keyspace: Keyspace, revision: number) {
     this.#keyspace = keyspace;
     this.#revision = revision;
+    this.#created = new Tree(keyspace.versions);
+    this.#deleted = new Tree(keyspace.versions);
     this.#seenRevision = revision + 1;
   }
 
@@ -93,7 +97,7 @@ class Differences {
 
   /** Processes up to `changesMax` more changes. Returns true if none remain. */
   update(changesMax: number): boolean {
-    const { changes, tree, versions } = this.#keyspace;
+    const { changes, versions } = this.#keyspace;
     // A new cursor starts at the beginning of a revision, so it may return changes that were already processed. Processing a change twice
     // is harmless.
     this.#next ??= changes.cursor(this.#seenRevision);
@@ -103,7 +107,7 @@ class Differences {
       this.#seenRevision = next.revision;
       // Only creations and deletions affect the count.
       if (!exists(next.version) || !exists(versions.previous(next.version))) {
-        this.#compare(next.key, tree.find(next.key));
+        this.#compare(versions.key(next.version));
         seen += COMPARISON_CHANGES;
       }
       next.next();
@@ -112,15 +116,15 @@ class Differences {
   }
 
   count(range: KeyRange): number {
-    const now = countLatest(this.#keyspace.tree.root, range);
-    return now - countLatest(this.#created.root, range) + countLatest(this.#deleted.root, range);
+    const count = ({ root }: Tree): number => countLatest(root, this.#keyspace.versions, range);
+    return count(this.#keyspace.tree) - count(this.#created) + count(this.#deleted);
   }
 
-  #compare(key: Key, newest: Version): void {
-    const isThere = exists(newest);
-    const wasThere = exists(this.#keyspace.versions.at(newest, this.#revision));
-    setMember(this.#created, key, isThere && !wasThere);
-    setMember(this.#deleted, key, wasThere && !isThere);
+  #compare(key: Key): void {
+    const now = this.#keyspace.tree.find(key);
+    const then = this.#keyspace.versions.at(now, this.#revision);
+    setMember(this.#created, key, exists(now) && !exists(then) ? now : NO_VERSION);
+    setMember(this.#deleted, key, exists(then) && !exists(now) ? then : NO_VERSION);
   }
 }
 
@@ -128,11 +132,9 @@ function exists(version: Version): boolean {
   return version !== NO_VERSION && !isTombstone(version);
 }
 
-/** Dummy value stored under each key of a tree that serves only as a set of keys. */
-const SOME_VERSION = 2 as Version;
-
-function setMember(keys: Tree, key: Key, isMember: boolean): void {
+/** Adds a key to the set, or removes the key if `version` is NO_VERSION. */
+function setMember(keys: Tree, key: Key, version: Version): void {
   const wasMember = keys.locate(key) !== NO_VERSION;
-  if (isMember && !wasMember) keys.insert(key, SOME_VERSION);
-  else if (!isMember && wasMember) keys.remove();
+  if (version !== NO_VERSION && !wasMember) keys.insert(version);
+  else if (version === NO_VERSION && wasMember) keys.remove();
 }

@@ -7,7 +7,7 @@
  * A batch consists of whole revisions, because a watcher must get all events of a revision together [E20]. A batch exceeds the requested
  * size only to finish a revision.
  */
-import { isInRange } from './cursor.js';
+import { hasKeyInRange } from './cursor.js';
 import { RecordReader } from './record.js';
 import type { Store } from './store.js';
 import { deletedKeyValue, type Key, type KeyRange, type KeyValue, type StoreEvent } from './types.js';
@@ -82,18 +82,21 @@ class Scan implements HistoryScan {
   next(versionsMax: number): readonly StoreEvent[] | undefined {
     const toRevision = Math.min(this.#toRevision, this.#store.revision);
     if (this.#revision >= toRevision || this.isCompacted || this.isAtOversized) return undefined;
+    const { versions } = this.#store;
     const events: StoreEvent[] = [];
     const cursor = this.#store.changesFrom(this.#revision + 1, this.#range);
     let seen = 0;
     let earlierEvents = 0;
     for (let version = cursor.version; version !== NO_VERSION; cursor.next(), version = cursor.version) {
-      const { key, revision } = cursor;
+      const { revision } = cursor;
       if (revision > toRevision) break;
       if (seen >= versionsMax && revision > this.#revision) return events;
       if (revision > this.#revision) earlierEvents = events.length;
       this.#revision = revision;
       seen++;
-      if (isInRange(key, this.#range) && this.#store.isCurrent(cursor) && this.#isWanted?.(key) !== false) {
+      if (!this.#store.isCurrent(cursor) || !hasKeyInRange(versions, version, this.#range)) continue;
+      const key = versions.key(version);
+      if (this.#isWanted?.(key) !== false) {
         if (events.length - earlierEvents === this.#eventsMax) {
           events.length = earlierEvents;
           this.#revision = revision - 1;

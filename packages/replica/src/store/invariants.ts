@@ -1,11 +1,13 @@
 /** Invariants of a keyspace between two commands. Tests and the simulator check them. */
+import type { Sweeper } from './compaction.js';
+import type { KeyHandle } from './key-table.js';
 import { KEY_OVERHEAD_BYTES, type Keyspace, VERSION_OVERHEAD_BYTES } from './keyspace.js';
 import { RecordReader } from './record.js';
 import { CHANGE_BYTES, isCurrentAt } from './revision-index.js';
 import type { Slab } from './slabs.js';
 import { NODE_ITEMS_MAX, type Node } from './tree.js';
 import { type Key, type LeaseId, NO_LEASE } from './types.js';
-import { isTombstone, NO_VERSION, type Version } from './versions.js';
+import { isTombstone, NO_VERSION, type Version, type Versions } from './versions.js';
 
 function check(condition: boolean, message: string): asserts condition {
   if (!condition) throw new Error(`the store's invariant is broken: ${message}`);
@@ -13,7 +15,6 @@ function check(condition: boolean, message: string): asserts condition {
 
 interface Account {
   bytes: number;
-  keyBytes: number;
   historyBytes: number;
   readonly liveBytes: Map<Slab, number>;
   readonly record: RecordReader;
@@ -26,16 +27,18 @@ export function checkKeyspace(
   keyspace: Keyspace,
   revision: number,
   compactRevision: number,
-  detached: readonly Version[],
+  { detached, waitingKeys }: Sweeper,
 ): void {
   check(revision >= 1 && compactRevision >= 0 && compactRevision <= revision, 'revisions');
   const { versions } = keyspace;
   const record = new RecordReader(versions);
-  const account: Account = { bytes: 0, keyBytes: 0, historyBytes: 0, liveBytes: new Map(), record, versions: [] };
+  const account: Account = { bytes: 0, historyBytes: 0, liveBytes: new Map(), record, versions: [] };
   const changes: Change[] = [];
   const attached = keyspace.leases.attached();
   const marked: Node[] = [];
-  checkNode(keyspace.tree.root, undefined, undefined, marked, (key, head) => {
+  const keys: KeyHandle[] = [...waitingKeys];
+  checkNode(keyspace.tree.root, versions, undefined, undefined, marked, (key, head) => {
+    keys.push(versions.keyHandle(head));
     // A lazily deleted key may still name a lease that has already ended. Treat the key as attached to that lease, so that checkLease()
     // raises no false alarm.
     if (marked.length > 0 && !attached.has(key)) attached.set(key, leaseOf(head, record));
@@ -53,7 +56,7 @@ export function checkKeyspace(
       account.historyBytes += versionBytes(version, account);
     }
   }
-  check(account.keyBytes === keyspace.keyBytes, `keys take ${account.keyBytes}, on the account ${keyspace.keyBytes}`);
+  check(keyspace.keys.holdsExactly(keys), 'the key table holds the keys of the tree and the waiting keys');
   check(account.bytes === keyspace.bytes, `bytes are ${account.bytes}, on the account ${keyspace.bytes}`);
   check(
     account.historyBytes === keyspace.historyBytes,
@@ -69,6 +72,7 @@ export function checkKeyspace(
  */
 function checkNode(
   node: Node,
+  versions: Versions,
   low: Key | undefined,
   high: Key | undefined,
   marked: Node[],
@@ -79,26 +83,26 @@ function checkNode(
   const source = node.mark?.source;
   if (source !== undefined) {
     check(node.live >= 0 && node.live < source.live, 'live keys of a node that loses some keys');
-    return checkNode(source, low, high, marked, visit);
+    return checkNode(source, versions, low, high, marked, visit);
   }
   let before: Key | undefined;
-  for (const key of node.keys) {
+  const keys = node.children === undefined ? node.versions.map((version) => versions.key(version)) : node.separators;
+  for (const key of keys) {
     check(before === undefined || before < key, 'keys of a node are in order');
     check((low === undefined || key >= low) && (high === undefined || key < high), 'keys are within their separators');
     before = key;
   }
   if (node.children === undefined) {
-    check(node.keys.length === node.versions.length, 'a leaf has a version per key');
-    node.keys.forEach((key, index) => visit(key, node.versions[index] as Version));
+    keys.forEach((key, index) => visit(key, node.versions[index] as Version));
     checkLive(node, node.versions.filter((version) => !isTombstone(version)).length);
     return 0;
   }
-  check(node.children.length === node.keys.length + 1, 'an inner node has a separator between each two children');
+  check(node.children.length === keys.length + 1, 'an inner node has a separator between each two children');
   let live = 0;
   const heights = new Set<number>();
   node.children.forEach((child, index) => {
     check(child.items > 0, 'no node below the root is empty');
-    heights.add(checkNode(child, node.keys[index - 1] ?? low, node.keys[index] ?? high, marked, visit));
+    heights.add(checkNode(child, versions, keys[index - 1] ?? low, keys[index] ?? high, marked, visit));
     live += child.live;
   });
   checkLive(node, live);
@@ -115,7 +119,6 @@ function checkChain(key: Key, head: Version, revision: number, account: Account)
   check(versions.modRevision(head) <= revision, 'no version is of the future');
   const keyBytes = KEY_OVERHEAD_BYTES + key.length;
   account.bytes += keyBytes;
-  account.keyBytes += keyBytes;
   account.historyBytes += isTombstone(head) ? keyBytes + VERSION_OVERHEAD_BYTES : 0;
   charge(head, account);
   let newer = head;
@@ -123,6 +126,7 @@ function checkChain(key: Key, head: Version, revision: number, account: Account)
     const newerBy = versions.modRevision(newer) - versions.modRevision(version);
     const inTurns = isTombstone(newer) !== isTombstone(version);
     check(newerBy > 0 || (newerBy === 0 && inTurns), 'a chain goes from new to old');
+    check(versions.keyHandle(version) === versions.keyHandle(head), 'the versions of a key share that key');
     check(!(isTombstone(version) && isTombstone(newer)), 'what is deleted is not deleted again');
     charge(version, account);
     account.historyBytes += versionBytes(version, account);
@@ -181,7 +185,7 @@ function checkChanges(keyspace: Keyspace, compactRevision: number, changes: Chan
     count += cursor.isOfRange ? 0 : 1;
     if (isCurrentAt(keyspace.tree, keyspace.versions, cursor, compactRevision)) {
       const { value: change } = expected.next();
-      const isEqual = version === change?.version && cursor.key === change.key && cursor.revision === change.revision;
+      const isEqual = version === change?.version && cursor.revision === change.revision;
       check(isEqual, 'the index of changes follows the chains');
     }
   }

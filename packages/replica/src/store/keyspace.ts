@@ -1,8 +1,9 @@
 /**
- * Owns the key tree, versions, slabs, leases and change index, and keeps them and the memory estimates consistent. Callers are responsible
+ * Owns the key tree, keys, versions, slabs, leases and change index, and keeps them and the memory estimates consistent. Callers are responsible
  * for validation and for assigning revisions.
  */
 import type { Platform } from '../seams/platform.js';
+import { KeyTable } from './key-table.js';
 import { Leases } from './leases.js';
 import { RECORD_HEADER_BYTES_MAX, RecordReader, writeRecord } from './record.js';
 import { RevisionIndex } from './revision-index.js';
@@ -11,13 +12,17 @@ import { Tree } from './tree.js';
 import { type Key, type KeyValue, type LeaseId, NO_LEASE } from './types.js';
 import { isTombstone, NO_VERSION, ROW_BYTES, type Version, Versions } from './versions.js';
 
-/** Estimated overhead per key in bytes: a string header plus two leaf slots, assuming leaves are two-thirds full. */
+/**
+ * Estimated heap bytes per key. A key's slot in a leaf takes up to 20 bytes. The rest is room for a command that lists every key, such as a
+ * deletion, or for the header of a long key's string.
+ */
 export const KEY_OVERHEAD_BYTES = 40;
 /** Size of one row of the version table, in bytes. Each version needs one row in addition to its record. Unused rows are not counted. */
 export const VERSION_OVERHEAD_BYTES: number = ROW_BYTES;
 
 export class Keyspace {
-  tree: Tree = new Tree();
+  tree: Tree;
+  readonly keys: KeyTable;
   readonly slabs: Slabs;
   readonly versions: Versions;
   readonly leases: Leases = new Leases();
@@ -42,7 +47,9 @@ export class Keyspace {
 
   constructor(platform: Platform, slabBytes: number) {
     this.slabs = new Slabs(platform, slabBytes);
-    this.versions = new Versions(this.slabs);
+    this.keys = new KeyTable(platform);
+    this.versions = new Versions(this.slabs, this.keys);
+    this.tree = new Tree(this.versions);
     this.record = new RecordReader(this.versions);
     this.#buried = new RecordReader(this.versions);
   }
@@ -52,7 +59,8 @@ export class Keyspace {
    * before this call.
    */
   put(key: Key, head: Version, value: Uint8Array, lease: LeaseId, revision: number, order: number): Version {
-    const record = this.record;
+    const { record, versions } = this;
+    const handle = head === NO_VERSION ? this.keys.add(key) : versions.keyHandle(head);
     let createRevision = revision;
     let version = 1;
     let leaseBefore = NO_LEASE;
@@ -69,30 +77,30 @@ export class Keyspace {
     const end = writeRecord(slab.bytes, offset, revision - createRevision, version, lease, order, value);
     slabs.commit(slab, end);
     this.bytes += VERSION_OVERHEAD_BYTES + end - offset;
-    const next = this.versions.add(revision, slab, offset, head);
-    // If the key exists, reuse the string stored in the tree, so that the command's copy can be garbage collected.
-    const storedKey = head === NO_VERSION ? key : this.tree.locatedKey;
+    const next = versions.add(handle, revision, slab, offset, head);
     if (head === NO_VERSION) {
       this.bytes += KEY_OVERHEAD_BYTES + key.length;
-      this.tree.insert(key, next);
+      this.tree.insert(next);
     } else {
       if (isTombstone(head)) this.historyBytes -= KEY_OVERHEAD_BYTES + key.length;
       this.tree.replace(next);
     }
-    this.changes.push(storedKey, next, revision);
-    if (leaseBefore !== lease) this.leases.move(storedKey, leaseBefore, lease);
+    this.changes.push(next, revision);
+    // Give the lease the table's string, so that a long key is not in memory twice.
+    if (leaseBefore !== lease) this.leases.move(versions.key(next), leaseBefore, lease);
     return next;
   }
 
-  /** Deletes `key`. `head` must be the live version that tree.locate(key) has just returned. */
-  delete(key: Key, head: Version, revision: number, order: number): void {
+  /** Deletes `key` and returns the tombstone. `head` must be the live version that tree.locate(key) has just returned. */
+  delete(key: Key, head: Version, revision: number, order: number): Version {
     this.record.read(head);
     this.bytes += VERSION_OVERHEAD_BYTES;
-    this.historyBytes += deletedBytes(key, this.record.recordBytes);
+    this.historyBytes += deletedBytes(key.length, this.record.recordBytes);
     this.leases.move(key, this.record.lease, NO_LEASE);
-    const tombstone = this.versions.addTombstone(revision, order, head);
-    this.changes.push(this.tree.locatedKey, tombstone, revision);
+    const tombstone = this.versions.addTombstone(this.versions.keyHandle(head), revision, order, head);
+    this.changes.push(tombstone, revision);
     this.tree.replace(tombstone);
+    return tombstone;
   }
 
   /**
@@ -121,26 +129,29 @@ export class Keyspace {
    *
    * The memory estimates grow by the tombstone's size. Rolling back the current command does not undo that growth.
    */
-  bury(key: Key, head: Version, revision: number, order: number): Version {
+  bury(head: Version, revision: number, order: number): Version {
+    const key = this.versions.keyHandle(head);
     this.#buried.read(head);
     const { recordBytes, lease } = this.#buried;
-    const historyBytes = deletedBytes(key, recordBytes);
+    const historyBytes = deletedBytes(this.keys.length(key), recordBytes);
     this.bytes += VERSION_OVERHEAD_BYTES;
     this.historyBytes += historyBytes;
     this.chargedBytes += VERSION_OVERHEAD_BYTES;
     this.chargedHistoryBytes += historyBytes;
-    if (lease !== NO_LEASE) this.leases.detach(key, lease);
-    return this.versions.addTombstone(revision, order, head);
+    if (lease !== NO_LEASE) this.leases.detach(this.keys.text(key), lease);
+    return this.versions.addTombstone(key, revision, order, head);
   }
 
-  /** Undoes the newest change of a key and reinstates the given version. The caller must restore the memory estimates. */
-  restore(key: Key, head: Version): void {
-    const undone = this.tree.locate(key);
-    if (undone === NO_VERSION) throw new Error('a change to be undone is not there');
+  /** Undoes the change that created `undone`, which must be its key's newest version. The caller must restore the memory estimates. */
+  restore(undone: Version): void {
+    const key = this.versions.key(undone);
+    const head = this.versions.previous(undone);
+    if (this.tree.locate(key) !== undone) throw new Error('a change to be undone is not there');
     this.leases.move(key, this.#leaseOf(undone), this.#leaseOf(head));
     this.changes.pop();
     if (head === NO_VERSION) {
       this.tree.remove();
+      this.keys.free(this.versions.keyHandle(undone));
     } else {
       this.tree.replace(head);
     }
@@ -180,9 +191,9 @@ export class Keyspace {
     return bytes;
   }
 
-  /** The portion of `bytes` that keys use on the JavaScript heap. Values and versions live outside the heap, in typed arrays. */
-  get keyBytes(): number {
-    return this.bytes - this.slabs.liveBytes - this.versions.count * VERSION_OVERHEAD_BYTES;
+  /** Estimated bytes that keys use on the JavaScript heap. Values, versions and the bytes of short keys live outside the heap. */
+  get heapBytes(): number {
+    return this.keys.count * KEY_OVERHEAD_BYTES + this.keys.stringBytes;
   }
 
   keyValue(key: Key, version: Version): KeyValue {
@@ -191,6 +202,6 @@ export class Keyspace {
 }
 
 /** Returns how many bytes the history gains when a key is deleted. Counts the key, its last version and the tombstone. */
-function deletedBytes(key: Key, recordBytes: number): number {
-  return 2 * VERSION_OVERHEAD_BYTES + recordBytes + KEY_OVERHEAD_BYTES + key.length;
+function deletedBytes(keyBytes: number, recordBytes: number): number {
+  return 2 * VERSION_OVERHEAD_BYTES + recordBytes + KEY_OVERHEAD_BYTES + keyBytes;
 }

@@ -9,6 +9,7 @@
  * keyspace.ts updates the sets with every change.
  */
 import { type FrozenGrants, GrantOrder, type GrantPosition } from './grant-order.js';
+import { PACKED_BYTES_MAX } from './key-table.js';
 import { SortedKeys } from './sorted-keys.js';
 import type { Key, KeyRange, LeaseId, LeaseInfo } from './types.js';
 import { NO_LEASE } from './types.js';
@@ -34,6 +35,8 @@ class Lease {
   readonly grant: GrantPosition;
   /** The lease's index in the heap that orders leases by deadline. */
   position: number;
+  /** This lease's part of Leases.copiedBytes. */
+  copiedBytes = 0;
 
   constructor(info: LeaseInfo, grant: GrantPosition, position: number) {
     this.info = info;
@@ -48,6 +51,8 @@ export class Leases {
   /** Min-heap of leases, ordered by deadline. */
   readonly #heap: Lease[] = [];
   #attachments = 0;
+  /** Total length of the attached keys that are short. The key table keeps such keys outside the heap, so a lease holds its own copy. */
+  copiedBytes = 0;
   /**
    * Callback that detaches a key from its lease if a lazy range deletion (range-deletion.ts) has deleted the key. Undefined while no such
    * deletion is pending.
@@ -169,14 +174,16 @@ export class Leases {
 
   /** Detaches all keys from a lease. The caller deletes the keys in the same command. */
   clear(id: LeaseId): void {
-    const keys = this.#byId.get(id)?.keys;
-    this.#attachments -= keys?.size ?? 0;
-    keys?.clear();
+    const lease = this.#byId.get(id);
+    if (lease === undefined) return;
+    this.#count(lease, -lease.keys.size, -lease.copiedBytes);
+    lease.keys.clear();
   }
 
   /** Detaches a key from its lease without ending the lease. */
   detach(key: Key, from: LeaseId): void {
-    if (this.#byId.get(from)?.keys.delete(key) === true) this.#attachments--;
+    const lease = this.#byId.get(from);
+    if (lease?.keys.delete(key) === true) this.#count(lease, -1, -copiedBytesOf(key));
   }
 
   /** Moves `key` from one lease to another; either may be NO_LEASE. */
@@ -190,8 +197,14 @@ export class Leases {
       const lease = this.#byId.get(to);
       if (lease === undefined) throw new Error(`lease ${to} is not there to hold a key`);
       lease.keys.add(key);
-      this.#attachments++;
+      this.#count(lease, 1, copiedBytesOf(key));
     }
+  }
+
+  #count(lease: Lease, attachments: number, copiedBytes: number): void {
+    this.#attachments += attachments;
+    this.copiedBytes += copiedBytes;
+    lease.copiedBytes += copiedBytes;
   }
 
   #rise(lease: Lease): void {
@@ -256,17 +269,26 @@ export class Leases {
   /** Maps each leased key to its lease. Used by tests. */
   attached(): Map<Key, LeaseId> {
     const attached = new Map<Key, LeaseId>();
+    let copiedBytes = 0;
     for (const { info, keys } of this.#byId.values()) {
       for (const key of keys) {
         if (attached.has(key)) throw new Error('a key is attached to two leases');
         attached.set(key, info.lease);
+        copiedBytes += copiedBytesOf(key);
       }
     }
     if (attached.size !== this.#attachments) {
       throw new Error(`${attached.size} attachments, ${this.#attachments} on the account`);
     }
+    if (copiedBytes !== this.copiedBytes) {
+      throw new Error(`${copiedBytes} bytes of attached keys, ${this.copiedBytes} on the account`);
+    }
     return attached;
   }
+}
+
+function copiedBytesOf({ length }: Key): number {
+  return length > PACKED_BYTES_MAX ? 0 : length;
 }
 
 /** Builds the lease for a key whose TTL starts at cluster time `timeMs`. */

@@ -2,12 +2,13 @@
 import type { Platform } from '../seams/platform.js';
 import type { LoadedRights } from './auth/rights.js';
 import { Copier } from './copier.js';
+import type { KeyHandle } from './key-table.js';
 import { KEY_OVERHEAD_BYTES, Keyspace, VERSION_OVERHEAD_BYTES } from './keyspace.js';
 import { RECORD_MORE } from './record.js';
 import { RevisionIndexBuilder } from './revision-index-builder.js';
 import { FIRST_CLUSTER_VERSION, type StateHeader } from './snapshot.js';
-import { StateReader, type StateSink, type VersionItem } from './state-reader.js';
-import { Tree, type TreeBuilder } from './tree.js';
+import { type PlainEntry, StateReader, type StateSink, type VersionItem } from './state-reader.js';
+import { TreeBuilder } from './tree.js';
 import { type Alarm, type Key, type LeaseId, type LeaseInfo, NO_LEASE } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
@@ -95,7 +96,7 @@ export class StoreLoader<Store> {
 class Content implements StateSink {
   readonly #keyspace: Keyspace;
   readonly #copier: Copier = new Copier();
-  readonly tree: TreeBuilder = Tree.builder();
+  readonly tree: TreeBuilder;
   state: StateHeader = EMPTY;
   rights: LoadedRights | undefined;
   /** The most recently loaded key version. */
@@ -103,6 +104,7 @@ class Content implements StateSink {
 
   constructor(keyspace: Keyspace) {
     this.#keyspace = keyspace;
+    this.tree = new TreeBuilder(keyspace.versions);
   }
 
   header(header: StateHeader, rights: LoadedRights | undefined): void {
@@ -118,18 +120,20 @@ class Content implements StateSink {
     return this.#keyspace.leases.has(lease);
   }
 
-  plain(key: Key, modRevision: number, source: Uint8Array, _start: number, recordStart: number, end: number): void {
-    const version = this.#store(modRevision, source, recordStart, end);
-    this.#keyspace.bytes += VERSION_OVERHEAD_BYTES + end - recordStart + KEY_OVERHEAD_BYTES + key.length;
-    this.tree.push(key, version);
+  plain(entry: PlainEntry, source: Uint8Array, _start: number, end: number): void {
+    const { keyStart, keyEnd, modRevision, recordStart } = entry;
+    const key = this.#keyspace.keys.addBytes(source, keyStart, keyEnd);
+    this.tree.push(this.#store(key, modRevision, source, recordStart, end));
+    this.#keyspace.bytes += VERSION_OVERHEAD_BYTES + end - recordStart + KEY_OVERHEAD_BYTES + keyEnd - keyStart;
   }
 
   version(item: VersionItem, source: Uint8Array, _start: number, recordStart: number, end: number): void {
     const { key, modRevision, isNewest, isDelete, lease, order } = item;
     const keyspace = this.#keyspace;
+    const handle = isNewest ? keyspace.keys.add(key) : keyspace.versions.keyHandle(this.#newer);
     const version = isDelete
-      ? keyspace.versions.addTombstone(modRevision, order, NO_VERSION)
-      : this.#store(modRevision, source, recordStart, end);
+      ? keyspace.versions.addTombstone(handle, modRevision, order, NO_VERSION)
+      : this.#store(handle, modRevision, source, recordStart, end);
     this.#link(key, version, isNewest, isDelete ? 0 : end - recordStart);
     if (isNewest) keyspace.leases.move(key, NO_LEASE, lease);
   }
@@ -138,14 +142,14 @@ class Content implements StateSink {
 
   end(): void {}
 
-  #store(modRevision: number, source: Uint8Array, start: number, end: number): Version {
+  #store(key: KeyHandle, modRevision: number, source: Uint8Array, start: number, end: number): Version {
     const { slabs } = this.#keyspace;
     const slab = slabs.reserve(end - start);
     const offset = slab.usedBytes;
     this.#copier.copy(source, start, end - start, slab.bytes, offset);
     slab.bytes[offset] = (source[start] ?? 0) & ~RECORD_MORE;
     slabs.commit(slab, offset + end - start);
-    return this.#keyspace.versions.add(modRevision, slab, offset, NO_VERSION);
+    return this.#keyspace.versions.add(key, modRevision, slab, offset, NO_VERSION);
   }
 
   #link(key: Key, version: Version, isNewest: boolean, recordBytes: number): void {
@@ -155,7 +159,7 @@ class Content implements StateSink {
       const keyBytes = KEY_OVERHEAD_BYTES + key.length;
       keyspace.bytes += keyBytes;
       if (isTombstone(version)) keyspace.historyBytes += keyBytes + VERSION_OVERHEAD_BYTES;
-      this.tree.push(key, version);
+      this.tree.push(version);
     } else {
       keyspace.historyBytes += VERSION_OVERHEAD_BYTES + recordBytes;
       keyspace.versions.setPrevious(this.#newer, version);

@@ -19,14 +19,14 @@
  * - The index of changes has one entry for the whole deletion. DeletionWalk finds the deleted keys in the tree, in key order.
  *
  * expand() opens all marked nodes in the background, so that the memory estimate becomes exact and compaction can free the history. It also
- * records the deleted keys, so that iterating over them stays fast after new keys are inserted into the range.
+ * records the tombstones, so that iterating over them stays fast after new keys are inserted into the range.
  */
-import { Cursor, EVERY_KEY_FROM, isBeforeEnd } from './cursor.js';
+import { Cursor, EVERY_KEY_FROM, endOf, hasKeyInRange, isBeforeEnd } from './cursor.js';
 import type { Keyspace } from './keyspace.js';
 import type { ChangesWalk, ManyChanges } from './revision-index.js';
-import { childIndex, lowerBound, type Mark, Node, opened } from './tree.js';
+import { childIndex, type Mark, Node, opened } from './tree.js';
 import type { Key, KeyRange } from './types.js';
-import { isTombstone, NO_VERSION, type Version } from './versions.js';
+import { isTombstone, NO_VERSION, type Version, type Versions } from './versions.js';
 
 /**
  * Minimum number of keys for a lazy deletion. Smaller ranges are deleted key by key within a millisecond, and watchers get the events
@@ -47,9 +47,11 @@ export class RangeDeletion implements Mark, LazyDeletion {
   readonly #keyspace: Keyspace;
   /** The first key that expand() has yet to visit. */
   #position: Key;
-  /** The deleted keys that expand() has visited, in order, and their tombstones. */
-  readonly #keys: Key[] = [];
-  readonly #tombstones: Version[] = [];
+  /**
+   * The tombstones that expand() has visited, in key order. Undefined if the same transaction put one of the keys again: the sweep may free
+   * that key's tombstone while this deletion is still in the index of changes.
+   */
+  #tombstones: Version[] | undefined = [];
   #isExpanded = false;
 
   constructor(keyspace: Keyspace, range: KeyRange, revision: number, order: number) {
@@ -75,21 +77,22 @@ export class RangeDeletion implements Mark, LazyDeletion {
     if (source.live === 0) return source;
     opened(source);
     const node = source.edition === edition ? source : source.copy(edition);
-    const { children, keys, versions } = node;
+    const { children, separators, versions } = node;
     if (children === undefined) {
-      for (let index = lowerBound(keys, this.#range.key); index < keys.length; index++) {
-        const key = keys[index] as Key;
-        if (!isBeforeEnd(key, this.#range)) break;
+      const table = this.#keyspace.versions;
+      const end = endOf(this.#range);
+      const to = end === undefined ? versions.length : table.lowerBound(versions, end);
+      for (let index = table.lowerBound(versions, this.#range.key); index < to; index++) {
         const version = versions[index] as Version;
         if (isTombstone(version)) continue;
-        versions[index] = this.#bury(key, version);
+        versions[index] = this.#bury(version);
         node.live--;
       }
       return node;
     }
-    for (let index = childIndex(keys, this.#range.key); index < children.length; index++) {
-      const first = keys[index - 1] ?? low;
-      const end = keys[index] ?? high;
+    for (let index = childIndex(separators, this.#range.key); index < children.length; index++) {
+      const first = separators[index - 1] ?? low;
+      const end = separators[index] ?? high;
       if (first !== undefined && !isBeforeEnd(first, this.#range)) break;
       const child = children[index] as Node;
       const isWhole = first !== undefined && first >= this.#range.key && this.#reaches(end);
@@ -111,44 +114,41 @@ export class RangeDeletion implements Mark, LazyDeletion {
     if (node.live === 0) return node;
     // An earlier lazy deletion (of a lease's keys) may still be pending on this node. Pass that deletion on to the node's children first,
     // so that each leaf sees the two deletions in order.
-    const { keys, children, versions } = opened(node);
-    return new Node(edition, 0, keys, children, versions, this);
+    const { separators, children, versions } = opened(node);
+    return new Node(edition, 0, separators, children, versions, this);
   }
 
   open(node: Node): void {
-    const keys = node.keys.slice();
     if (node.children === undefined) {
-      node.versions = node.versions.map((version, index) =>
-        isTombstone(version) ? version : this.#bury(keys[index] as Key, version),
-      );
+      node.versions = node.versions.map((version) => (isTombstone(version) ? version : this.#bury(version)));
     } else {
       // Each child inherits its parent's copy-on-write generation (`edition`), because a read-only view that shares the parent also shares
       // the children.
       node.children = node.children.map((child) => this.#marked(child, node.edition));
+      node.separators = node.separators.slice();
     }
-    node.keys = keys;
     node.mark = undefined;
   }
 
-  #bury(key: Key, head: Version): Version {
-    return this.#keyspace.bury(key, head, this.revision, this.order);
+  #bury(head: Version): Version {
+    return this.#keyspace.bury(head, this.revision, this.order);
   }
 
   expand(keysMax: number): boolean {
-    const cursor = new Cursor(this.#keyspace.tree.root, this.#position);
-    let { key } = cursor;
-    for (let visited = 0; key !== undefined && isBeforeEnd(key, this.#range); visited++) {
+    const { tree, versions } = this.#keyspace;
+    const cursor = new Cursor(tree.root, versions, { key: this.#position, rangeEnd: this.#range.rangeEnd });
+    for (let visited = 0; cursor.version !== NO_VERSION; visited++) {
+      const head = cursor.version;
       if (visited === keysMax) {
-        this.#position = key;
+        this.#position = versions.key(head);
         return true;
       }
-      const tombstone = this.tombstoneOf(cursor.version);
+      const tombstone = this.tombstoneOf(head);
       if (tombstone !== NO_VERSION) {
-        this.#keys.push(key);
-        this.#tombstones.push(tombstone);
+        if (tombstone === versions.at(head, this.revision)) this.#tombstones?.push(tombstone);
+        else this.#tombstones = undefined;
       }
       cursor.next();
-      key = cursor.key;
     }
     this.#isExpanded = true;
     return false;
@@ -166,10 +166,11 @@ export class RangeDeletion implements Mark, LazyDeletion {
   }
 
   walk(within: KeyRange): ChangesWalk {
-    if (this.#isExpanded) return new ListWalk(this.#keys, this.#tombstones, within);
-    const from = within.key > this.#range.key ? within.key : this.#range.key;
-    const isWanted = (key: Key): boolean => isBeforeEnd(key, this.#range) && isBeforeEnd(key, within);
-    return new DeletionWalk(this.#keyspace, this, from, isWanted);
+    if (this.#isExpanded && this.#tombstones !== undefined) {
+      return new ListWalk(this.#keyspace.versions, this.#tombstones, within);
+    }
+    const key = within.key > this.#range.key ? within.key : this.#range.key;
+    return new DeletionWalk(this.#keyspace, this, { key, rangeEnd: this.#range.rangeEnd }, within);
   }
 }
 
@@ -187,7 +188,7 @@ export function stillLive(root: Node, keys: readonly Key[], span: KeyRange): rea
   // Start and end keys of the ranges that contain no live keys, in alternation: [start, end, start, end, ...].
   const borders: Key[] = [];
   const visit = (node: Node, low: Key): void => {
-    const { children, keys: separators, live } = node;
+    const { children, separators, live } = node;
     if (live === 0 || children === undefined) {
       if ((live === 0) === (borders.length % 2 === 0)) borders.push(low);
       return;
@@ -207,34 +208,33 @@ class DeletionWalk implements ChangesWalk {
   readonly #keyspace: Keyspace;
   readonly #deletion: RangeDeletion;
   readonly #from: Key;
+  readonly #within: KeyRange;
   readonly #cursor: Cursor;
-  readonly #isWanted: (key: Key) => boolean;
   /** The tree's change counter as of the previous step. */
   #treeChanges: number;
-  key: Key = '';
   version: Version = NO_VERSION;
 
-  constructor(keyspace: Keyspace, deletion: RangeDeletion, from: Key, isWanted: (key: Key) => boolean) {
+  /** Visits the keys of `range` until the first one outside `within`. */
+  constructor(keyspace: Keyspace, deletion: RangeDeletion, range: KeyRange, within: KeyRange) {
     this.#keyspace = keyspace;
     this.#deletion = deletion;
-    this.#from = from;
-    this.#cursor = new Cursor(keyspace.tree.root, from);
-    this.#isWanted = isWanted;
+    this.#from = range.key;
+    this.#within = within;
+    this.#cursor = new Cursor(keyspace.tree.root, keyspace.versions, range);
     this.#treeChanges = keyspace.tree.changes;
   }
 
   next(): boolean {
     const cursor = this.#cursor;
-    const { tree } = this.#keyspace;
+    const { tree, versions } = this.#keyspace;
     if (tree.changes !== this.#treeChanges) {
-      cursor.seek(tree.root, this.key === '' ? this.#from : `${this.key}\0`);
+      cursor.seek(tree.root, this.version === NO_VERSION ? this.#from : `${versions.key(this.version)}\0`);
       this.#treeChanges = tree.changes;
     }
-    for (let { key } = cursor; key !== undefined && this.#isWanted(key); key = cursor.key) {
+    while (cursor.version !== NO_VERSION && hasKeyInRange(versions, cursor.version, this.#within)) {
       const version = this.#deletion.tombstoneOf(cursor.version);
       cursor.next();
       if (version === NO_VERSION) continue;
-      this.key = key;
       this.version = version;
       return true;
     }
@@ -242,22 +242,17 @@ class DeletionWalk implements ChangesWalk {
   }
 }
 
-/** Iterates over a range deletion's tombstones using the list that expand() has recorded. */
-class ListWalk implements ChangesWalk {
-  readonly #keys: readonly Key[];
+/** Iterates over the part of a deletion's tombstones, sorted by key, that lies within a range. */
+export class ListWalk implements ChangesWalk {
   readonly #tombstones: readonly Version[];
-  readonly #within: KeyRange;
+  readonly #end: number;
   #index: number;
 
-  constructor(keys: readonly Key[], tombstones: readonly Version[], within: KeyRange) {
-    this.#keys = keys;
+  constructor(versions: Versions, tombstones: readonly Version[], within: KeyRange) {
+    const end = endOf(within);
     this.#tombstones = tombstones;
-    this.#within = within;
-    this.#index = lowerBound(keys, within.key) - 1;
-  }
-
-  get key(): Key {
-    return this.#keys[this.#index] as Key;
+    this.#index = versions.lowerBound(tombstones, within.key) - 1;
+    this.#end = end === undefined ? tombstones.length : versions.lowerBound(tombstones, end);
   }
 
   get version(): Version {
@@ -266,7 +261,6 @@ class ListWalk implements ChangesWalk {
 
   next(): boolean {
     this.#index++;
-    const key = this.#keys[this.#index];
-    return key !== undefined && isBeforeEnd(key, this.#within);
+    return this.#index < this.#end;
   }
 }

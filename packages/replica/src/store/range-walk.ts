@@ -11,7 +11,7 @@
  * - Key order: visit keys until the limit is reached, then count the remaining keys.
  * - Any other order: visit all keys to select the results (selection.ts), then sort and return the results.
  */
-import { Cursor, isBeforeEnd } from './cursor.js';
+import { Cursor } from './cursor.js';
 import { countLatest, type ReadView } from './read-view.js';
 import type { RecordReader } from './record.js';
 import { ResultsAhead } from './results-ahead.js';
@@ -24,8 +24,6 @@ const VERSIONS_PER_STEP = 16;
 
 export class RangeWalk {
   readonly operation: RangeOperation;
-  /** The key of the result that step() has found. */
-  key: Key = '';
   /** The current result's fields other than the key. The next read from the store overwrites them. */
   readonly record: RecordReader;
   /** True if the range has more keys than `limit`. Valid once `isDone` is true. */
@@ -45,6 +43,8 @@ export class RangeWalk {
   readonly #offersMax: number;
   #cursor: Cursor;
   #version: Version = NO_VERSION;
+  /** The current result's key if the result came from #ahead; #version may then have been freed. */
+  #aheadKey: Key | undefined;
   /** Number of keys in the range; undefined until it is known. */
   #knownCount: number | undefined;
   /** #visited counts the keys visited in the range. #passed counts the visited keys that passed the request's filters. */
@@ -78,7 +78,7 @@ export class RangeWalk {
     this.#isLatest = revision <= 0 || revision === view.revision;
     this.#limit = countOnly ? 0 : limit > 0 ? limit : Number.POSITIVE_INFINITY;
     this.#hasFilters = !countOnly && hasFilters(operation);
-    this.#cursor = new Cursor(view.root, operation.key, this.#isLatest);
+    this.#cursor = new Cursor(view.root, view.record.versions, operation, this.#isLatest);
     if (!this.#isLatest && (countOnly || limit > 0)) this.#knownCount = view.countAt?.(operation);
     this.#isSelecting = !countOnly && (sortTarget !== 'key' || sortOrder === 'descending');
     // Match etcd for a request that has a `sortTarget` but no `sortOrder`: take only the first `limit` + 1 keys in key order, and then sort
@@ -88,6 +88,25 @@ export class RangeWalk {
     const selectedMax = isCutFirst ? this.#offersMax : this.#limit;
     this.#selection = this.#isSelecting ? new Selection(operation, selectedMax, view) : undefined;
     if (countOnly && this.#canCount) this.#end();
+  }
+
+  /** The key of the result that step() has found. `keyBytes` and copyKey() are faster, because they create no string. */
+  get key(): Key {
+    return this.#aheadKey ?? this.record.versions.key(this.#version);
+  }
+
+  get keyBytes(): number {
+    const { versions } = this.record;
+    return this.#aheadKey?.length ?? versions.keys.length(versions.keyHandle(this.#version));
+  }
+
+  /** Copies the current result's key to `offset` in `into`, and returns the key's length. */
+  copyKey(into: Uint8Array, offset: number): number {
+    const { versions } = this.record;
+    const key = this.#aheadKey;
+    if (key === undefined) return versions.keys.copy(versions.keyHandle(this.#version), into, offset);
+    for (let at = 0; at < key.length; at++) into[offset + at] = key.charCodeAt(at);
+    return key.length;
   }
 
   get isDone(): boolean {
@@ -149,14 +168,14 @@ export class RangeWalk {
     if (this.#selection !== undefined) return;
     this.#passed = 0;
     this.#isAtEnd = false;
-    this.#cursor = new Cursor(this.#view.root, this.operation.key, this.#isLatest);
+    this.#cursor = new Cursor(this.#view.root, this.record.versions, this.operation, this.#isLatest);
   }
 
   /** Does a small amount of work. Returns true if it found the next result. */
   step(): boolean {
     if (this.#ahead === undefined || this.#ahead.isEmpty) return this.#stepOn();
     this.work++;
-    this.key = this.#ahead.take(this.record);
+    this.#aheadKey = this.#ahead.take(this.record);
     return true;
   }
 
@@ -164,6 +183,7 @@ export class RangeWalk {
     if (this.#isCutShort) throw new Error('a released view of the store was read');
     if (this.#isOver) return false;
     this.work++;
+    this.#aheadKey = undefined;
     if (this.#selection === undefined) return this.#visitNext();
     if (!this.#isSelecting) return this.#returnNext(this.#selection);
     this.#selectNext(this.#selection);
@@ -186,7 +206,7 @@ export class RangeWalk {
 
   #selectNext(selection: Selection): void {
     const before = selection.work;
-    if (this.#visit() && this.#passed <= this.#offersMax) selection.offer(this.key, this.#version, this.#passed);
+    if (this.#visit() && this.#passed <= this.#offersMax) selection.offer(this.#version, this.#passed);
     this.work += selection.work - before;
     if (this.#isAtEnd || (this.#passed >= this.#offersMax && this.#canCount)) this.#isSelecting = false;
   }
@@ -200,7 +220,6 @@ export class RangeWalk {
       this.#end();
       return false;
     }
-    this.key = selection.key(this.#returned);
     this.#version = selection.version(this.#returned);
     this.#returned++;
     this.record.read(this.#version);
@@ -214,8 +233,8 @@ export class RangeWalk {
 
   /** Visits one key. Returns true if the key exists at the revision and passes the filters. */
   #visit(): boolean {
-    const { key, version: newest } = this.#cursor;
-    if (key === undefined || !isBeforeEnd(key, this.operation)) {
+    const newest = this.#cursor.version;
+    if (newest === NO_VERSION) {
       this.#isAtEnd = true;
       return false;
     }
@@ -228,7 +247,6 @@ export class RangeWalk {
     record.read(version);
     if (this.#hasFilters && !passesFilters(this.operation, record.modRevision, record.createRevision)) return false;
     this.#passed++;
-    this.key = key;
     this.#version = version;
     return true;
   }
@@ -251,8 +269,10 @@ export class RangeWalk {
   }
 
   #end(): void {
+    const { root, record } = this.#view;
     this.#isOver = true;
-    this.count = this.#knownCount ?? (this.#isLatest ? countLatest(this.#view.root, this.operation) : this.#visited);
+    this.count =
+      this.#knownCount ?? (this.#isLatest ? countLatest(root, record.versions, this.operation) : this.#visited);
     this.more = !this.operation.countOnly && this.#passed > this.#limit;
   }
 }

@@ -37,7 +37,7 @@ export function readRange(
 
 /** Looks up a single key's version at the operation's revision. This is the fast path that most reads take. */
 function versionOf({ root, record }: ReadView, { key, revision }: RangeOperation): Version {
-  const newest = newestVersion(root, key);
+  const newest = newestVersion(root, record.versions, key);
   const version = revision <= 0 ? newest : record.versions.at(newest, revision);
   return isTombstone(version) ? NO_VERSION : version;
 }

@@ -1,9 +1,10 @@
 /** Defines a read-only view of the keyspace, and counts the keys in a range. */
-import { EVERY_KEY_FROM } from './cursor.js';
+import { endOf } from './cursor.js';
 import type { RecordReader } from './record.js';
 import type { AheadMemory } from './results-ahead.js';
 import { type Node, rank } from './tree.js';
 import type { KeyRange, RangeOperation } from './types.js';
+import type { Versions } from './versions.js';
 
 /** The state that a read sees: the current state, a frozen view, or the intermediate state of a transaction. */
 export interface ReadView {
@@ -24,8 +25,8 @@ export interface ReadView {
 }
 
 /** Number of live keys in the range at the latest revision. O(log n). */
-export function countLatest(root: Node, range: KeyRange): number {
-  if (range.rangeEnd === EVERY_KEY_FROM) return root.live - rank(root, range.key);
-  const end = range.rangeEnd ?? `${range.key}\0`;
-  return range.key < end ? rank(root, end) - rank(root, range.key) : 0;
+export function countLatest(root: Node, versions: Versions, range: KeyRange): number {
+  const end = endOf(range);
+  if (end === undefined) return root.live - rank(root, versions, range.key);
+  return range.key < end ? rank(root, versions, end) - rank(root, versions, range.key) : 0;
 }

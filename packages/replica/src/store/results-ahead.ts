@@ -1,6 +1,6 @@
 /**
- * Read-ahead buffer for range results. A result takes only about 30 bytes, because it points to its record instead of copying the record.
- * This is safe: records are never overwritten, and their memory block (slab) stays alive while a reader refers to it.
+ * Read-ahead buffer for range results. A result holds its key, and points to its record instead of copying the record. This is safe: records
+ * are never overwritten, and their memory block (slab) stays alive while a reader refers to it.
  *
  * All read-ahead buffers of a store share one memory limit. Each result is charged for its record too, because the result can keep that
  * record in memory.
@@ -9,7 +9,8 @@ import type { RecordReader } from './record.js';
 import type { Key } from './types.js';
 
 const CHUNK_RESULTS = 4096;
-const RESULT_BYTES = 30;
+/** Bytes per result, besides its key and record. */
+const RESULT_BYTES = 48;
 
 /** Tracks the memory used by all read-ahead buffers of a store. */
 export interface AheadMemory {
@@ -51,8 +52,9 @@ export class ResultsAhead {
     last.slabs.push(slabBytes);
     last.offsets[index] = recordOffset;
     last.revisions[index] = modRevision;
-    last.bytes[index] = recordBytes + RESULT_BYTES;
-    this.#count(recordBytes + RESULT_BYTES);
+    const bytes = key.length + recordBytes + RESULT_BYTES;
+    last.bytes[index] = bytes;
+    this.#count(bytes);
   }
 
   #count(bytes: number): void {

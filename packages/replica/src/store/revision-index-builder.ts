@@ -2,11 +2,10 @@
  * Builds the index of changes by revision after a snapshot has been loaded. The builder visits all keys and puts each change into a bucket
  * of consecutive revisions (a RevisionSpan). It then sorts each bucket, unless every revision in the bucket has exactly one change.
  */
-import { Cursor } from './cursor.js';
+import { Cursor, EVERY_KEY } from './cursor.js';
 import type { Keyspace } from './keyspace.js';
 import type { RecordReader } from './record.js';
 import { CHUNK_CHANGES, Chunk, RevisionIndex } from './revision-index.js';
-import type { Key } from './types.js';
 import { NO_VERSION, type Version } from './versions.js';
 
 /** Number of changes processed per step: about a millisecond of work. */
@@ -29,16 +28,16 @@ class RevisionSpan {
   readonly #firstRevision: number;
   readonly #record: RecordReader;
   /**
-   * The changes, in one slot per revision. Once a revision gets a second change, all changes move to a list (#keys and #ints) and this
+   * The changes, in one slot per revision. Once a revision gets a second change, all changes move to a list (#ints) and this
    * field becomes undefined.
    */
   #slots: Chunk | undefined;
   /**
-   * The list of changes, stored as parallel arrays to save memory. With one object per change, a store that has reached its storage quota
-   * would run out of heap while loading.
+   * The list of changes, stored as integers to save memory. With one object per change, a store that has reached its storage quota would
+   * run out of heap while loading.
    */
-  readonly #keys: Key[] = [];
   #ints: Int32Array = NO_INTS;
+  #listed = 0;
   #orderMax = 0;
   changes = 0;
 
@@ -48,17 +47,17 @@ class RevisionSpan {
     this.#slots = new Chunk(firstRevision);
   }
 
-  push(key: Key, version: Version, revision: number): void {
+  push(version: Version, revision: number): void {
     const slots = this.#slots;
     const slot = revision - this.#firstRevision;
     this.changes++;
     if (slots?.version(slot) === NO_VERSION) {
-      slots.set(slot, key, version, revision);
+      slots.set(slot, version, revision);
       if (slot >= slots.length) slots.length = slot + 1;
       return;
     }
     this.#listSlots();
-    this.#list(key, version, slot);
+    this.#list(version, slot);
   }
 
   /**
@@ -75,7 +74,7 @@ class RevisionSpan {
     yield* this.#inSlices((at) => {
       const change = sorted[at] as number;
       const revision = this.#firstRevision + this.#field(change, SLOT);
-      chunk.push(this.#keys[change] as Key, this.#field(change, VERSION) as Version, revision);
+      chunk.push(this.#field(change, VERSION) as Version, revision);
     });
     return chunk;
   }
@@ -109,19 +108,19 @@ class RevisionSpan {
   }
 
   /**
-   * Moves all changes from the one-per-revision array (#slots) to the list (#keys and #ints), which allows several changes per revision.
+   * Moves all changes from the one-per-revision array (#slots) to the list (#ints), which allows several changes per revision.
    */
   #listSlots(): void {
     const slots = this.#slots;
     if (slots === undefined) return;
     this.#slots = undefined;
     for (let slot = 0; slot < slots.length; slot++) {
-      if (slots.version(slot) !== NO_VERSION) this.#list(slots.keys[slot] as Key, slots.version(slot), slot);
+      if (slots.version(slot) !== NO_VERSION) this.#list(slots.version(slot), slot);
     }
   }
 
-  #list(key: Key, version: Version, slot: number): void {
-    const at = this.#keys.length * CHANGE_INTS;
+  #list(version: Version, slot: number): void {
+    const at = this.#listed * CHANGE_INTS;
     if (at === this.#ints.length) {
       const grown = new Int32Array(Math.max(CHUNK_CHANGES * CHANGE_INTS, 2 * at));
       grown.set(this.#ints);
@@ -131,7 +130,7 @@ class RevisionSpan {
     // visiting order. Reading them later in revision order would miss the CPU cache.
     this.#record.read(version);
     const { order } = this.#record;
-    this.#keys.push(key);
+    this.#listed++;
     this.#ints[at + VERSION] = version;
     this.#ints[at + SLOT] = slot;
     this.#ints[at + ORDER] = order;
@@ -154,7 +153,7 @@ export class RevisionIndexBuilder {
   constructor(keyspace: Keyspace, compactRevision: number) {
     this.#keyspace = keyspace;
     this.#compactRevision = compactRevision;
-    this.#cursor = new Cursor(keyspace.tree.root, '');
+    this.#cursor = new Cursor(keyspace.tree.root, keyspace.versions, EVERY_KEY);
   }
 
   /** Builds the next part of the index. Returns true if work remains. */
@@ -174,7 +173,7 @@ export class RevisionIndexBuilder {
     const cursor = this.#cursor;
     const { versions, record } = this.#keyspace;
     let work = 0;
-    for (let { key } = cursor; key !== undefined; key = cursor.key) {
+    while (cursor.version !== NO_VERSION) {
       if (work >= SLICE_CHANGES) return;
       for (let { version } = cursor; version !== NO_VERSION; version = versions.previous(version)) {
         const revision = versions.modRevision(version);
@@ -187,7 +186,7 @@ export class RevisionIndexBuilder {
           this.#spans.set(number, span);
           work += CHUNK_WORK;
         }
-        span.push(key, version, revision);
+        span.push(version, revision);
       }
       cursor.next();
     }

@@ -2,9 +2,8 @@
  * An ordered index of all changes since the last compaction. A lagging watcher finds its start revision here by binary search, instead of
  * scanning every key's versions.
  *
- * Each entry holds a key, a revision and a Version, which is an integer handle to a row in versions.ts. Entries take 16 bytes each, in
- * chunks of parallel arrays. They are sorted as commands make changes: by modRevision, then by `order` (the operation's index in its
- * transaction), then by key.
+ * Each entry holds a revision and a Version, which is an integer handle to a row in versions.ts. Entries are stored in chunks of typed
+ * arrays. They are sorted as commands make changes: by modRevision, then by `order` (the operation's index in its transaction), then by key.
  *
  * Two kinds of deletion take one entry for all their keys:
  *
@@ -17,22 +16,19 @@
  *
  * - Readers must see only the key's last change in R. Use isCurrentAt() to skip the earlier changes.
  * - The store's garbage collection (compaction.ts) may free the versions of those earlier changes, but frees no other version in the index.
- *   Never dereference the handle of an earlier change.
- * - Comparing that handle, as isCurrentAt() does, is safe even if the handle has been reused. The new version has a revision after R, so it
- *   cannot be mistaken for the key's version at R.
+ *   Call isCurrentAt() before reading a version at R.
+ * - isCurrentAt() detects a freed version even if its handle has been reused, because the new version has a revision after R.
  */
 
-import { EVERY_KEY_FROM } from './cursor.js';
+import { EVERY_KEY } from './cursor.js';
 import type { Tree } from './tree.js';
-import type { Key, KeyRange } from './types.js';
+import type { KeyRange } from './types.js';
 import { NO_VERSION, type Version, type Versions } from './versions.js';
 
 export const CHUNK_CHANGES = 1024;
-const EVERY_KEY: KeyRange = { key: '', rangeEnd: EVERY_KEY_FROM };
-/** Bytes per change. This excludes the key's own bytes, which are shared with the tree. */
+/** Estimated bytes per change. An entry takes 8 bytes, and building the index from a snapshot takes about twice as much. */
 export const CHANGE_BYTES = 16;
 
-const EMPTY_CHUNK: readonly undefined[] = Array.from({ length: CHUNK_CHANGES });
 /** Maximum difference between a change's revision and the first revision in its chunk. */
 const DISTANCE_MAX = 2 ** 32 - 1;
 
@@ -44,8 +40,7 @@ export interface ManyChanges {
 }
 
 export interface ChangesWalk {
-  readonly key: Key;
-  /** The tombstone that the deletion wrote for `key`. */
+  /** The tombstone that the deletion wrote for the current key. */
   readonly version: Version;
   /** Advances to the next key; the first call moves to the first key. Returns false at the end. */
   next(): boolean;
@@ -54,8 +49,6 @@ export interface ChangesWalk {
 export class Chunk {
   /** Revision of the chunk's first change, even if compaction has since removed that change. */
   readonly firstRevision: number;
-  // Preallocate the array, because growing it on demand costs 50% more. Copying EMPTY_CHUNK does this faster than Array.from() would.
-  readonly keys: (Key | undefined)[] = EMPTY_CHUNK.slice();
   /**
    * Two integers per change: the version handle, and the revision minus `firstRevision`. NO_VERSION marks the end. The revision cannot be
    * read from the version instead, because the version may already have been freed (see isCurrentAt()).
@@ -86,13 +79,12 @@ export class Chunk {
     return this.length < CHUNK_CHANGES && revision - this.firstRevision <= DISTANCE_MAX;
   }
 
-  push(key: Key, version: Version, revision: number): void {
-    this.set(this.length, key, version, revision);
+  push(version: Version, revision: number): void {
+    this.set(this.length, version, revision);
     this.length++;
   }
 
-  set(index: number, key: Key, version: Version, revision: number): void {
-    this.keys[index] = key;
+  set(index: number, version: Version, revision: number): void {
     this.#ints[2 * index] = version;
     this.#ints[2 * index + 1] = revision - this.firstRevision;
   }
@@ -100,7 +92,6 @@ export class Chunk {
   /** Removes the last change. */
   pop(): void {
     this.length--;
-    this.keys[this.length] = undefined;
     this.#ints[2 * this.length] = NO_VERSION;
   }
 }
@@ -137,21 +128,21 @@ export class RevisionIndex {
   }
 
   /** Appends a change, which must come after all changes in the index. */
-  push(key: Key, version: Version, revision: number): void {
+  push(version: Version, revision: number): void {
     let last = this.#last;
     if (last?.takes(revision) !== true) {
       last = new Chunk(revision);
       this.#chunks.push(last);
       this.#last = last;
     }
-    last.push(key, version, revision);
+    last.push(version, revision);
     this.#count++;
   }
 
   /** Adds the deletion of a large range as one entry. */
   pushDeletion(deletion: ManyChanges): void {
     this.#deletions.set(this.#nextDeletion, deletion);
-    this.push('', -this.#nextDeletion as Version, deletion.revision);
+    this.push(-this.#nextDeletion as Version, deletion.revision);
     this.#nextDeletion++;
   }
 
@@ -185,7 +176,6 @@ export class RevisionIndex {
       return;
     }
     this.#count -= index - this.#start;
-    first.keys.fill(undefined, this.#start, index);
     this.#start = index;
   }
 
@@ -234,11 +224,13 @@ export class RevisionIndex {
 export function isCurrentAt(
   tree: Tree,
   versions: Versions,
-  change: { readonly key: Key; readonly version: Version; readonly revision: number },
+  change: { readonly version: Version; readonly revision: number },
   compactRevision: number,
 ): boolean {
-  const { key, version, revision } = change;
-  return revision > compactRevision || versions.at(tree.find(key), compactRevision) === version;
+  const { version, revision } = change;
+  if (revision > compactRevision) return true;
+  if (versions.modRevision(version) !== revision) return false;
+  return versions.at(tree.find(versions.key(version)), compactRevision) === version;
 }
 
 export class ChangeCursor {
@@ -254,14 +246,6 @@ export class ChangeCursor {
     this.#chunk = chunk;
     this.#index = index;
     this.#walkOf = walkOf;
-  }
-
-  /**
-   * The current change's key. Read `version` before `key`. At a large range deletion, `key` is correct only after the `version` getter has
-   * moved the cursor to the first deleted key.
-   */
-  get key(): Key {
-    return this.#walk === undefined ? (this.#chunks[this.#chunk]?.keys[this.#index] as Key) : this.#walk.key;
   }
 
   /** The current change's version, or NO_VERSION past the last change. */

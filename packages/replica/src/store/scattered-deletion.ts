@@ -16,7 +16,7 @@
  */
 import { isBeforeEnd } from './cursor.js';
 import type { Keyspace } from './keyspace.js';
-import type { LazyDeletion } from './range-deletion.js';
+import { type LazyDeletion, ListWalk } from './range-deletion.js';
 import type { ChangesWalk } from './revision-index.js';
 import { lowerBound, type Mark, Node, opened } from './tree.js';
 import type { Key, KeyRange } from './types.js';
@@ -30,11 +30,12 @@ export const SCATTERED_DELETIONS_MAX = 8;
 
 export class ScatteredDeletion implements LazyDeletion {
   readonly revision: number;
-  readonly #keys: readonly Key[];
+  /** The deleted keys. They are released once all tombstones exist, because the heap quota no longer counts these strings. */
+  #keys: readonly Key[];
   readonly #order: number;
   readonly #keyspace: Keyspace;
   /** The tombstone of each key, or NO_VERSION if the tombstone has not been written yet. */
-  readonly #tombstones: Int32Array;
+  readonly #tombstones: Version[];
   /**
    * Tree nodes that were marked with this deletion and that expand() has yet to visit. A read may already have carried out the deletion on
    * some of these nodes.
@@ -45,7 +46,7 @@ export class ScatteredDeletion implements LazyDeletion {
   constructor(keyspace: Keyspace, keys: readonly Key[], revision: number, order: number) {
     this.#keyspace = keyspace;
     this.#keys = keys;
-    this.#tombstones = new Int32Array(keys.length);
+    this.#tombstones = keys.map(() => NO_VERSION);
     this.revision = revision;
     this.#order = order;
   }
@@ -62,8 +63,15 @@ export class ScatteredDeletion implements LazyDeletion {
    */
   #marked(source: Node, edition: number, from: number, to: number): Node {
     if (from === to) return source;
-    const { live, keys, children, versions } = source;
-    const node = new Node(edition, live - (to - from), keys, children, versions, new Part(source, this, from, to));
+    const { live, separators, children, versions } = source;
+    const node = new Node(
+      edition,
+      live - (to - from),
+      separators,
+      children,
+      versions,
+      new Part(source, this, from, to),
+    );
     this.#unvisited.push(node);
     return node;
   }
@@ -72,8 +80,7 @@ export class ScatteredDeletion implements LazyDeletion {
    * Pushes the deletion down to the node's children, or writes the tombstones if the node is a leaf. `part` says which keys are deleted.
    */
   open(node: Node, part: Part): void {
-    const { keys, children, versions } = opened(part.source);
-    node.keys = keys.slice();
+    const { separators, children, versions } = opened(part.source);
     node.mark = undefined;
     if (children === undefined) {
       node.versions = versions.slice();
@@ -81,8 +88,9 @@ export class ScatteredDeletion implements LazyDeletion {
       return;
     }
     let { from } = part;
+    node.separators = separators.slice();
     node.children = children.map((child, index) => {
-      const end = keys[index];
+      const end = separators[index];
       const to = end === undefined ? part.to : lowerBound(this.#keys, end, from, part.to);
       // Give each new child its parent's copy-on-write generation (`edition`). If a frozen view shares the parent, the view shares these
       // children too, so a later write must copy them.
@@ -94,11 +102,10 @@ export class ScatteredDeletion implements LazyDeletion {
 
   /** Writes the tombstone of `#keys[at]` into that key's leaf. */
   #bury(leaf: Node, at: number): void {
-    const key = this.#keys[at] as Key;
-    const index = lowerBound(leaf.keys, key);
+    const index = this.#keyspace.versions.search(leaf.versions, this.#keys[at] as Key);
     const head = leaf.versions[index] as Version;
-    if (leaf.keys[index] !== key || isTombstone(head)) throw new Error('a key to be deleted is not there');
-    const tombstone = this.#keyspace.bury(key, head, this.revision, this.#order);
+    if (index < 0 || isTombstone(head)) throw new Error('a key to be deleted is not there');
+    const tombstone = this.#keyspace.bury(head, this.revision, this.#order);
     leaf.versions[index] = tombstone;
     this.#tombstones[at] = tombstone;
   }
@@ -124,18 +131,19 @@ export class ScatteredDeletion implements LazyDeletion {
       work += mark instanceof Part ? Math.min(mark.to - mark.from, node.items) : 1;
       opened(node);
     }
+    if (nodes.length === 0) this.#keys = [];
     return nodes.length > 0;
   }
 
   walk(within: KeyRange): ChangesWalk {
-    let at = lowerBound(this.#keys, within.key);
+    const keys = this.#keys;
+    if (keys.length === 0) return new ListWalk(this.#keyspace.versions, this.#tombstones, within);
+    let at = lowerBound(keys, within.key);
     const walk = {
-      key: '',
       version: NO_VERSION,
       next: (): boolean => {
-        const key = this.#keys[at];
+        const key = keys[at];
         if (key === undefined || !isBeforeEnd(key, within)) return false;
-        walk.key = key;
         walk.version = this.#tombstoneAt(at++);
         return true;
       },

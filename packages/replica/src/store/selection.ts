@@ -7,7 +7,7 @@
 import { compareBytes, unreachable } from './bytes.js';
 import type { ReadView } from './read-view.js';
 import type { RecordReader } from './record.js';
-import type { Key, RangeOperation } from './types.js';
+import type { RangeOperation } from './types.js';
 import type { Version } from './versions.js';
 
 const FIRST_SLOTS = 64;
@@ -29,8 +29,7 @@ export class Selection {
   readonly #target: RangeOperation['sortTarget'];
   /** 1 for ascending order, -1 for descending. */
   readonly #sign: number;
-  /** Parallel arrays indexed by slot: each result's key, version, sort value, and position in key order (the tie-breaker). */
-  readonly #keys: Key[] = [];
+  /** Parallel arrays indexed by slot: each result's version, sort value, and position in key order (the tie-breaker). */
   #versions: Int32Array = new Int32Array(FIRST_SLOTS);
   #ranks: Float64Array = new Float64Array(FIRST_SLOTS);
   #positions: Uint32Array = new Uint32Array(FIRST_SLOTS);
@@ -52,10 +51,9 @@ export class Selection {
    * Adds a key to the selection if the key is among the first N results so far, in sort order. `position` is the key's position in key order.
    * The shared RecordReader must be at the key's record.
    */
-  offer(key: Key, version: Version, position: number): void {
+  offer(version: Version, position: number): void {
     const slot = this.#spare;
     if (slot >= this.#heap.length) this.#grow();
-    this.#keys[slot] = key;
     this.#versions[slot] = version;
     this.#ranks[slot] = this.#rank(position);
     this.#positions[slot] = position;
@@ -85,11 +83,7 @@ export class Selection {
     return true;
   }
 
-  /** The key of a sorted result. */
-  key(index: number): Key {
-    return this.#keys[this.#heap[index] as number] as Key;
-  }
-
+  /** The version of a sorted result. */
   version(index: number): Version {
     return this.#versions[this.#heap[index] as number] as Version;
   }

@@ -25,11 +25,11 @@ import { type AuthState, NO_AUTH } from './auth/types.js';
 import { ByteWriter, view } from './bytes.js';
 import type { ControlState } from './control.js';
 import { alarmsBytesMax, writeAlarms } from './control-codec.js';
-import { Cursor } from './cursor.js';
+import { Cursor, EVERY_KEY } from './cursor.js';
 import { readRange } from './range.js';
 import { RECORD_MORE, RECORD_ORDER, RECORD_TOMBSTONE, RecordReader } from './record.js';
 import type { Node } from './tree.js';
-import type { Alarm, ErrorResponse, Key, LeaseInfo, RangeOperation, RangeResponse } from './types.js';
+import type { Alarm, ErrorResponse, LeaseInfo, RangeOperation, RangeResponse } from './types.js';
 import { isTombstone, NO_VERSION, type Version, type Versions } from './versions.js';
 
 export const SNAPSHOT_MAGIC: readonly number[] = [0x51, 0x53, 0x54, 0x52];
@@ -75,12 +75,11 @@ export interface SnapshotState extends FrozenState {
 
 /** Writes the entries of a state, item by item, into arrays that the caller provides. */
 class EntryStream {
-  readonly #platform: Platform;
   readonly #state: FrozenState;
   readonly #record: RecordReader;
   readonly #cursor: Cursor;
-  /** The next key to write. Undefined while writing a key's versions or searching for the next key. */
-  #key: Key | undefined;
+  /** Whether the key of #version has yet to be written. */
+  #isAtKey = false;
   /** The next version to write. NO_VERSION while #search() is looking for the next key, and at the end of the stream. */
   #version: Version = NO_VERSION;
   /** Position at which #search() resumes among the current key's versions. NO_VERSION means the key's newest version. */
@@ -89,17 +88,17 @@ class EntryStream {
   entries = 0;
   live = 0;
 
-  constructor(platform: Platform, state: FrozenState) {
-    this.#platform = platform;
+  constructor(state: FrozenState) {
     this.#state = state;
     this.#record = new RecordReader(state.versions);
-    this.#cursor = new Cursor(state.root, '');
+    this.#cursor = new Cursor(state.root, state.versions, EVERY_KEY);
   }
 
   /** Returns an upper bound on the next item's length. Returns 0 while fill() is still searching for the next item. */
   nextItemBytesMax(): number {
-    if (this.#key !== undefined) return VARINT_BYTES_MAX + this.#key.length;
+    const { versions } = this.#state;
     const version = this.#version;
+    if (this.#isAtKey) return VARINT_BYTES_MAX + versions.keys.length(versions.keyHandle(version));
     if (version === NO_VERSION) return 0;
     this.#record.read(version);
     return VERSION_BYTES_MAX + this.#record.recordBytes;
@@ -122,13 +121,13 @@ class EntryStream {
   }
 
   #writeItem(into: Uint8Array, offset: number, version: Version): number {
-    const key = this.#key;
-    if (key !== undefined) {
-      this.#key = undefined;
-      const position = writeVarint(into, offset, key.length);
-      return position + this.#platform.writeLatin1(key, into, position);
-    }
     const { versions, compactRevision } = this.#state;
+    if (this.#isAtKey) {
+      this.#isAtKey = false;
+      const key = versions.keyHandle(version);
+      const position = writeVarint(into, offset, versions.keys.length(key));
+      return position + versions.keys.copy(key, into, position);
+    }
     const next = versions.visibleBelow(version, compactRevision);
     const more = next === NO_VERSION ? 0 : RECORD_MORE;
     // There is no need to read the version's record here: nextItemBytesMax() has just loaded it into #record.
@@ -153,8 +152,7 @@ class EntryStream {
    */
   #search(): void {
     const { versions, revision, compactRevision } = this.#state;
-    const key = this.#cursor.key;
-    if (key === undefined) {
+    if (this.#cursor.version === NO_VERSION) {
       this.isDone = true;
       return;
     }
@@ -171,7 +169,7 @@ class EntryStream {
       this.#cursor.next();
       return;
     }
-    this.#key = key;
+    this.#isAtKey = true;
     this.#version = version;
     this.entries++;
     this.live += isTombstone(version) ? 0 : 1;
@@ -250,7 +248,7 @@ export class SnapshotChunks {
     this.#platform = platform;
     this.#state = state;
     this.#leases = state.control.leases[Symbol.iterator]();
-    this.#entries = new EntryStream(platform, state);
+    this.#entries = new EntryStream(state);
   }
 
   /** CRC-32 of the bytes returned so far, excluding the checksum field at the end of the stream. */
@@ -391,7 +389,7 @@ export class StateHasher {
   constructor(platform: Platform, state: FrozenState) {
     this.#platform = platform;
     this.#state = state;
-    this.#entries = new EntryStream(platform, { ...state, compactRevision: state.revision });
+    this.#entries = new EntryStream({ ...state, compactRevision: state.revision });
     this.#slice = platform.allocate(HASH_SLICE_BYTES);
   }
 

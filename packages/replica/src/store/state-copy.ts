@@ -7,8 +7,8 @@ import { NO_AUTH } from './auth/types.js';
 import { view } from './bytes.js';
 import { RECORD_MORE } from './record.js';
 import { encodeStateHeader, encodeStateTrailer, type StateHeader } from './snapshot.js';
-import type { StateSink, VersionItem } from './state-reader.js';
-import type { Key, LeaseId, LeaseInfo } from './types.js';
+import type { PlainEntry, StateSink, VersionItem } from './state-reader.js';
+import type { LeaseId, LeaseInfo } from './types.js';
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 
@@ -106,7 +106,7 @@ abstract class EntrySink implements StateSink {
     this.filter.version(item, source, start, recordStart, end);
   }
 
-  plain(_key: Key, _modRevision: number, source: Uint8Array, start: number, _recordStart: number, end: number): void {
+  plain(_entry: PlainEntry, source: Uint8Array, start: number, end: number): void {
     this.filter.plain(source, start, end);
   }
 

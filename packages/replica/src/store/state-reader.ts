@@ -35,7 +35,15 @@ export interface VersionItem {
   readonly order: number;
 }
 
-/** Receives a snapshot's items in stream order. Byte arrays passed to a method are valid only during that call. */
+/** The revision of an entry with one version, and the offsets of its parts. The record ends where the entry ends. */
+export interface PlainEntry {
+  keyStart: number;
+  keyEnd: number;
+  modRevision: number;
+  recordStart: number;
+}
+
+/** Receives a snapshot's items in stream order. Byte arrays and entries passed to a method are valid only during that call. */
 export interface StateSink {
   /** Receives the header, encoded in source[start, end). `rights` is undefined if the snapshot has no auth section. */
   header(header: StateHeader, rights: LoadedRights | undefined, source: Uint8Array, start: number, end: number): void;
@@ -48,10 +56,10 @@ export interface StateSink {
    */
   version(version: VersionItem, source: Uint8Array, start: number, recordStart: number, end: number): void;
   /**
-   * Receives a key and its only version in one call. This shortcut covers the most common entry, which has no lease and an `order` field of
-   * 0. The entry is encoded in source[start, end), and its record begins at `recordStart`.
+   * Receives a key and its only version in one call. This shortcut covers the most common entry, which has no lease. The entry is encoded
+   * in source[start, end).
    */
-  plain(key: Key, modRevision: number, source: Uint8Array, start: number, recordStart: number, end: number): void;
+  plain(entry: PlainEntry, source: Uint8Array, start: number, end: number): void;
   /** Called before the reader reuses the buffer that it passed as `source`. */
   flush(): void;
   /** Called at the end of the stream. `trailer` contains the checksum of the whole stream. */
@@ -79,7 +87,10 @@ export class StateReader {
   /** Number of leases that are still to be read from the snapshot. */
   #leases = 0;
   #expected: Expectation = 'header';
+  /** The last key that was read. While #plainEntry() reads one entry after another, that key is in #plain instead. */
   #key: Key = '';
+  /** The last entry that #plainEntry() read from the current chunk. `keyEnd` is 0 if #key is up to date. */
+  readonly #plain: PlainEntry = { keyStart: 0, keyEnd: 0, modRevision: 0, recordStart: 0 };
   /**
    * Fields of the version that was just read, kept to validate the key's next version, which is older. `#newerNumber` is the version
    * number, or 0 for a tombstone.
@@ -163,6 +174,7 @@ export class StateReader {
           parsed = plain;
           continue;
         }
+        this.#updateKey(bytes);
         reader.position = parsed;
         this.#item(reader);
         parsed = reader.position;
@@ -171,9 +183,28 @@ export class StateReader {
       if (!(error instanceof StoreTruncatedError)) throw error;
       this.#neededBytes = end - parsed + error.missingBytes;
     }
+    this.#updateKey(bytes);
     this.#checksum = this.#platform.crc32(view(bytes, summed, parsed), this.#checksum);
     this.#sink.flush();
     return parsed;
+  }
+
+  #updateKey(bytes: Uint8Array): void {
+    const plain = this.#plain;
+    if (plain.keyEnd > 0) this.#key = this.#platform.latin1(bytes, plain.keyStart, plain.keyEnd);
+    plain.keyEnd = 0;
+  }
+
+  /** Whether the key in bytes[start, end) is greater than the last key. */
+  #ascends(bytes: Uint8Array, start: number, end: number): boolean {
+    const { keyStart, keyEnd } = this.#plain;
+    if (keyEnd === 0) return this.#platform.latin1(bytes, start, end) > this.#key;
+    const length = Math.min(end - start, keyEnd - keyStart);
+    for (let at = 0; at < length; at++) {
+      const difference = (bytes[start + at] as number) - (bytes[keyStart + at] as number);
+      if (difference !== 0) return difference > 0;
+    }
+    return end - start > length;
   }
 
   /** Parses one item. If the item is incomplete, throws a StoreTruncatedError without changing any state. */
@@ -270,8 +301,8 @@ export class StateReader {
   }
 
   /**
-   * Fast path that parses the most common entry: a key with one version, no lease and an `order` field of 0. Returns the offset after the
-   * entry. For any other entry, even a malformed one, returns -1 and leaves the parsing to #item().
+   * Fast path that parses the most common entry: a key with one version and no lease. Returns the offset after the entry.
+   * For any other entry, even a malformed one, returns -1 and leaves the parsing to #item().
    */
   #plainEntry(bytes: Uint8Array, at: number, end: number): number {
     const keyLength = readVarint(bytes, at, end);
@@ -280,9 +311,13 @@ export class StateReader {
     if (keyLength <= 0 || keyEnd >= end) return -1;
     const modRevision = readVarint(bytes, keyEnd, end);
     const start = keyEnd + varintBytes(modRevision);
-    if (modRevision < 0 || bytes[start] !== 0) return -1;
-    const age = readVarint(bytes, start + 1, end);
-    const numberStart = start + 1 + varintBytes(age);
+    const hasOrder = bytes[start] === RECORD_ORDER;
+    if (modRevision < 0 || !(hasOrder || bytes[start] === 0)) return -1;
+    const order = hasOrder ? readVarint(bytes, start + 1, end) : 0;
+    if (hasOrder && (order < 1 || order > ORDER_MAX)) return -1;
+    const ageStart = start + 1 + (hasOrder ? varintBytes(order) : 0);
+    const age = readVarint(bytes, ageStart, end);
+    const numberStart = ageStart + varintBytes(age);
     const number = readVarint(bytes, numberStart, end);
     const lengthStart = numberStart + varintBytes(number);
     const valueLength = readVarint(bytes, lengthStart, end);
@@ -290,16 +325,15 @@ export class StateReader {
     if (age < 0 || number < 1 || valueLength < 0 || valueEnd > end) return -1;
     const isPossible =
       modRevision <= this.#revision && modRevision - age >= 2 && number - 1 <= age && (number === 1) === (age === 0);
-    const key = this.#platform.latin1(bytes, keyStart, keyEnd);
-    if (!isPossible || key <= this.#key) return -1;
-    this.#key = key;
+    if (!isPossible || !this.#ascends(bytes, keyStart, keyEnd)) return -1;
+    const plain = this.#plain;
+    plain.keyStart = keyStart;
+    plain.keyEnd = keyEnd;
+    plain.modRevision = modRevision;
+    plain.recordStart = start;
     this.#entries++;
     this.#live++;
-    this.#sink.plain(key, modRevision, bytes, at, start, valueEnd);
-    this.#newerModRevision = modRevision;
-    this.#newerCreateRevision = modRevision - age;
-    this.#newerNumber = number;
-    this.#newerOrder = 0;
+    this.#sink.plain(plain, bytes, at, valueEnd);
     return valueEnd;
   }
 

@@ -168,10 +168,10 @@ export class Store {
     return bytes + leases.bytes + changes.bytes;
   }
 
-  /** The portion of `bytes` that is on the JavaScript heap: keys, leases and the change index. */
+  /** The portion of `bytes` that is on the JavaScript heap: the tree, long keys, and leases with their keys. */
   get heapBytes(): number {
-    const { keyBytes, leases, changes } = this.#keyspace;
-    return keyBytes + leases.bytes + changes.bytes;
+    const { heapBytes, leases } = this.#keyspace;
+    return heapBytes + leases.bytes + leases.copiedBytes;
   }
 
   /** Estimated number of bytes that a compaction at the current revision would free. These bytes are included in `bytes`. */
@@ -635,7 +635,7 @@ export class Store {
 
   /** Checks the store's internal invariants and throws on a violation. Takes linear time; intended for tests. */
   checkInvariants(): void {
-    checkKeyspace(this.#keyspace, this.#revision, this.#compactRevision, this.#sweeper.detached);
+    checkKeyspace(this.#keyspace, this.#revision, this.#compactRevision, this.#sweeper);
   }
 }
 

@@ -5,17 +5,17 @@
  * write copies the older nodes on its path (copy-on-write) and modifies current nodes in place, so nothing is copied unless the tree is
  * frozen.
  *
- *                     [ m ]                 inner: keys are separators, children[i] has the keys in [keys[i-1], keys[i])
+ *                     [ m ]                 inner: children[i] has the keys in [separators[i-1], separators[i])
  *                    /     \
  *            [ d  h ]       [ q ]           live: number of keys below the node whose newest version is not a tombstone,
  *           /   |    \      /    \                so that counting a range is O(log n)
- *        abc   dfg   hkl  mnp    qrs        leaves: keys[i] -> versions[i], which may be a tombstone
+ *        abc   dfg   hkl  mnp    qrs        leaves: each key's newest version, which may be a tombstone. A version knows its key.
  *
  * To modify the tree, call locate(), which saves the path, and then replace(), insert() or remove(). A node with more than NODE_ITEMS_MAX
  * items is split. A node with fewer than NODE_ITEMS_MIN is merged with a neighbour if both fit into one node.
  */
 import type { Key } from './types.js';
-import { isTombstone, NO_VERSION, type Version } from './versions.js';
+import { isTombstone, NO_VERSION, type Version, type Versions } from './versions.js';
 
 /**
  * Maximum number of items (keys or children) in a node. Larger nodes would slow down the first write after freeze(), which copies one node
@@ -40,11 +40,15 @@ export interface Mark {
   readonly source?: Node;
 }
 
+/** All leaves share this array, and nothing writes to it. */
+const NO_SEPARATORS: Key[] = [];
+
 /** Leaves and inner nodes share one class, so that a search sees only one object shape, which V8 optimizes best. */
 export class Node {
   readonly edition: number;
   live: number;
-  keys: Key[];
+  /** The keys that separate the children of an inner node. Empty in a leaf. */
+  separators: Key[];
   /** The children of an inner node. Undefined in a leaf. */
   children: Node[] | undefined;
   /** The newest version of each key in a leaf. Empty in an inner node. */
@@ -55,14 +59,14 @@ export class Node {
   constructor(
     edition: number,
     live: number,
-    keys: Key[],
+    separators: Key[],
     children: Node[] | undefined,
     versions: Version[],
     mark?: Mark,
   ) {
     this.edition = edition;
     this.live = live;
-    this.keys = keys;
+    this.separators = separators;
     this.children = children;
     this.versions = versions;
     this.mark = mark;
@@ -70,19 +74,21 @@ export class Node {
 
   /** A copy that can be changed without affecting frozen views. */
   copy(edition: number): Node {
-    return new Node(edition, this.live, this.keys.slice(), this.children?.slice(), this.versions.slice());
+    return this.children === undefined
+      ? Node.leaf(edition, this.live, this.versions.slice())
+      : Node.inner(edition, this.live, this.separators.slice(), this.children.slice());
   }
 
-  static leaf(edition: number, live: number, keys: Key[], versions: Version[]): Node {
-    return new Node(edition, live, keys, undefined, versions);
+  static leaf(edition: number, live: number, versions: Version[]): Node {
+    return new Node(edition, live, NO_SEPARATORS, undefined, versions);
   }
 
-  static inner(edition: number, live: number, keys: Key[], children: Node[]): Node {
-    return new Node(edition, live, keys, children, []);
+  static inner(edition: number, live: number, separators: Key[], children: Node[]): Node {
+    return new Node(edition, live, separators, children, []);
   }
 
   get items(): number {
-    return this.children === undefined ? this.keys.length : this.children.length;
+    return this.children === undefined ? this.versions.length : this.children.length;
   }
 }
 
@@ -148,18 +154,18 @@ function liveOf(children: readonly Node[]): number {
 }
 
 /** Counts the tree's live keys that are less than `key`. O(log n). */
-export function rank(root: Node, key: Key): number {
+export function rank(root: Node, versions: Versions, key: Key): number {
   let node = root;
   let before = 0;
   while (node.live > 0) {
     const { children } = opened(node);
     if (children === undefined) break;
-    const index = childIndex(node.keys, key);
+    const index = childIndex(node.separators, key);
     for (let sibling = 0; sibling < index; sibling++) before += (children[sibling] as Node).live;
     node = children[index] as Node;
   }
   if (node.live === 0) return before;
-  const index = lowerBound(node.keys, key);
+  const index = versions.lowerBound(node.versions, key);
   for (let position = 0; position < index; position++) {
     if (!isTombstone(node.versions[position] as Version)) before++;
   }
@@ -167,18 +173,19 @@ export function rank(root: Node, key: Key): number {
 }
 
 /** Returns the newest version of `key` in the tree, or NO_VERSION. */
-export function newestVersion(root: Node, key: Key): Version {
+export function newestVersion(root: Node, versions: Versions, key: Key): Version {
   let node = opened(root);
   let children = node.children;
   while (children !== undefined) {
-    node = opened(children[childIndex(node.keys, key)] as Node);
+    node = opened(children[childIndex(node.separators, key)] as Node);
     children = node.children;
   }
-  const index = lowerBound(node.keys, key);
-  return index < node.keys.length && node.keys[index] === key ? (node.versions[index] as Version) : NO_VERSION;
+  const index = versions.search(node.versions, key);
+  return index < 0 ? NO_VERSION : (node.versions[index] as Version);
 }
 
 export class Tree {
+  readonly #versions: Versions;
   #edition = 0;
   #top: Node;
   /** Change counter. Any change invalidates existing Cursors. */
@@ -190,9 +197,10 @@ export class Tree {
   #leaf: Node;
   #index = 0;
 
-  constructor() {
-    this.#top = Node.leaf(0, 0, [], []);
-    this.#leaf = this.#top;
+  constructor(versions: Versions, root: Node = Node.leaf(0, 0, [])) {
+    this.#versions = versions;
+    this.#top = root;
+    this.#leaf = root;
   }
 
   get root(): Node {
@@ -226,7 +234,7 @@ export class Tree {
 
   /** The newest version of `key`, or NO_VERSION. */
   find(key: Key): Version {
-    return newestVersion(this.#top, key);
+    return newestVersion(this.#top, this.#versions, key);
   }
 
   /** Like find(), but also saves the key's position in the tree for one following call of replace(), insert() or remove(). */
@@ -235,7 +243,7 @@ export class Tree {
     let depth = 0;
     let children = node.children;
     while (children !== undefined) {
-      const index = childIndex(node.keys, key);
+      const index = childIndex(node.separators, key);
       this.#pathNodes[depth] = node;
       this.#pathIndexes[depth] = index;
       depth++;
@@ -244,16 +252,9 @@ export class Tree {
     }
     this.#depth = depth;
     this.#leaf = node;
-    const index = lowerBound(node.keys, key);
-    this.#index = index;
-    return index < node.keys.length && node.keys[index] === key ? (node.versions[index] as Version) : NO_VERSION;
-  }
-
-  /** The tree's own copy of the key that locate() found. */
-  get locatedKey(): Key {
-    const key = this.#leaf.keys[this.#index];
-    if (key === undefined) throw new Error('there is no located key');
-    return key;
+    const index = this.#versions.search(node.versions, key);
+    this.#index = index < 0 ? ~index : index;
+    return index < 0 ? NO_VERSION : (node.versions[index] as Version);
   }
 
   /** Sets the newest version of the key that locate() found. */
@@ -265,13 +266,12 @@ export class Tree {
     this.#addLive((isTombstone(version) ? 0 : 1) - (isTombstone(before) ? 0 : 1));
   }
 
-  /** Inserts `key` at the position that locate() saved. That call must have searched for `key` without finding it. */
-  insert(key: Key, version: Version): void {
+  /** Inserts a version at the position that locate() saved. That call must have searched for the version's key without finding it. */
+  insert(version: Version): void {
     this.#own();
-    insertAt(this.#leaf.keys, this.#index, key);
     insertAt(this.#leaf.versions, this.#index, version);
     this.#addLive(isTombstone(version) ? 0 : 1);
-    if (this.#leaf.keys.length > NODE_ITEMS_MAX) this.#split();
+    if (this.#leaf.versions.length > NODE_ITEMS_MAX) this.#split();
   }
 
   /** Removes the key that locate() found. */
@@ -280,14 +280,10 @@ export class Tree {
     const before = this.#leaf.versions[this.#index];
     if (before === undefined) throw new Error('there is no located key to remove');
     this.#addLive(isTombstone(before) ? 0 : -1);
-    removeAt(this.#leaf.keys, this.#index);
     removeAt(this.#leaf.versions, this.#index);
-    // Copy the arrays now and then, because V8 does not shrink an array when items are removed. Without the copies, a tree that has lost
+    // Copy the array now and then, because V8 does not shrink an array when items are removed. Without the copies, a tree that has lost
     // many keys would take twice its estimated memory.
-    if (this.#leaf.keys.length % NODE_ITEMS_MIN === 0) {
-      this.#leaf.keys = this.#leaf.keys.slice();
-      this.#leaf.versions = this.#leaf.versions.slice();
-    }
+    if (this.#leaf.versions.length % NODE_ITEMS_MIN === 0) this.#leaf.versions = this.#leaf.versions.slice();
     this.#shrink();
   }
 
@@ -308,14 +304,12 @@ export class Tree {
     for (let depth = 0; depth < this.#depth; depth++) {
       const node = this.#pathNodes[depth] as Node;
       if (node.edition !== edition) {
-        const children = node.children as Node[];
-        const copy = Node.inner(edition, node.live, node.keys.slice(), children.slice());
+        const copy = node.copy(edition);
         this.#pathNodes[depth] = copy;
         this.#link(depth, copy);
       }
     }
-    const leaf = this.#leaf;
-    this.#leaf = Node.leaf(edition, leaf.live, leaf.keys.slice(), leaf.versions.slice());
+    this.#leaf = this.#leaf.copy(edition);
     this.#link(this.#depth, this.#leaf);
   }
 
@@ -332,7 +326,7 @@ export class Tree {
   /** True if the path that locate() saved leads to the last leaf of the tree. */
   #isRightEdge(): boolean {
     for (let depth = 0; depth < this.#depth; depth++) {
-      if (this.#pathIndexes[depth] !== (this.#pathNodes[depth] as Node).keys.length) return false;
+      if (this.#pathIndexes[depth] !== (this.#pathNodes[depth] as Node).separators.length) return false;
     }
     return true;
   }
@@ -343,23 +337,22 @@ export class Tree {
     const leaf = this.#leaf;
     const at = ascending ? NODE_ITEMS_MAX : NODE_ITEMS_MAX >> 1;
     const versions = leaf.versions.slice(at);
-    let right = Node.leaf(this.#edition, countLive(versions), leaf.keys.slice(at), versions);
-    leaf.keys = leaf.keys.slice(0, at);
+    let right = Node.leaf(this.#edition, countLive(versions), versions);
     leaf.versions = leaf.versions.slice(0, at);
     leaf.live -= right.live;
-    let separator = right.keys[0] as Key;
+    let separator = this.#versions.key(versions[0] as Version);
     for (let depth = this.#depth - 1; depth >= 0; depth--) {
       const parent = this.#pathNodes[depth] as Node;
       const index = this.#pathIndexes[depth] as number;
       const children = parent.children as Node[];
-      insertAt(parent.keys, index, separator);
+      insertAt(parent.separators, index, separator);
       insertAt(children, index + 1, right);
       if (children.length <= NODE_ITEMS_MAX) return;
       const middle = ascending ? NODE_ITEMS_MAX - 1 : NODE_ITEMS_MAX >> 1;
       const moved = children.slice(middle);
-      right = Node.inner(this.#edition, liveOf(moved), parent.keys.slice(middle), moved);
-      separator = parent.keys[middle - 1] as Key;
-      parent.keys = parent.keys.slice(0, middle - 1);
+      right = Node.inner(this.#edition, liveOf(moved), parent.separators.slice(middle), moved);
+      separator = parent.separators[middle - 1] as Key;
+      parent.separators = parent.separators.slice(0, middle - 1);
       parent.children = children.slice(0, middle);
       parent.live -= right.live;
     }
@@ -376,7 +369,7 @@ export class Tree {
       const children = parent.children as Node[];
       if (node.items === 0) {
         removeAt(children, index);
-        if (parent.keys.length > 0) removeAt(parent.keys, index === 0 ? 0 : index - 1);
+        if (parent.separators.length > 0) removeAt(parent.separators, index === 0 ? 0 : index - 1);
       } else if (index + 1 < children.length) {
         this.#merge(parent, index);
       } else if (index > 0) {
@@ -385,7 +378,7 @@ export class Tree {
       node = parent;
     }
     while (this.#top.children !== undefined && this.#top.children.length < 2) {
-      this.#top = this.#top.children[0] ?? Node.leaf(this.#edition, 0, [], []);
+      this.#top = this.#top.children[0] ?? Node.leaf(this.#edition, 0, []);
     }
   }
 
@@ -399,43 +392,31 @@ export class Tree {
     if (left.items + right.items > NODE_ITEMS_MAX) return;
     const live = left.live + right.live;
     if (left.children !== undefined && right.children !== undefined) {
-      const keys = left.keys.concat([parent.keys[index] as Key], right.keys);
-      children[index] = Node.inner(this.#edition, live, keys, left.children.concat(right.children));
+      const separators = left.separators.concat([parent.separators[index] as Key], right.separators);
+      children[index] = Node.inner(this.#edition, live, separators, left.children.concat(right.children));
     } else {
-      const versions = left.versions.concat(right.versions);
-      children[index] = Node.leaf(this.#edition, live, left.keys.concat(right.keys), versions);
+      children[index] = Node.leaf(this.#edition, live, left.versions.concat(right.versions));
     }
     removeAt(children, index + 1);
-    removeAt(parent.keys, index);
-  }
-
-  /** Builds a tree from entries in ascending order. */
-  static builder(): TreeBuilder {
-    return new TreeBuilder((root) => {
-      const tree = new Tree();
-      tree.#top = root;
-      return tree;
-    });
+    removeAt(parent.separators, index);
   }
 }
 
-/** Builds the leaves from left to right, then the levels above them. */
+/** Builds a tree from versions in ascending order of keys: the leaves from left to right, then the levels above them. */
 export class TreeBuilder {
-  readonly #wrap: (root: Node) => Tree;
+  readonly #versions: Versions;
   readonly #leaves: Node[] = [];
   readonly #separators: Key[] = [];
-  readonly #keys: Key[] = [];
-  readonly #versions: Version[] = [];
+  /** The versions of the leaf that is being filled. */
+  readonly #next: Version[] = [];
 
-  constructor(wrap: (root: Node) => Tree) {
-    this.#wrap = wrap;
+  constructor(versions: Versions) {
+    this.#versions = versions;
   }
 
-  /** Keys must be added in strictly ascending order. */
-  push(key: Key, version: Version): void {
-    if (this.#keys.length === NODE_ITEMS_LOADED) this.#closeLeaf();
-    this.#keys.push(key);
-    this.#versions.push(version);
+  push(version: Version): void {
+    if (this.#next.length === NODE_ITEMS_LOADED) this.#closeLeaf();
+    this.#next.push(version);
   }
 
   finish(): Tree {
@@ -454,16 +435,15 @@ export class TreeBuilder {
       nodes = parents;
       firstKeys = parentKeys;
     }
-    return this.#wrap(nodes[0] as Node);
+    return new Tree(this.#versions, nodes[0]);
   }
 
   #closeLeaf(): void {
-    if (this.#keys.length > 0 || this.#leaves.length === 0) {
-      this.#separators.push(this.#keys[0] ?? '');
-      // slice() copies each array at its exact size, without the spare capacity that push() reserved.
-      this.#leaves.push(Node.leaf(0, countLive(this.#versions), this.#keys.slice(), this.#versions.slice()));
-      this.#keys.length = 0;
-      this.#versions.length = 0;
-    }
+    const [first] = this.#next;
+    if (first === undefined) return;
+    this.#separators.push(this.#versions.key(first));
+    // slice() copies the array at its exact size, without the spare capacity that push() reserved.
+    this.#leaves.push(Node.leaf(0, countLive(this.#next), this.#next.slice()));
+    this.#next.length = 0;
   }
 }

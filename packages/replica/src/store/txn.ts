@@ -10,7 +10,7 @@
  * - The check ignores a delete whose `rangeEnd` is '\0'.
  */
 import { compareBytes, unreachable } from './bytes.js';
-import { Cursor, EVERY_KEY_FROM, isBeforeEnd } from './cursor.js';
+import { Cursor, EVERY_KEY_FROM } from './cursor.js';
 import { KeyRanges } from './key-ranges.js';
 import { LEASE_TTL_SECONDS_MAX } from './leases.js';
 import type { RecordReader } from './record.js';
@@ -71,9 +71,19 @@ function validateWrites({ success, failure }: TxnOperation): StoreErrorCode | un
 }
 
 function overlaps(branch: readonly Operation[]): boolean {
-  // Skip the conflict check in the common case of a single operation, which cannot conflict with itself. A single nested transaction still
-  // needs the check.
-  return (branch.length > 1 || branch[0]?.kind === 'txn') && writesOf(branch) === undefined;
+  // Skip the conflict check in two common cases. A single operation cannot conflict with itself, unless it is a nested transaction. Puts
+  // in ascending order of keys, as in a bulk import, cannot repeat a key.
+  if (branch.length <= 1 && branch[0]?.kind !== 'txn') return false;
+  return !areAscendingPuts(branch) && writesOf(branch) === undefined;
+}
+
+function areAscendingPuts(branch: readonly Operation[]): boolean {
+  let last = '';
+  for (const operation of branch) {
+    if (operation.kind !== 'put' || operation.key <= last) return false;
+    last = operation.key;
+  }
+  return true;
 }
 
 /** All keys that a branch may write. This includes the writes in both branches of each nested transaction. */
@@ -144,14 +154,13 @@ export function choosePath(txn: TxnOperation, root: Node, record: RecordReader):
  */
 function isSatisfied(compare: Compare, root: Node, record: RecordReader): boolean {
   if (compare.rangeEnd === undefined) {
-    const version = newestVersion(root, compare.key);
+    const version = newestVersion(root, record.versions, compare.key);
     if (version === NO_VERSION || isTombstone(version)) return isSatisfiedByNothing(compare);
     return satisfies(compare.result, compareVersion(compare, version, record));
   }
   let isEmpty = true;
-  const cursor = new Cursor(root, compare.key, true);
-  for (let key = cursor.key; key !== undefined && isBeforeEnd(key, compare); cursor.next(), key = cursor.key) {
-    const version = cursor.version;
+  const cursor = new Cursor(root, record.versions, compare, true);
+  for (let { version } = cursor; version !== NO_VERSION; cursor.next(), version = cursor.version) {
     if (!isTombstone(version)) {
       isEmpty = false;
       if (!satisfies(compare.result, compareVersion(compare, version, record))) return false;

@@ -5,14 +5,15 @@
  * A Version is a handle: a small integer that names a row of the table. Rows are grouped in pages.
  *
  *     handle    number of the page | row in the page, 12 bits | 1 if it is a tombstone
- *     row       modRevision, low and high half | number of the record's slab | offset of the record there | previous, each an i32
+ *     row       modRevision | key (key-table.ts) | number of the record's slab | offset of the record there | previous, each an i32
  *
  * A key's versions are linked through `previous`, newest first. A read at revision r uses the first version at or below r. A version's
  * other fields are in its record (record.ts). A delete leaves a tombstone, which has no record and stores its `order` in the offset field.
  *
- * The store frees obsolete versions in a background pass called the sweep (compaction.ts). Only the sweep modifies a version, in two ways:
+ * The store frees obsolete versions in a background pass called the sweep (compaction.ts). Only the sweep modifies a version, in three ways:
  *
  * - It moves the version's record to another slab.
+ * - It moves the version's key to another page of the key table.
  * - It clears the `previous` link of the oldest version that readers can still reach.
  *
  * **Freeing rows.** A freed row is reused, so a stale handle would refer to another version. Two callers free rows:
@@ -22,10 +23,12 @@
  * - The sweep frees versions that no reader can reach. It frees a tombstone only when no frozen view refers to that tombstone.
  *
  * Code may keep a handle beyond one call only if the row cannot be freed meanwhile. That is true of the versions that a frozen view can
- * see, and of the version at which a sweep has paused. The change index may hold stale handles, but never dereferences them: see
+ * see, and of the version at which a sweep has paused. The change index may hold stale handles, but detects them: see
  * isCurrentAt().
  */
+import type { KeyHandle, KeyTable } from './key-table.js';
 import type { Slab, Slabs } from './slabs.js';
+import type { Key } from './types.js';
 
 /** Handle of a version, valid only in the table that issued it. */
 export type Version = number & { readonly kind: 'version' };
@@ -44,12 +47,13 @@ const PAGES_MAX: number = 1 << (31 - PAGE_SHIFT);
 const ROW_INTS = 5;
 export const ROW_BYTES: number = ROW_INTS * Int32Array.BYTES_PER_ELEMENT;
 /** Field offsets within a row. In a free row, modRevision is 0 and `previous` links to the next free row. */
-const REVISION_LOW = 0;
-const REVISION_HIGH = 1;
+const REVISION = 0;
+const KEY = 1;
 const SLAB = 2;
 const OFFSET = 3;
 const PREVIOUS = 4;
-const HALF = 2 ** 32;
+/** Revisions from this one on do not fit into a row. The row then holds their low 31 bits and the sign bit, and Page.highs the rest. */
+const LARGE_REVISION = 2 ** 31;
 const NO_ROW = -1;
 
 export function isTombstone(version: Version): boolean {
@@ -59,6 +63,8 @@ export function isTombstone(version: Version): boolean {
 class Page {
   readonly number: number;
   readonly ints: Int32Array;
+  /** Each row's revision divided by LARGE_REVISION. Most stores never need this array. */
+  highs: Int32Array | undefined;
   used: number;
   /** First row that has never been used. */
   fresh: number;
@@ -89,6 +95,7 @@ const NO_PAGE: Page = new Page(0, 0);
 
 export class Versions {
   readonly #slabs: Slabs;
+  readonly keys: KeyTable;
   /** Pages, indexed by page number. #ints lists the pages' typed arrays in the same order, so that a read need not load the Page object. */
   readonly #pages: Page[] = [NO_PAGE];
   readonly #ints: Int32Array[] = [NO_PAGE.ints];
@@ -100,16 +107,63 @@ export class Versions {
   /** Number of rows in use. */
   count = 0;
 
-  constructor(slabs: Slabs) {
+  constructor(slabs: Slabs, keys: KeyTable) {
     this.#slabs = slabs;
+    this.keys = keys;
   }
 
+  /** The revision that created the version; 0 if the version's row is free. */
   modRevision(version: Version): number {
-    const ints = this.#intsOf(version);
-    const low = ints[startOf(version) + REVISION_LOW] as number;
-    const high = ints[startOf(version) + REVISION_HIGH] as number;
-    // Fast path: most revisions fit into 31 bits and need no floating-point arithmetic.
-    return high === 0 && low >= 0 ? low : high * HALF + (low >>> 0);
+    const low = this.#intsOf(version)[startOf(version) + REVISION] ?? 0;
+    if (low >= 0) return low;
+    const highs = (this.#pages[version >>> PAGE_SHIFT] as Page).highs as Int32Array;
+    return (highs[startOf(version) / ROW_INTS] as number) * LARGE_REVISION + (low + LARGE_REVISION);
+  }
+
+  keyHandle(version: Version): KeyHandle {
+    return this.#intsOf(version)[startOf(version) + KEY] as KeyHandle;
+  }
+
+  /** The version's key. Creating the string is slow, so loops over many keys avoid this method. */
+  key(version: Version): Key {
+    return this.keys.text(this.keyHandle(version));
+  }
+
+  /** Compares the version's key with `key`: negative, 0 or positive. */
+  compareKey(version: Version, key: Key): number {
+    return this.keys.compare(this.keyHandle(version), key);
+  }
+
+  /**
+   * Searches versions that are sorted by key. Returns the index of the version with `key`. If there is none, returns the bitwise
+   * complement of the index at which the key belongs.
+   */
+  search(sorted: readonly Version[], key: Key): number {
+    let low = 0;
+    let high = sorted.length;
+    // Neighbouring keys tend to share a long prefix. Every key between the two bounds begins with the bytes that both bounds share with
+    // `key`, so the comparisons skip those bytes.
+    let lowBytes = 0;
+    let highBytes = 0;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const order = this.keys.compare(this.keyHandle(sorted[middle] as Version), key, Math.min(lowBytes, highBytes));
+      if (order === 0) return middle;
+      if (order < 0) {
+        low = middle + 1;
+        lowBytes = -order - 1;
+      } else {
+        high = middle;
+        highBytes = order - 1;
+      }
+    }
+    return ~low;
+  }
+
+  /** Index of the first version whose key is not less than `key`, in versions that are sorted by key. */
+  lowerBound(sorted: readonly Version[], key: Key): number {
+    const found = this.search(sorted, key);
+    return found < 0 ? ~found : found;
   }
 
   /** The slab of the version's record; NO_SLAB for a tombstone. */
@@ -141,12 +195,22 @@ export class Versions {
     ints[startOf(version) + OFFSET] = offset;
   }
 
-  add(modRevision: number, slab: Slab, offset: number, previous: Version): Version {
-    return this.#write(modRevision, slab.number, offset, previous);
+  /** Points a key's versions, from `head` down, to a copy of their key. Returns the number of versions. */
+  setKey(head: Version, key: KeyHandle): number {
+    let count = 0;
+    for (let version = head; version !== NO_VERSION; version = this.previous(version)) {
+      this.#intsOf(version)[startOf(version) + KEY] = key;
+      count++;
+    }
+    return count;
   }
 
-  addTombstone(modRevision: number, order: number, previous: Version): Version {
-    return (this.#write(modRevision, 0, order, previous) | 1) as Version;
+  add(key: KeyHandle, modRevision: number, slab: Slab, offset: number, previous: Version): Version {
+    return this.#write(key, modRevision, slab.number, offset, previous);
+  }
+
+  addTombstone(key: KeyHandle, modRevision: number, order: number, previous: Version): Version {
+    return (this.#write(key, modRevision, 0, order, previous) | 1) as Version;
   }
 
   /** Frees the version's row. Call this only when no reader can hold the version: see "Freeing rows" at the top of this file. */
@@ -154,8 +218,7 @@ export class Versions {
     if (!this.#isUsed(version)) throw new Error('a version was freed that is not there');
     const page = this.#pages[version >>> PAGE_SHIFT] as Page;
     const start = startOf(version);
-    page.ints[start + REVISION_LOW] = 0;
-    page.ints[start + REVISION_HIGH] = 0;
+    page.ints[start + REVISION] = 0;
     page.ints[start + PREVIOUS] = page.free;
     page.free = start / ROW_INTS;
     page.used--;
@@ -233,18 +296,23 @@ export class Versions {
   }
 
   #isUsed(version: Version): boolean {
-    // This also works for a version whose page has been freed: modRevision() then returns NaN, so the result is false.
     return this.modRevision(version) > 0;
   }
 
-  #write(modRevision: number, slab: number, offset: number, previous: Version): Version {
+  #write(key: KeyHandle, modRevision: number, slab: number, offset: number, previous: Version): Version {
     const page = this.#current.used < PAGE_ROWS ? this.#current : this.#nextPage();
     const { ints } = page;
     const row = page.take();
     this.count++;
     const start = row * ROW_INTS;
-    ints[start + REVISION_LOW] = modRevision;
-    ints[start + REVISION_HIGH] = modRevision / HALF;
+    if (modRevision < LARGE_REVISION) {
+      ints[start + REVISION] = modRevision;
+    } else {
+      ints[start + REVISION] = modRevision | LARGE_REVISION;
+      page.highs ??= new Int32Array(PAGE_ROWS);
+      page.highs[row] = modRevision / LARGE_REVISION;
+    }
+    ints[start + KEY] = key;
     ints[start + SLAB] = slab;
     ints[start + OFFSET] = offset;
     ints[start + PREVIOUS] = previous;
@@ -287,7 +355,7 @@ function countFree({ ints, free }: Page): number {
   let count = 0;
   for (let row = free; row !== NO_ROW && count <= PAGE_ROWS; row = ints[row * ROW_INTS + PREVIOUS] as number) {
     const start = row * ROW_INTS;
-    expect(ints[start + REVISION_LOW] === 0 && ints[start + REVISION_HIGH] === 0, 'a free row is marked as such');
+    expect(ints[start + REVISION] === 0, 'a free row is marked as such');
     count++;
   }
   return count;

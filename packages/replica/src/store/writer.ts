@@ -6,7 +6,7 @@
  */
 import { updatedValue } from '@quorate/proto/updates';
 import { unreachable } from './bytes.js';
-import { Cursor, isBeforeEnd } from './cursor.js';
+import { Cursor } from './cursor.js';
 import type { Keyspace } from './keyspace.js';
 import { LEASES_MAX, lastingMs } from './leases.js';
 import { checkRevision, readRange } from './range.js';
@@ -52,11 +52,6 @@ export const COMPUTED_BYTES_MAX: number = 1.5 * 1024 * 1024;
 
 const NO_DELETIONS: readonly LazyDeletion[] = Object.freeze([]);
 
-interface Undo {
-  readonly key: Key;
-  readonly head: Version;
-}
-
 /** Undo record for a lease that the command granted or renewed. */
 interface LeaseUndo {
   readonly lease: LeaseId;
@@ -95,7 +90,8 @@ export class Writer {
   /** Index of the current operation in execution order. */
   #order = 0;
   readonly #events: StoreEvent[] = [];
-  #undo: Undo[] | undefined;
+  /** The versions that the command has created, in order. Undefined if the command cannot fail halfway. */
+  #undo: Version[] | undefined;
   readonly #leaseUndo: LeaseUndo[] = [];
   #computed: Map<PutOperation, Computed> | undefined;
   #computedBytes = 0;
@@ -155,7 +151,7 @@ export class Writer {
     this.#undo = this.#limits === undefined && !this.#needsKey ? undefined : [];
     const response = this.#branch(txn, path.values(), 0);
     if (response.kind === 'error') {
-      for (const { key, head } of this.#undo?.toReversed() ?? []) this.#keyspace.restore(key, head);
+      for (const version of this.#undo?.reverse() ?? []) this.#keyspace.restore(version);
       for (const { lease, before } of this.#leaseUndo.toReversed()) {
         if (before === undefined) this.#keyspace.leases.end(lease);
         else this.#keyspace.leases.renew(before);
@@ -333,9 +329,9 @@ export class Writer {
       keyspace.tree.locate(key);
     }
     this.#changes++;
-    this.#undo?.push({ key, head });
     const revision = this.#revision + 1;
     const version = keyspace.put(key, head, value, lease, revision, this.#order);
+    this.#undo?.push(version);
     if (this.#watchedWithin !== undefined) {
       this.#events.push({ type: 'put', keyValue: keyspace.keyValue(key, version), previous: this.#before(key, head) });
     }
@@ -396,14 +392,14 @@ export class Writer {
   }
 
   delete(operation: DeleteOperation): DeleteResponse {
-    const { tree } = this.#keyspace;
+    const { tree, versions } = this.#keyspace;
     const isUndoable = this.#undo !== undefined;
     const previous: KeyValue[] = [];
     if (operation.rangeEnd !== undefined && !isUndoable) {
-      const count = countLatest(tree.root, operation);
+      const count = countLatest(tree.root, versions, operation);
       if (count >= this.#markedKeysMin) {
         if (operation.returnPrevious && this.#takeResults(count)) {
-          this.#visitLive(operation, (key, version) => previous.push(this.#keyspace.keyValue(key, version)));
+          this.#visitLive(operation, (head) => previous.push(this.#keyspace.keyValue(versions.key(head), head)));
         }
         return { ...this.#deleteMany(operation, count), previous };
       }
@@ -411,7 +407,7 @@ export class Writer {
     const { left } = this.#keyspace.leases;
     const { length } = left;
     let deleted = 0;
-    for (const key of this.#liveKeys(operation)) {
+    for (const key of this.#keysToDelete(operation)) {
       const head = tree.locate(key);
       if (head === NO_VERSION || isTombstone(head)) continue;
       if (operation.returnPrevious && this.#takeResults(1)) previous.push(this.#keyspace.keyValue(key, head));
@@ -428,11 +424,11 @@ export class Writer {
     return this.#resultsLeft >= 0;
   }
 
-  /** Visits the live keys in a range, in key order. */
-  #visitLive(range: KeyRange, visit: (key: Key, version: Version) => void): void {
-    const cursor = new Cursor(this.#keyspace.tree.root, range.key, true);
-    for (let { key } = cursor; key !== undefined && isBeforeEnd(key, range); cursor.next(), key = cursor.key) {
-      if (!isTombstone(cursor.version)) visit(key, cursor.version);
+  /** Visits the newest version of each live key in a range, in key order. */
+  #visitLive(range: KeyRange, visit: (head: Version) => void): void {
+    const cursor = new Cursor(this.#keyspace.tree.root, this.#keyspace.versions, range, true);
+    for (; cursor.version !== NO_VERSION; cursor.next()) {
+      if (!isTombstone(cursor.version)) visit(cursor.version);
     }
   }
 
@@ -443,7 +439,7 @@ export class Writer {
   #deleteMany(range: KeyRange, deleted: number): DeleteResponse {
     this.#changes++;
     for (const watched of this.#watchedWithin?.(range) ?? []) {
-      this.#visitLive(watched, (key, version) => this.#addDeleteEvent(key, version));
+      this.#visitLive(watched, (head) => this.#addDeleteEvent(head));
     }
     const deletion = new RangeDeletion(this.#keyspace, range, this.#revision + 1, this.#order);
     deletion.run();
@@ -472,7 +468,7 @@ export class Writer {
    * live, sorted, and inside the key range `span`.
    */
   #deleteLargeLease(keys: readonly Key[], span: KeyRange): void {
-    if (countLatest(this.#keyspace.tree.root, span) === keys.length) {
+    if (countLatest(this.#keyspace.tree.root, this.#keyspace.versions, span) === keys.length) {
       // All live keys in the key range `span` belong to the lease. Delete the whole range instead, which has the same effect and is
       // cheaper.
       this.#deleteMany(span, keys.length);
@@ -483,7 +479,7 @@ export class Writer {
     deletion.run();
     this.deletions = [...this.deletions, deletion];
     for (const watched of this.#watchedWithin?.(span) ?? []) {
-      for (const walk = deletion.walk(watched); walk.next(); ) this.#addDeleteEvent(walk.key, walk.version);
+      for (const walk = deletion.walk(watched); walk.next(); ) this.#addDeleteEvent(walk.version);
     }
   }
 
@@ -495,23 +491,26 @@ export class Writer {
 
   #deleteKey(key: Key, head: Version): void {
     this.#changes++;
-    this.#undo?.push({ key, head });
-    const revision = this.#revision + 1;
-    this.#keyspace.delete(key, head, revision, this.#order);
-    if (this.#watchedWithin !== undefined) this.#addDeleteEvent(key, head);
+    const tombstone = this.#keyspace.delete(key, head, this.#revision + 1, this.#order);
+    this.#undo?.push(tombstone);
+    if (this.#watchedWithin !== undefined) this.#addDeleteEvent(head);
   }
 
-  /** Collects the keys to delete up front, because deleting would invalidate the cursor. */
-  #liveKeys(operation: DeleteOperation): readonly Key[] {
-    if (operation.rangeEnd === undefined) return [operation.key];
-    const keys: Key[] = [];
-    this.#visitLive(operation, (key) => keys.push(key));
-    return keys;
+  /** Collects the versions up front, because deleting would invalidate the cursor. Strings for all keys at once might not fit the heap. */
+  *#keysToDelete(operation: DeleteOperation): Generator<Key, void> {
+    if (operation.rangeEnd === undefined) {
+      yield operation.key;
+      return;
+    }
+    const heads: Version[] = [];
+    this.#visitLive(operation, (head) => heads.push(head));
+    for (const head of heads) yield this.#keyspace.versions.key(head);
   }
 
-  #addDeleteEvent(key: Key, head: Version): void {
+  #addDeleteEvent(head: Version): void {
     this.hasTooManyEvents ||= this.#events.length >= this.#eventsMax;
     if (this.hasTooManyEvents) return;
+    const key = this.#keyspace.versions.key(head);
     const keyValue = deletedKeyValue(key, this.#revision + 1);
     this.#events.push({ type: 'delete', keyValue, previous: this.#before(key, head) });
   }

@@ -130,7 +130,7 @@ test('the index finds every revision after random pushes, pops and trims', () =>
             revision += each % 3 === 0 ? gap : 0;
             pushed++;
             const version = pushed as Version;
-            index.push('k', version, revision);
+            index.push(version, revision);
             model.push({ version, modRevision: revision });
           }
         } else if (kind === 'pop') {

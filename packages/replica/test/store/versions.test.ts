@@ -3,21 +3,24 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { Store } from '../../src/store/index.js';
+import { type KeyHandle, KeyTable } from '../../src/store/key-table.js';
 import { NO_SLAB, Slabs } from '../../src/store/slabs.js';
 import { isTombstone, NO_VERSION, ROW_BYTES, type Version, Versions } from '../../src/store/versions.js';
 import { ALL, apply, del, hashOf, load, platform, put, range, serialise, sweepAll } from './support.js';
 
 const compact = (revision: number) => ({ kind: 'compact', revision }) as const;
 
+const KEY = 0 as KeyHandle;
+
 function table(): Versions {
-  return new Versions(new Slabs(platform, 4096));
+  return new Versions(new Slabs(platform, 4096), new KeyTable(platform));
 }
 
 test('versions read back unchanged while others are added and freed, with revisions above 32 bits too', () => {
   const anyStep = fc.tuple(fc.constantFrom('add', 'add', 'free'), fc.integer({ min: 1, max: 3000 }), fc.nat());
   fc.assert(
     fc.property(
-      fc.constantFrom(1, 2 ** 31 - 500, 2 ** 32 - 500, 2 ** 40),
+      fc.constantFrom(1, 2 ** 31 - 500, 2 ** 32 - 500, 2 ** 40 - 500, 2 ** 53 - 100_000),
       fc.array(anyStep, { maxLength: 30 }),
       (first, steps) => {
         const versions = table();
@@ -30,8 +33,8 @@ test('versions read back unchanged while others are added and freed, with revisi
               const previous = model.at(-1)?.version ?? NO_VERSION;
               const version =
                 revision % 3 === 0
-                  ? versions.addTombstone(revision, revision % 1000, previous)
-                  : versions.add(revision, NO_SLAB, revision % 1000, previous);
+                  ? versions.addTombstone(KEY, revision, revision % 1000, previous)
+                  : versions.add(KEY, revision, NO_SLAB, revision % 1000, previous);
               model.push({ version, revision, previous });
             } else if (model.length > 0) {
               const at = (pick + each * 7919) % model.length;
@@ -56,14 +59,14 @@ test('versions read back unchanged while others are added and freed, with revisi
 
 test('empty pages are dropped, and no version is freed twice', () => {
   const versions = table();
-  const all = Array.from({ length: 50_000 }, (_, index) => versions.add(index + 2, NO_SLAB, 0, NO_VERSION));
+  const all = Array.from({ length: 50_000 }, (_, index) => versions.add(KEY, index + 2, NO_SLAB, 0, NO_VERSION));
   const { allocatedBytes } = versions;
   assert.ok(allocatedBytes >= ROW_BYTES * 50_000);
   all.forEach((version, index) => {
     if (index % 2 === 0) versions.free(version);
   });
   assert.equal(versions.allocatedBytes, allocatedBytes, 'half of each page is used');
-  const again = Array.from({ length: 20_000 }, (_, index) => versions.add(index + 2, NO_SLAB, 0, NO_VERSION));
+  const again = Array.from({ length: 20_000 }, (_, index) => versions.add(KEY, index + 2, NO_SLAB, 0, NO_VERSION));
   assert.equal(versions.allocatedBytes, allocatedBytes, 'there is room in the pages');
   const odd = all.filter((_, index) => index % 2 === 1);
   versions.check([...odd, ...again]);

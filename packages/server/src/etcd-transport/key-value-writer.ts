@@ -2,7 +2,7 @@
  * Encodes the results of a range as the `kvs` field of a RangeResponse, directly from the store's memory. This bypasses the generic
  * protobuf codec, which would account for half of the time and most of the memory of a large range request.
  */
-import { nodePlatform, type RangeWalk, varintBytes, writeVarint } from '@quorate/replica/internal';
+import { type RangeWalk, varintBytes, writeVarint } from '@quorate/replica/internal';
 
 const KVS = 0x12;
 const KEY = 0x0a;
@@ -21,13 +21,13 @@ export function keyValueBytes(walk: RangeWalk): number {
 }
 
 /** An upper bound of keyValueBytes() that is quicker to compute. */
-export function keyValueBytesMax({ key, record, operation }: RangeWalk): number {
-  return FRAMING_BYTES_MAX + key.length + (operation.keysOnly ? 0 : record.valueLength);
+export function keyValueBytesMax({ keyBytes, record, operation }: RangeWalk): number {
+  return FRAMING_BYTES_MAX + keyBytes + (operation.keysOnly ? 0 : record.valueLength);
 }
 
-function bodyBytes({ key, record, operation }: RangeWalk): number {
+function bodyBytes({ keyBytes, record, operation }: RangeWalk): number {
   const valueBytes = operation.keysOnly ? 0 : record.valueLength;
-  let bytes = 1 + varintBytes(key.length) + key.length;
+  let bytes = 1 + varintBytes(keyBytes) + keyBytes;
   // The two revisions and the version are always encoded: protobuf omits only zeros, and these fields are never 0.
   bytes += 3 + varintBytes(record.createRevision) + varintBytes(record.modRevision) + varintBytes(record.version);
   if (valueBytes > 0) bytes += 1 + varintBytes(valueBytes) + valueBytes;
@@ -36,13 +36,13 @@ function bodyBytes({ key, record, operation }: RangeWalk): number {
 
 /** Writes the range iterator's current key-value pair and returns the next offset. `into` must have room for keyValueBytes() bytes. */
 export function writeKeyValue(into: Uint8Array, offset: number, walk: RangeWalk): number {
-  const { key, record, operation } = walk;
+  const { record, operation } = walk;
   let at = offset;
   into[at++] = KVS;
   at = writeVarint(into, at, bodyBytes(walk));
   into[at++] = KEY;
-  at = writeVarint(into, at, key.length);
-  at += nodePlatform.writeLatin1(key, into, at);
+  at = writeVarint(into, at, walk.keyBytes);
+  at += walk.copyKey(into, at);
   into[at++] = CREATE_REVISION;
   at = writeVarint(into, at, record.createRevision);
   into[at++] = MOD_REVISION;
