@@ -151,7 +151,7 @@ export class Writer {
     this.#undo = this.#limits === undefined && !this.#needsKey ? undefined : [];
     const response = this.#branch(txn, path.values(), 0);
     if (response.kind === 'error') {
-      for (const version of this.#undo?.reverse() ?? []) this.#keyspace.restore(version);
+      for (const version of this.#undo?.toReversed() ?? []) this.#keyspace.restore(version);
       for (const { lease, before } of this.#leaseUndo.toReversed()) {
         if (before === undefined) this.#keyspace.leases.end(lease);
         else this.#keyspace.leases.renew(before);

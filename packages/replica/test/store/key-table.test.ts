@@ -46,7 +46,7 @@ test('short and long keys with common prefixes are found and listed in order, al
     fc.property(fc.array(anyKey, { maxLength: 400, size: 'max' }), fc.array(anyKey), (keys, sought) => {
       const store = new Store(platform);
       for (const key of keys) apply(store, put(key, ''));
-      const sorted = [...new Set(keys)].sort();
+      const sorted = [...new Set(keys)].toSorted();
       for (const each of [store, load(serialise(store.freeze()))]) {
         each.checkInvariants();
         for (const key of sought) {
@@ -141,14 +141,15 @@ test('a watch from the compacted revision skips the freed tombstones of keys tha
   assert.equal(store.range(ALL).kind, 'range');
 });
 
+function heapBytesOf(key: string, lease = 0n): number {
+  const store = new Store(platform);
+  apply(store, { kind: 'lease-grant', lease: 1n, ttlSeconds: 10, timeMs: 0 });
+  apply(store, put(key, '', { lease }));
+  store.checkInvariants();
+  return store.heapBytes;
+}
+
 test('the heap estimate counts the bytes of long keys and of leased keys, but not of other keys', () => {
-  const heapBytesOf = (key: string, lease = 0n): number => {
-    const store = new Store(platform);
-    apply(store, { kind: 'lease-grant', lease: 1n, ttlSeconds: 10, timeMs: 0 });
-    apply(store, put(key, '', { lease }));
-    store.checkInvariants();
-    return store.heapBytes;
-  };
   assert.equal(heapBytesOf('k'.repeat(101)), heapBytesOf('k'));
   assert.equal(heapBytesOf('k'.repeat(1000)), heapBytesOf('k') + 1000);
   assert.equal(heapBytesOf('k'.repeat(101), 1n), heapBytesOf('k', 1n) + 100);
