@@ -14,6 +14,7 @@ import {
   PutRequest,
   RangeRequest,
   TxnRequest,
+  WatchRequest,
 } from '@quorate/proto';
 import { callOnce, leaderMember, machine, statusOf } from './cluster.js';
 import { framed } from './h2load.js';
@@ -28,6 +29,8 @@ const DELETE = '/etcdserverpb.KV/DeleteRange';
 const GRANT = '/etcdserverpb.Lease/LeaseGrant';
 const REVOKE = '/etcdserverpb.Lease/LeaseRevoke';
 const SNAPSHOT = '/etcdserverpb.Maintenance/Snapshot';
+const WATCH = '/etcdserverpb.Watch/Watch';
+const GRPC_PREFIX_BYTES = 5;
 const LEASE = 7n;
 /**
  * Minimum duration of a measurement. A heavy read is repeated until this time has passed. A mass deletion cannot be repeated, so the small
@@ -50,6 +53,8 @@ interface Heavy {
   readonly name: string;
   /** Creates the keys that the request will delete. Undefined for read-only requests. */
   readonly prepare?: (origin: string, keys: number) => Promise<void>;
+  /** Whether the heavy client also watches the deleted keys. The request then lasts until their events have arrived. */
+  readonly isWatched?: boolean;
   /** Sends the heavy request, which may take several calls. Resolves with the number of calls that were refused. */
   run(ask: Ask, keys: number, revision: number): Promise<number>;
 }
@@ -72,6 +77,11 @@ function revocation(name: string, step: number, stride = 1): Heavy {
   };
   return { ...one(name, REVOKE, LeaseRevokeRequest.encode({ ID: LEASE })), prepare };
 }
+
+const DELETION: Heavy = {
+  ...one('delete everything', DELETE, DeleteRangeRequest.encode(EVERY_KEY)),
+  prepare: fillStore,
+};
 
 const HEAVY: readonly Heavy[] = [
   one('list everything', RANGE, RangeRequest.encode(EVERY_KEY)),
@@ -111,7 +121,9 @@ const HEAVY: readonly Heavy[] = [
   revocation('revoke a lease of the first tenth of the keys', 1),
   revocation('revoke a lease of every tenth key', 10),
   revocation('revoke a lease of every tenth key, written out of order', 10, SHUFFLING_STRIDE),
-  { ...one('delete everything', DELETE, DeleteRangeRequest.encode(EVERY_KEY)), prepare: fillStore },
+  { ...revocation('revoke a lease of every tenth key, with a watcher', 10), isWatched: true },
+  DELETION,
+  { ...DELETION, name: 'delete everything, with a watcher', isWatched: true },
 ];
 
 interface Order {
@@ -125,6 +137,23 @@ interface Outcome {
   readonly refused: number;
 }
 
+/** Watches the stored keys. Returns a function that resolves when the next watch response has arrived completely. */
+function watchKeys(connection: LoadConnection, origin: string): () => Promise<void> {
+  let arrived: (() => void) | undefined;
+  let bytesLeft = 0;
+  const send = connection.stream(headerBlock(origin, WATCH), (bytes) => {
+    // Only one response is under way at a time, so each response begins a frame.
+    if (bytesLeft === 0) bytesLeft = GRPC_PREFIX_BYTES + bytes.readUInt32BE(1);
+    bytesLeft -= bytes.length;
+    if (bytesLeft === 0) arrived?.();
+  });
+  send(framed(WatchRequest.encode({ createRequest: { key: Buffer.from('key/'), rangeEnd: Buffer.from('key0') } })));
+  return () =>
+    new Promise((resolve) => {
+      arrived = resolve;
+    });
+}
+
 /** Sends the heavy request. Runs in a child process. */
 async function runHeavy({ origin, heavy, keys }: Order): Promise<Outcome> {
   const request = HEAVY.find(({ name }) => name === heavy);
@@ -132,6 +161,9 @@ async function runHeavy({ origin, heavy, keys }: Order): Promise<Outcome> {
   const connection = await LoadConnection.open(origin);
   const ask: Ask = (rpc, message) =>
     new Promise((resolve) => connection.call(headerBlock(origin, rpc), framed(message), resolve));
+  const nextResponse = request.isWatched === true ? watchKeys(connection, origin) : undefined;
+  await nextResponse?.();
+  const events = nextResponse?.();
   const begunMs = performance.now();
   let runs = 0;
   let refused = 0;
@@ -140,6 +172,7 @@ async function runHeavy({ origin, heavy, keys }: Order): Promise<Outcome> {
     refused += await request.run(ask, keys, header?.revision ?? 0);
     runs += 1;
   } while (request.prepare === undefined && performance.now() - begunMs < HEAVY_MS_MIN);
+  await events;
   const seconds = (performance.now() - begunMs) / 1000 / runs;
   if (request.prepare !== undefined) await new Promise((resolve) => setTimeout(resolve, HEAVY_MS_MIN));
   connection.close();
