@@ -25,7 +25,7 @@ import {
   type Response,
   type StoreHash,
 } from '../store/index.js';
-import type { WatchEvent, Watcher, WatchOptions, WatchSink } from '../watch/index.js';
+import { ConvertedEvents, type WatchEvent, type Watcher, type WatchOptions, type WatchSink } from '../watch/index.js';
 import { commandOf, KEY_RANGE, unsetFlag } from './commands.js';
 import { copyOfEvent, copyOfResponse } from './copies.js';
 import { anyInteger, bytesOnly, callback, integer, invalid, invalidArgument, oneOf, record } from './kinds.js';
@@ -51,6 +51,7 @@ export class CheckedDoor implements MemberDoor {
    * Cache of the last batch of watch events that was copied out of the store's memory. Watchers of the same range receive the same batch
    * one after another, so one copy serves them all.
    */
+  readonly #copies = new ConvertedEvents(copyOfEvent);
   #copied: { readonly from: readonly WatchEvent[]; readonly events: readonly WatchEvent[] } | undefined;
 
   constructor(door: MemberDoor) {
@@ -125,6 +126,7 @@ export class CheckedDoor implements MemberDoor {
       throw new QuorateError('busy', 'rejected', 'this member has reached its limit of watchers');
     return this.#door.watch(range, {
       events: (found, revision) => sink.events(this.#copiesOf(found), revision),
+      prepare: (found) => this.#copies.prepare(found),
       compacted: (revision) => sink.compacted(revision),
       ...(isFull === undefined ? {} : { isFull: () => sink.isFull?.() === true }),
       ...(caughtUp === undefined ? {} : { caughtUp: (revision) => sink.caughtUp?.(revision) }),
@@ -181,7 +183,7 @@ export class CheckedDoor implements MemberDoor {
   }
 
   #copiesOf(from: readonly WatchEvent[]): readonly WatchEvent[] {
-    if (this.#copied?.from !== from) this.#copied = { from, events: Object.freeze(from.map(copyOfEvent)) };
+    if (this.#copied?.from !== from) this.#copied = { from, events: Object.freeze(this.#copies.of(from)) };
     return this.#copied.events;
   }
 }

@@ -13,7 +13,7 @@ import {
   type WatchSettings,
 } from '@quorate/recipes';
 import type { MemberDoor } from '../api/api.js';
-import type { Watcher } from '../watch/index.js';
+import { ConvertedEvents, type Watcher } from '../watch/index.js';
 import { keyOf, keyValueOf, rangeEndOf } from './requests.js';
 
 /** Maximum number of unread events before the watch is paused. */
@@ -80,18 +80,17 @@ export class MemberWatch implements Watch {
     const { startRevision, previous, noPut, noDelete } = this.#settings;
     if (!this.#door.canWatch) throw new StoreError('busy', 'rejected', 'this member has reached its limit of watchers');
     const range = { key: keyOf(this.#range.key), rangeEnd: rangeEndOf(this.#range.rangeEnd) };
+    const converted = new ConvertedEvents<WatchEvent>((event) => ({
+      type: event.type,
+      keyValue: keyValueOf(event.keyValue),
+      previous: previous && event.previous !== undefined ? keyValueOf(event.previous) : undefined,
+    }));
     return this.#door.watch(
       { ...range, startRevision, previous, noPut, noDelete },
       {
+        prepare: (events) => converted.prepare(events),
         events: (events, revision) => {
-          mailbox.add({
-            revision,
-            events: events.map((event) => ({
-              type: event.type,
-              keyValue: keyValueOf(event.keyValue),
-              previous: previous && event.previous !== undefined ? keyValueOf(event.previous) : undefined,
-            })),
-          });
+          mailbox.add({ revision, events: converted.of(events) });
           return !mailbox.isFull;
         },
         compacted: (compactRevision) => {

@@ -144,10 +144,11 @@ export class Standalone implements Member, StoreOwner {
     this.#applied += 1;
     const timeMs = this.#timeMs();
     const timed = 'timeMs' in operation ? { ...operation, timeMs } : operation;
-    const { response, events, isPartial } = this.#store.apply({ operation: timed, limits, author, timeMs });
+    const { response, events, isPartial, deferred } = this.#store.apply({ operation: timed, limits, author, timeMs });
     count(this.#counters, { kind: operation.kind, response, events });
     if (operation.kind === 'raise-revision') this.#watches.replaced();
-    if (events.length > 0 || isPartial === true) this.#watches.publish(events, this.#store.revision, isPartial);
+    if (events.length > 0 || isPartial === true)
+      this.#watches.publish(events, this.#store.revision, isPartial, deferred);
     this.#store.sweep(1);
     return response;
   }

@@ -93,7 +93,7 @@ export class Applier {
       return;
     }
     if (events.length === 0 && applied.isPartial !== true) return;
-    watches.publish(events, state.store.revision, applied.isPartial);
+    watches.publish(events, state.store.revision, applied.isPartial, applied.deferred);
     this.#events += events.length;
     if (this.#events - this.#delivered < GATHERED_EVENTS_MAX) return;
     this.#delivered = this.#events;

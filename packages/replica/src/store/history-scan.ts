@@ -5,13 +5,22 @@
  * or be compacted between batches, and an abandoned scan needs no cleanup.
  *
  * A batch consists of whole revisions, because a watcher must get all events of a revision together [E20]. A batch exceeds the requested
- * size only to finish a revision.
+ * size only to finish a revision. revisionInSlices() reads a revision that is too large for one batch.
  */
 import { hasKeyInRange } from './cursor.js';
+import type { HeldHistory } from './held-history.js';
+import type { Keyspace } from './keyspace.js';
 import { RecordReader } from './record.js';
-import type { Store } from './store.js';
+import { type ChangeCursor, isCurrentAt } from './revision-index.js';
 import { deletedKeyValue, type Key, type KeyRange, type KeyValue, type StoreEvent } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
+
+/** The source of a scan: a Store, or a HeldHistory. */
+export interface History {
+  readonly keyspace: Keyspace;
+  readonly revision: number;
+  readonly compactRevision: number;
+}
 
 export interface HistoryScan {
   /** The last revision whose events have been returned. */
@@ -40,34 +49,51 @@ export interface HistoryOptions {
  * Scans the revisions from `fromRevision` (at least 1) to `toRevision`, inclusive. The scan never goes past the store's current revision.
  */
 export function historyScan(
-  store: Store,
+  history: History,
   range: KeyRange,
   fromRevision: number,
   toRevision: number,
   options: HistoryOptions = {},
 ): HistoryScan {
-  return new Scan(store, range, fromRevision - 1, toRevision, options);
+  return new Scan(history, range, fromRevision - 1, toRevision, options);
+}
+
+/** Yields the events of one revision, after every `changesMax` changes. The store may change between two slices. */
+export function* revisionInSlices(
+  history: HeldHistory,
+  range: KeyRange,
+  revision: number,
+  changesMax: number,
+  options: HistoryOptions,
+): Generator<readonly StoreEvent[], void> {
+  const reader = new EventReader(history, range, options);
+  const cursor = history.keyspace.changes.cursor(revision, range);
+  let events: StoreEvent[] = [];
+  for (let seen = 1; cursor.version !== NO_VERSION && cursor.revision === revision; seen++, cursor.next()) {
+    const event = reader.eventAt(cursor);
+    if (event !== undefined) events.push(event);
+    if (seen % changesMax !== 0) continue;
+    yield events;
+    events = [];
+  }
+  yield events;
 }
 
 class Scan implements HistoryScan {
-  readonly #store: Store;
+  readonly #history: History;
   readonly #range: KeyRange;
   readonly #toRevision: number;
-  readonly #withPrevious: boolean;
-  readonly #record: RecordReader;
+  readonly #reader: EventReader;
   readonly #eventsMax: number;
-  readonly #isWanted: HistoryOptions['isWanted'];
   #revision: number;
   isAtOversized = false;
 
-  constructor(store: Store, range: KeyRange, revision: number, toRevision: number, options: HistoryOptions) {
-    this.#store = store;
-    this.#record = new RecordReader(store.versions);
+  constructor(history: History, range: KeyRange, revision: number, toRevision: number, options: HistoryOptions) {
+    this.#history = history;
+    this.#reader = new EventReader(history, range, options);
     this.#range = range;
     this.#revision = revision;
     this.#toRevision = toRevision;
-    this.#withPrevious = options.previous ?? true;
-    this.#isWanted = options.isWanted;
     this.#eventsMax = options.eventsPerRevisionMax ?? Number.POSITIVE_INFINITY;
   }
 
@@ -76,41 +102,63 @@ class Scan implements HistoryScan {
   }
 
   get isCompacted(): boolean {
-    return this.#revision < this.#toRevision && this.#revision + 1 < this.#store.compactRevision;
+    return this.#revision < this.#toRevision && this.#revision + 1 < this.#history.compactRevision;
   }
 
   next(versionsMax: number): readonly StoreEvent[] | undefined {
-    const toRevision = Math.min(this.#toRevision, this.#store.revision);
+    const toRevision = Math.min(this.#toRevision, this.#history.revision);
     if (this.#revision >= toRevision || this.isCompacted || this.isAtOversized) return undefined;
-    const { versions } = this.#store;
     const events: StoreEvent[] = [];
-    const cursor = this.#store.changesFrom(this.#revision + 1, this.#range);
+    const cursor = this.#history.keyspace.changes.cursor(this.#revision + 1, this.#range);
     let seen = 0;
     let earlierEvents = 0;
-    for (let version = cursor.version; version !== NO_VERSION; cursor.next(), version = cursor.version) {
+    for (; cursor.version !== NO_VERSION; cursor.next()) {
       const { revision } = cursor;
       if (revision > toRevision) break;
       if (seen >= versionsMax && revision > this.#revision) return events;
       if (revision > this.#revision) earlierEvents = events.length;
       this.#revision = revision;
       seen++;
-      if (!this.#store.isCurrent(cursor) || !hasKeyInRange(versions, version, this.#range)) continue;
-      const key = versions.key(version);
-      if (this.#isWanted?.(key) !== false) {
-        if (events.length - earlierEvents === this.#eventsMax) {
-          events.length = earlierEvents;
-          this.#revision = revision - 1;
-          this.isAtOversized = true;
-          return events;
-        }
-        events.push(this.#event(key, version, revision));
+      const event = this.#reader.eventAt(cursor);
+      if (event === undefined) continue;
+      if (events.length - earlierEvents === this.#eventsMax) {
+        events.length = earlierEvents;
+        this.#revision = revision - 1;
+        this.isAtOversized = true;
+        return events;
       }
+      events.push(event);
     }
     this.#revision = toRevision;
     return events;
   }
+}
 
-  #event(key: Key, version: Version, revision: number): StoreEvent {
+/** Turns entries of the index of changes into events. */
+class EventReader {
+  readonly #history: History;
+  readonly #range: KeyRange;
+  readonly #withPrevious: boolean;
+  readonly #isWanted: HistoryOptions['isWanted'];
+  readonly #record: RecordReader;
+
+  constructor(history: History, range: KeyRange, options: HistoryOptions) {
+    this.#history = history;
+    this.#range = range;
+    this.#withPrevious = options.previous ?? true;
+    this.#isWanted = options.isWanted;
+    this.#record = new RecordReader(history.keyspace.versions);
+  }
+
+  /** Returns the event of the cursor's change, or undefined if the change is compacted, outside the range or unwanted. */
+  eventAt(cursor: ChangeCursor): StoreEvent | undefined {
+    const { keyspace, compactRevision } = this.#history;
+    const { tree, versions } = keyspace;
+    const { version, revision } = cursor;
+    if (!isCurrentAt(tree, versions, cursor, compactRevision)) return undefined;
+    if (!hasKeyInRange(versions, version, this.#range)) return undefined;
+    const key = versions.key(version);
+    if (this.#isWanted?.(key) === false) return undefined;
     const previous = this.#withPrevious ? this.#before(key, version, revision - 1) : undefined;
     return isTombstone(version)
       ? { type: 'delete', keyValue: deletedKeyValue(key, revision), previous }
@@ -119,7 +167,7 @@ class Scan implements HistoryScan {
 
   /** Returns the key's value before this change, or undefined if the previous revision has been compacted [E21]. */
   #before(key: Key, version: Version, revision: number): KeyValue | undefined {
-    if (revision < this.#store.compactRevision) return undefined;
+    if (revision < this.#history.compactRevision) return undefined;
     const { versions } = this.#record;
     const before = versions.at(versions.previous(version), revision);
     return before === NO_VERSION || isTombstone(before) ? undefined : this.#record.keyValue(key, before, false);

@@ -15,7 +15,8 @@ export {
 export { mayPut, RENEWAL_SLACK_MS_MAX, renewalSlackMs } from './control.js';
 export { carriesTime, stampTime, TIME_MS_MAX } from './control-codec.js';
 export { EVERY_KEY_FROM, isInRange } from './cursor.js';
-export { type HistoryOptions, type HistoryScan, historyScan } from './history-scan.js';
+export type { HeldHistory } from './held-history.js';
+export { type HistoryOptions, type HistoryScan, historyScan, revisionInSlices } from './history-scan.js';
 export { LEASE_TTL_SECONDS_MAX, LEASES_MAX } from './leases.js';
 export type { StoreLoader } from './loader.js';
 export type { StoreOptions } from './options.js';

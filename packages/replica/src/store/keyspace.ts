@@ -19,6 +19,11 @@ import { isTombstone, NO_VERSION, ROW_BYTES, type Version, Versions } from './ve
 export const KEY_OVERHEAD_BYTES = 40;
 /** Size of one row of the version table, in bytes. Each version needs one row in addition to its record. Unused rows are not counted. */
 export const VERSION_OVERHEAD_BYTES: number = ROW_BYTES;
+/**
+ * Bytes per key to subtract from the memory estimate to get the size of a snapshot. This is the in-memory overhead of a key, less about
+ * five bytes that a snapshot needs for the key's length and revision.
+ */
+const OBJECT_BYTES = KEY_OVERHEAD_BYTES + VERSION_OVERHEAD_BYTES - 5;
 
 export class Keyspace {
   tree: Tree;
@@ -194,6 +199,11 @@ export class Keyspace {
   /** Estimated bytes that keys use on the JavaScript heap. Values, versions and the bytes of short keys live outside the heap. */
   get heapBytes(): number {
     return this.keys.count * KEY_OVERHEAD_BYTES + this.keys.stringBytes;
+  }
+
+  /** See Store.streamBytes. */
+  get streamBytes(): number {
+    return this.leases.bytes + Math.max(this.slabs.liveBytes, this.bytes - this.tree.liveCount * OBJECT_BYTES);
   }
 
   keyValue(key: Key, version: Version): KeyValue {

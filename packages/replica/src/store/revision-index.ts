@@ -97,13 +97,14 @@ export class Chunk {
 }
 
 export class RevisionIndex {
-  readonly #chunks: Chunk[] = [];
+  /** trim() replaces this array and #deletions instead of changing them, because a cursor may still read them. */
+  #chunks: Chunk[] = [];
   /** Number of leading changes in the first chunk that no longer count, because compaction has removed them. */
   #start = 0;
   #last: Chunk | undefined;
   #count = 0;
   /** Large range deletions, keyed by the id that their index entry stores. */
-  readonly #deletions: Map<number, ManyChanges> = new Map();
+  #deletions: Map<number, ManyChanges> = new Map();
   #nextDeletion = 1;
 
   /** Builds an index from `chunks`, which must all be non-empty. */
@@ -161,14 +162,13 @@ export class RevisionIndex {
 
   /** Removes all changes below `revision`. Takes time linear in the number of chunks. */
   trim(revision: number): void {
-    for (const [number, deletion] of this.#deletions) {
-      if (deletion.revision < revision) this.#deletions.delete(number);
-    }
+    this.#deletions = new Map([...this.#deletions].filter(([, deletion]) => deletion.revision >= revision));
     const { chunk, index } = this.#find(revision);
-    for (const { length } of this.#chunks.splice(0, chunk)) {
+    for (const { length } of this.#chunks.slice(0, chunk)) {
       this.#count -= length - this.#start;
       this.#start = 0;
     }
+    this.#chunks = this.#chunks.slice(chunk);
     const first = this.#chunks[0];
     if (first === undefined) {
       this.#last = undefined;
@@ -180,14 +180,15 @@ export class RevisionIndex {
   }
 
   /**
-   * Returns a cursor at the first change at or above the given revision. The cursor is valid until the next trim().
+   * Returns a cursor at the first change at or above the given revision. After a trim(), the cursor may miss changes that are added later.
    *
    * `within` applies only to large range deletions, whose keys outside that range are skipped. The cursor returns all other changes
    * unfiltered.
    */
   cursor(revision: number, within: KeyRange = EVERY_KEY): ChangeCursor {
     const { chunk, index } = this.#find(revision);
-    const walkOf = (number: number): ChangesWalk => (this.#deletions.get(number) as ManyChanges).walk(within);
+    const deletions = this.#deletions;
+    const walkOf = (number: number): ChangesWalk => (deletions.get(number) as ManyChanges).walk(within);
     return new ChangeCursor(this.#chunks, chunk, index, walkOf);
   }
 

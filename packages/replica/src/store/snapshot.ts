@@ -412,6 +412,19 @@ export class StateHasher {
   }
 }
 
+/** Hashes a frozen view's data at `revision`, and releases the view at the end. */
+export function hashInSlices(frozen: FrozenStore, revision: number): HashInSlices {
+  const hasher = frozen.hasher(revision);
+  return {
+    step: () => hasher.step(),
+    finish: () => {
+      frozen.release();
+      return { kind: 'hash', hash: hasher.checksum, revision, compactRevision: frozen.compactRevision };
+    },
+    giveUp: () => frozen.release(),
+  };
+}
+
 export function hashState(platform: Platform, state: FrozenState): number {
   const hasher = new StateHasher(platform, state);
   while (hasher.step());

@@ -24,9 +24,10 @@ import { Sweeper } from './compaction.js';
 import { Control, mayPut } from './control.js';
 import { type ControlOperation, isControl } from './control-codec.js';
 import { EarlierCounts } from './earlier-counts.js';
+import { HeldHistory } from './held-history.js';
 import { checkKeyspace } from './invariants.js';
 import { changesOf, type KeyChange } from './key-changes.js';
-import { KEY_OVERHEAD_BYTES, Keyspace, VERSION_OVERHEAD_BYTES } from './keyspace.js';
+import { Keyspace } from './keyspace.js';
 import { compareByDeadline } from './leases.js';
 import { type LoadedState, StoreLoader } from './loader.js';
 import type { StoreOptions } from './options.js';
@@ -37,13 +38,13 @@ import { MARKED_DELETION_KEYS_MIN } from './range-deletion.js';
 import { RangeWalk } from './range-walk.js';
 import type { ReadView } from './read-view.js';
 import type { AheadMemory } from './results-ahead.js';
-import { type ChangeCursor, isCurrentAt } from './revision-index.js';
 import { SLAB_BYTES_DEFAULT } from './slabs.js';
 import {
   FIRST_CLUSTER_VERSION,
   type FrozenState,
   FrozenStore,
   type HashInSlices,
+  hashInSlices,
   hashSnapshot,
   hashState,
   type StoreHash,
@@ -72,14 +73,8 @@ import {
   type TxnOperation,
   type WriteLimits,
 } from './types.js';
-import { isTombstone, NO_VERSION, type Versions } from './versions.js';
+import { isTombstone, NO_VERSION } from './versions.js';
 import { NO_EVENTS, refusal, Writer } from './writer.js';
-
-/**
- * Bytes per key to subtract from the memory estimate to get the size of a snapshot. This is the in-memory overhead of a key, less about
- * five bytes that a snapshot needs for the key's length and revision.
- */
-const OBJECT_BYTES = KEY_OVERHEAD_BYTES + VERSION_OVERHEAD_BYTES - 5;
 
 const SLOW_READERS_BYTES_MAX = 256 * 1024 * 1024;
 
@@ -90,11 +85,13 @@ export const REVISION_MAX: number = 2 ** 52;
 
 export class Store {
   readonly #platform: Platform;
-  readonly #keyspace: Keyspace;
+  /** Only history-scan.ts and tests read this field from outside. */
+  readonly keyspace: Keyspace;
   readonly #control: Control;
   readonly #sweeper: Sweeper;
   readonly #txnOperationsMax: number;
   readonly #frozen: Set<FrozenStore> = new Set();
+  readonly #held: Set<HeldHistory> = new Set();
   /** The range reads that take more than one event loop turn, each with the frozen view that it reads from. */
   readonly #walks: Map<RangeWalk, FrozenStore> = new Map();
   readonly #aheadMemory: AheadMemory = { bytes: 0 };
@@ -114,22 +111,24 @@ export class Store {
   watchedWithin: (range: KeyRange) => readonly KeyRange[] = (range) => [range];
   /** Maximum number of events that the deletions in one command may produce. May be changed between commands. */
   eventsMax: number = Number.POSITIVE_INFINITY;
+  /** A large deletion with at least this many watched keys creates no events: see Applied.deferred. */
+  deferredKeysMin: number = Number.POSITIVE_INFINITY;
 
   /** Creates an empty store. Only Store.loader() passes `loaded`, the state from a snapshot. */
   constructor(platform: Platform, options: StoreOptions = {}, loaded?: LoadedState) {
     this.#platform = platform;
     this.#plainPut = new PlainPutReader(platform);
-    this.#keyspace = loaded?.keyspace ?? new Keyspace(platform, options.slabBytes ?? SLAB_BYTES_DEFAULT);
-    this.#earlierCounts = new EarlierCounts(this.#keyspace);
-    this.#deletions = new PendingDeletions(this.#keyspace);
+    this.keyspace = loaded?.keyspace ?? new Keyspace(platform, options.slabBytes ?? SLAB_BYTES_DEFAULT);
+    this.#earlierCounts = new EarlierCounts(this.keyspace);
+    this.#deletions = new PendingDeletions(this.keyspace);
     this.#revision = loaded?.revision ?? FIRST_REVISION;
     this.#compactRevision = loaded?.compactRevision ?? 0;
-    const { leases } = this.#keyspace;
+    const { leases } = this.keyspace;
     const { clusterVersion = FIRST_CLUSTER_VERSION, timeMs = 0, alarms = [], rights } = loaded ?? {};
     this.#control = new Control(leases, clusterVersion, timeMs, alarms, new Rights(platform, leases, rights));
     // Tell the Sweeper, which frees old versions, that its work is done up to the compacted revision. A snapshot contains no compacted
     // versions.
-    this.#sweeper = new Sweeper(this.#keyspace, this.#compactRevision);
+    this.#sweeper = new Sweeper(this.keyspace, this.#compactRevision);
     this.#txnOperationsMax = options.txnOperationsMax ?? TXN_OPERATIONS_MAX;
     this.#slowReadersBytesMax = options.slowReadersBytesMax ?? SLOW_READERS_BYTES_MAX;
     this.collectEvents = options.collectEvents ?? true;
@@ -144,7 +143,7 @@ export class Store {
 
   /** Releases the memory that StoreLoader.expect() preallocated and that no write has used. */
   endExpecting(): void {
-    this.#keyspace.slabs.endExpecting(0);
+    this.keyspace.slabs.endExpecting(0);
   }
 
   /** Revision of the last change; 1 in an empty store. */
@@ -159,35 +158,34 @@ export class Store {
 
   /** Number of live keys. */
   get keyCount(): number {
-    return this.#keyspace.tree.liveCount;
+    return this.keyspace.tree.liveCount;
   }
 
   /** Estimated memory of keys, values, leases and history, in bytes. Compacted history counts until sweep() has freed it. */
   get bytes(): number {
-    const { bytes, leases, changes } = this.#keyspace;
+    const { bytes, leases, changes } = this.keyspace;
     return bytes + leases.bytes + changes.bytes;
   }
 
   /** The portion of `bytes` that is on the JavaScript heap: the tree, long keys, and leases with their keys. */
   get heapBytes(): number {
-    const { heapBytes, leases } = this.#keyspace;
+    const { heapBytes, leases } = this.keyspace;
     return heapBytes + leases.bytes + leases.copiedBytes;
   }
 
   /** Estimated number of bytes that a compaction at the current revision would free. These bytes are included in `bytes`. */
   get historyBytes(): number {
-    return this.#keyspace.historyBytes + this.#keyspace.changes.bytes;
+    return this.keyspace.historyBytes + this.keyspace.changes.bytes;
   }
 
   /** Estimated size of a snapshot, in bytes. The estimate is too high if the store holds old versions. */
   get streamBytes(): number {
-    const { bytes, leases, slabs, tree } = this.#keyspace;
-    return leases.bytes + Math.max(slabs.liveBytes, bytes - tree.liveCount * OBJECT_BYTES);
+    return this.keyspace.streamBytes;
   }
 
   /** Bytes allocated for the memory blocks (slabs) that hold records. Includes dead records whose space has not been reclaimed yet. */
   get slabBytes(): number {
-    return this.#keyspace.slabs.allocatedBytes;
+    return this.keyspace.slabs.allocatedBytes;
   }
 
   /** Highest command version allowed in the log. It is raised only when every member supports the new version. */
@@ -251,23 +249,13 @@ export class Store {
     return this.#control.leases.due(timeMs, max);
   }
 
-  /**
-   * Returns a cursor over the changes from `revision` on, which must not be compacted. `range` filters only the keys of large deletions.
-   * The caller must still skip other keys outside the range, and changes for which isCurrent() returns false.
-   */
-  changesFrom(revision: number, range: KeyRange): ChangeCursor {
-    return this.#keyspace.changes.cursor(revision, range);
-  }
-
-  /** The version table, which resolves this store's Version handles. */
-  get versions(): Versions {
-    return this.#keyspace.versions;
-  }
-
-  /** Whether a change is still visible after compaction (see isCurrentAt()). */
-  isCurrent(change: ChangeCursor): boolean {
-    const { tree, versions } = this.#keyspace;
-    return isCurrentAt(tree, versions, change, this.#compactRevision);
+  /** Keeps the present history readable by historyScan(), whatever is compacted later. Call release() on the result when done. */
+  holdHistory(): HeldHistory {
+    const held = new HeldHistory(this, this.freeze(), () => {
+      if (this.#held.delete(held)) this.#trimChanges();
+    });
+    this.#held.add(held);
+    return held;
   }
 
   /**
@@ -330,7 +318,7 @@ export class Store {
       if (rights.refusalOf(put.author, put.demand) !== undefined) return false;
       rights.authors.note(this.#revision + 1, put.author);
     }
-    const keyspace = this.#keyspace;
+    const keyspace = this.keyspace;
     const head = keyspace.tree.locate(put.key);
     this.#revision += 1;
     keyspace.put(put.key, head, bytes.subarray(put.valueStart, put.valueEnd), NO_LEASE, this.#revision, 0);
@@ -359,22 +347,22 @@ export class Store {
         break;
     }
     this.#revision = writer.revisionNow;
-    if (this.#keyspace.leases.left.length > 0) this.#keyspace.endLeft();
-    const { changedEvents: events, deletions, hasTooManyResults, hasTooManyEvents } = writer;
+    if (this.keyspace.leases.left.length > 0) this.keyspace.endLeft();
+    const { changedEvents: events, deletions, deferred, hasTooManyResults, hasTooManyEvents } = writer;
     const isPartial = deletions.length > 0;
     if (!isPartial && !hasTooManyResults && !hasTooManyEvents) return { response, events };
     this.#deletions.add(deletions);
-    return { response, events, isPartial, hasTooManyResults, hasTooManyEvents };
+    return { response, events, isPartial, deferred, hasTooManyResults, hasTooManyEvents };
   }
 
   #writer(limits: WriteLimits | undefined, resultsMax = Number.POSITIVE_INFINITY): Writer {
     const watchedWithin = this.collectEvents ? this.watchedWithin : undefined;
     return new Writer(
-      this.#keyspace,
+      this.keyspace,
       this.#revision,
       this.#compactRevision,
       limits,
-      { watchedWithin, eventsMax: this.eventsMax, resultsMax },
+      { watchedWithin, eventsMax: this.eventsMax, deferredKeysMin: this.deferredKeysMin, resultsMax },
       this.#markedKeysMin,
       this.#control.timeMs,
     );
@@ -424,6 +412,7 @@ export class Store {
   /** Removes the leases, which must exist. Each lease has its keys deleted in a revision of its own [E28]. */
   #endLeases(leases: readonly LeaseId[]): Applied {
     const events: StoreEvent[] = [];
+    const deferred: KeyRange[] = [];
     let isPartial = false;
     let hasTooManyEvents = false;
     for (const lease of leases) {
@@ -433,16 +422,17 @@ export class Store {
       this.#control.leases.end(lease);
       this.#deletions.add(writer.deletions);
       isPartial ||= writer.deletions.length > 0;
+      deferred.push(...writer.deferred);
       hasTooManyEvents ||= writer.hasTooManyEvents;
       for (const event of writer.changedEvents) events.push(event);
     }
-    this.#keyspace.endLeft();
+    this.keyspace.endLeft();
     const response = { kind: 'lease-end', revision: this.#revision, ended: leases } as const;
-    return { response, events, isPartial, hasTooManyEvents };
+    return { response, events, isPartial, deferred, hasTooManyEvents };
   }
 
   #transaction(writer: Writer, operation: TxnOperation): Response {
-    const path = choosePath(operation, this.#keyspace.tree.root, this.#keyspace.record);
+    const path = choosePath(operation, this.keyspace.tree.root, this.keyspace.record);
     return writer.checkTransaction(operation, path) ?? writer.transaction(operation, path);
   }
 
@@ -453,8 +443,7 @@ export class Store {
     if (revision <= this.#compactRevision) return refusal('compacted');
     if (revision > this.#revision) return refusal('future-revision');
     this.#compactRevision = revision;
-    this.#keyspace.changes.trim(revision);
-    this.#earlierCounts.compacted(revision);
+    this.#trimChanges();
     return { kind: 'compact', revision: this.#revision };
   }
 
@@ -472,8 +461,17 @@ export class Store {
   raiseRevision(by: number): void {
     this.#revision += by;
     this.#compactRevision = this.#revision;
-    this.#keyspace.changes.trim(this.#revision);
-    this.#earlierCounts.compacted(this.#revision);
+    this.#trimChanges();
+  }
+
+  #trimChanges(): void {
+    this.keyspace.changes.trim(this.#heldRevision);
+    this.#earlierCounts.compacted(this.#compactRevision);
+  }
+
+  /** The lowest compacted revision of the store and its held histories. */
+  get #heldRevision(): number {
+    return [...this.#held].reduce((lowest, held) => Math.min(lowest, held.compactRevision), this.#compactRevision);
   }
 
   /** Reads a range of keys, either at the latest revision or at an older one. */
@@ -509,8 +507,8 @@ export class Store {
   /** A view of the current state, valid only during this event loop turn. */
   #view(): ReadView {
     return {
-      root: this.#keyspace.tree.root,
-      record: this.#keyspace.record,
+      root: this.keyspace.tree.root,
+      record: this.keyspace.record,
       revision: this.#revision,
       compactRevision: this.#compactRevision,
       compare: this.#platform.compare,
@@ -530,19 +528,19 @@ export class Store {
 
   /** Returns the key's KeyValue at the latest revision, or undefined if the key does not exist. */
   get(key: Key): KeyValue | undefined {
-    const version = this.#keyspace.tree.find(key);
-    return version === NO_VERSION || isTombstone(version) ? undefined : this.#keyspace.keyValue(key, version);
+    const version = this.keyspace.tree.find(key);
+    return version === NO_VERSION || isTombstone(version) ? undefined : this.keyspace.keyValue(key, version);
   }
 
   /** Returns up to `changesMax` uncompacted changes of a key, newest first. */
   changesOf(key: Key, changesMax: number): readonly KeyChange[] {
-    return changesOf(this.#keyspace, this.#compactRevision, this.#control.rights.authors, key, changesMax);
+    return changesOf(this.keyspace, this.#compactRevision, this.#control.rights.authors, key, changesMax);
   }
 
   #state(root: Node): FrozenState {
     return {
       root,
-      versions: this.#keyspace.versions,
+      versions: this.keyspace.versions,
       revision: this.#revision,
       compactRevision: this.#compactRevision,
       isReleased: () => false,
@@ -551,7 +549,7 @@ export class Store {
 
   /** A view of the present state that later commands do not change. Nearly O(1). Call its release() when done. */
   freeze(): FrozenStore {
-    const { tree } = this.#keyspace;
+    const { tree } = this.keyspace;
     const state = { ...this.#state(tree.freeze()), control: this.#control.state };
     const release = (view: FrozenStore): boolean => this.#frozen.delete(view);
     const frozen = new FrozenStore(this.#platform, state, this.bytes, tree.freezes, release);
@@ -601,7 +599,7 @@ export class Store {
     const refusedRevision = checkRevision(revision, this.#revision, this.#compactRevision);
     if (refusedRevision !== undefined) return refusedRevision;
     const readAt = revision <= 0 ? this.#revision : revision;
-    const state = { ...this.#state(this.#keyspace.tree.root), revision: readAt };
+    const state = { ...this.#state(this.keyspace.tree.root), revision: readAt };
     return {
       kind: 'hash',
       hash: hashState(this.#platform, state),
@@ -614,28 +612,18 @@ export class Store {
   hashInSlices(revision: number = this.#revision): HashInSlices | ErrorResponse {
     const refusedRevision = checkRevision(revision, this.#revision, this.#compactRevision);
     if (refusedRevision !== undefined) return refusedRevision;
-    const frozen = this.freeze();
-    const readAt = revision <= 0 ? frozen.revision : revision;
-    const hasher = frozen.hasher(readAt);
-    return {
-      step: () => hasher.step(),
-      finish: () => {
-        frozen.release();
-        return { kind: 'hash', hash: hasher.checksum, revision: readAt, compactRevision: frozen.compactRevision };
-      },
-      giveUp: () => frozen.release(),
-    };
+    return hashInSlices(this.freeze(), revision <= 0 ? this.#revision : revision);
   }
 
   /** The checksum of the whole state: keys, history, leases, alarms and time. Linear in the data. */
   stateHash(): number {
-    const state = { ...this.#state(this.#keyspace.tree.root), control: this.#control.state };
+    const state = { ...this.#state(this.keyspace.tree.root), control: this.#control.state };
     return hashSnapshot(this.#platform, state);
   }
 
   /** Checks the store's internal invariants and throws on a violation. Takes linear time; intended for tests. */
   checkInvariants(): void {
-    checkKeyspace(this.#keyspace, this.#revision, this.#compactRevision, this.#sweeper);
+    checkKeyspace(this.keyspace, this.#revision, this.#heldRevision, this.#sweeper);
   }
 }
 

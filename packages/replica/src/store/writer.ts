@@ -51,6 +51,7 @@ export function refusal(code: StoreErrorCode): ErrorResponse {
 export const COMPUTED_BYTES_MAX: number = 1.5 * 1024 * 1024;
 
 const NO_DELETIONS: readonly LazyDeletion[] = Object.freeze([]);
+const NO_RANGES: readonly KeyRange[] = Object.freeze([]);
 
 /** Undo record for a lease that the command granted or renewed. */
 interface LeaseUndo {
@@ -64,11 +65,12 @@ interface Computed {
   readonly value: Uint8Array;
 }
 
-/** Settings that limit the events and results that a command returns. See Store.watchedWithin, Store.eventsMax and Store.apply(). */
+/** Settings that limit the events and results that a command returns. See Store.watchedWithin, Store.eventsMax, Store.deferredKeysMin and Store.apply(). */
 export interface OutputDemand {
   /** Returns the watched parts of a range. Undefined if the caller wants no events. */
   readonly watchedWithin: ((range: KeyRange) => readonly KeyRange[]) | undefined;
   readonly eventsMax: number;
+  readonly deferredKeysMin: number;
   readonly resultsMax: number;
 }
 
@@ -77,6 +79,9 @@ export class Writer {
   /** Returns the watched parts of a range (see Store.watchedWithin). This field is undefined if the store collects no events. */
   readonly #watchedWithin: ((range: KeyRange) => readonly KeyRange[]) | undefined;
   readonly #eventsMax: number;
+  readonly #deferredKeysMin: number;
+  /** See Applied.deferred. */
+  deferred: readonly KeyRange[] = NO_RANGES;
   /** Number of key-values that range reads and deletions may still add to the response. Negative once the limit has been exceeded. */
   #resultsLeft: number;
   /** True if the command's deletions exceeded Store.eventsMax. The list of events is then incomplete. */
@@ -125,6 +130,7 @@ export class Writer {
     this.#limits = limits;
     this.#watchedWithin = demand.watchedWithin;
     this.#eventsMax = demand.eventsMax;
+    this.#deferredKeysMin = demand.deferredKeysMin;
     this.#resultsLeft = demand.resultsMax;
     this.#markedKeysMin = markedKeysMin;
     this.#timeMs = timeMs;
@@ -438,13 +444,31 @@ export class Writer {
    */
   #deleteMany(range: KeyRange, deleted: number): DeleteResponse {
     this.#changes++;
-    for (const watched of this.#watchedWithin?.(range) ?? []) {
+    for (const watched of this.#partsWithEvents(range, deleted)) {
       this.#visitLive(watched, (head) => this.#addDeleteEvent(head));
     }
     const deletion = new RangeDeletion(this.#keyspace, range, this.#revision + 1, this.#order);
     deletion.run();
     this.deletions = [...this.deletions, deletion];
     return { kind: 'delete', revision: this.revisionNow, deleted, previous: [] };
+  }
+
+  /**
+   * Returns the parts of `range` for which a deletion of `deleted` keys must create events. Call this before the deletion. If too many of
+   * the keys may be watched, defers the range and returns no parts.
+   */
+  #partsWithEvents(range: KeyRange, deleted: number): readonly KeyRange[] {
+    const { tree, versions } = this.#keyspace;
+    const parts = this.#watchedWithin?.(range) ?? NO_RANGES;
+    let keysLeft = this.#deferredKeysMin - this.#events.length;
+    if (deleted < keysLeft) return parts;
+    for (const part of parts) {
+      keysLeft -= countLatest(tree.root, versions, part);
+      if (keysLeft > 0) continue;
+      this.deferred = [...this.deferred, range];
+      return NO_RANGES;
+    }
+    return parts;
   }
 
   /** Deletes the keys of a revoked or expired lease, in key order [E28]. */
@@ -475,10 +499,11 @@ export class Writer {
       return;
     }
     this.#changes++;
+    const parts = this.#partsWithEvents(span, keys.length);
     const deletion = new ScatteredDeletion(this.#keyspace, keys, this.#revision + 1, this.#order);
     deletion.run();
     this.deletions = [...this.deletions, deletion];
-    for (const watched of this.#watchedWithin?.(span) ?? []) {
+    for (const watched of parts) {
       for (const walk = deletion.walk(watched); walk.next(); ) this.#addDeleteEvent(walk.version);
     }
   }

@@ -8,6 +8,10 @@
  * one cohort always makes progress. Thanks to merging, all cohorts together read only about three times as much history as the slowest
  * cohort alone.
  *
+ * A revision with many events takes many turns (large-revision.ts). Meanwhile the cohort holds the store's history, and afterwards until
+ * it has read the revisions that were written during those turns. A compaction therefore cannot end a watcher only because a revision was
+ * large. Such a cohort merges with no other. Only one cohort at a time reads a large revision, which bounds the memory for events.
+ *
  * Why no event is lost or repeated [B73] [B74] [B79]:
  *
  * - A watcher belongs to at most one WatcherSet: the synced set or a cohort. A paused watcher belongs to none.
@@ -17,27 +21,20 @@
  * - A history read stops at the frontier (the last published revision), so it never includes unpublished events.
  * - A watcher enters the synced set only once it has caught up to the frontier, and nothing can be published during that move.
  */
-import { historyScan, type Key, type Store } from '../store/index.js';
+import { type HeldHistory, historyScan, type Store } from '../store/index.js';
 import { assert } from './assert.js';
-import type { WatchEvent, WatchLimits } from './types.js';
-import { type HubWatcher, type Match, WatcherSet, type WatchGroup } from './watcher-set.js';
+import { deliverLargeRevision, type LargeRevisionOwner } from './large-revision.js';
+import type { WatchEvent } from './types.js';
+import { type HubWatcher, type Match, WatcherSet } from './watcher-set.js';
 
 /** The hub interface that the catch-up code depends on. */
-export interface CatchUpOwner {
-  readonly limits: WatchLimits;
+export interface CatchUpOwner extends LargeRevisionOwner {
   store(): Store;
   /** The last published revision. */
   frontier(): number;
   synced(): WatcherSet;
-  /** Calls the watcher's sink with the undelivered events that pass the watcher's filter. */
-  hand(watcher: HubWatcher, match: Match, through: number): void;
   /** Reports that the watcher has entered the synced set. */
   caughtUp(watcher: HubWatcher): void;
-  /**
-   * Closes a watcher that cannot receive its next revision: that revision was compacted, or its events exceed `eventsPerRevisionMax`. Both
-   * cases are reported as a compaction, and `compactRevision` is the revision at which a new watch can start.
-   */
-  endCompacted(watcher: HubWatcher, compactRevision: number): void;
 }
 
 /** The events returned by one read of the history. They are delivered in batches of limited size. */
@@ -66,6 +63,11 @@ interface Cohort {
   readonly number: number;
   readonly set: WatcherSet;
   reading: Reading | undefined;
+  /** Whether the revision at the set's position has too many events for one read. */
+  isAtLarge: boolean;
+  held: HeldHistory | undefined;
+  /** The last revision to read from `held`. Infinity until the cohort has delivered its first read. */
+  heldThrough: number;
 }
 
 export class CatchUp {
@@ -73,6 +75,8 @@ export class CatchUp {
   /** Round-robin queue of cohorts. */
   readonly #cohorts: Cohort[] = [];
   #nextNumber = 0;
+  /** The delivery of a large revision that is in progress. */
+  #large: { readonly cohort: Cohort; readonly work: Generator<number, void> } | undefined;
   /** Watchers whose next revision was compacted and that have not been notified yet. */
   readonly #lost: Set<HubWatcher> = new Set();
 
@@ -126,10 +130,34 @@ export class CatchUp {
 
   /**
    * Turns a set of lagging watchers into a new cohort (a group that catches up together). After installing a snapshot, the hub passes all
-   * of its previously up-to-date watchers here.
+   * of its previously up-to-date watchers here. The cohort releases `held` when done.
    */
-  enterSet(set: WatcherSet): void {
-    this.#cohorts.push({ number: this.#nextNumber++, set, reading: undefined });
+  enterSet(set: WatcherSet, held?: HeldHistory): void {
+    const number = this.#nextNumber++;
+    this.#cohorts.push({
+      number,
+      set,
+      reading: undefined,
+      isAtLarge: false,
+      held,
+      heldThrough: Number.POSITIVE_INFINITY,
+    });
+  }
+
+  /** Ends every hold after the last published revision. Call this before the frontier moves into a store that replaced the held one. */
+  limitHolds(): void {
+    for (const cohort of this.#cohorts) this.#limitHold(cohort);
+  }
+
+  #limitHold(cohort: Cohort): void {
+    if (cohort.held !== undefined) cohort.heldThrough = Math.min(cohort.heldThrough, this.#owner.frontier());
+  }
+
+  #release(cohort: Cohort): void {
+    if (this.#large?.cohort === cohort) this.#large = undefined;
+    cohort.held?.release();
+    cohort.held = undefined;
+    cohort.heldThrough = Number.POSITIVE_INFINITY;
   }
 
   /** Forgets a watcher that is closed. */
@@ -153,6 +181,7 @@ export class CatchUp {
         left -= 1 + this.#turn(cohort, sliceSteps);
         this.#cohorts.shift();
         if (cohort.set.size > 0) this.#cohorts.push(cohort);
+        else this.#release(cohort);
       }
     } while (left > 0 && this.hasWork);
   }
@@ -176,13 +205,35 @@ export class CatchUp {
         steps += this.#handOut(cohort, cohort.reading, stepsMax - steps);
         continue;
       }
-      steps += this.#dropCompacted(cohort);
+      if (this.#large?.cohort === cohort) {
+        steps += this.#continueLarge(cohort, this.#large.work);
+        continue;
+      }
       const { set } = cohort;
+      if (set.position > cohort.heldThrough) this.#release(cohort);
+      steps += this.#dropCompacted(cohort);
       const isDone = set.position > this.#owner.frontier();
       const other = isDone ? this.#owner.synced() : this.#joinable(set.position, cohort)?.set;
-      steps += other === undefined ? this.#read(cohort) : this.#move(set, other, stepsMax - steps);
+      if (other !== undefined) steps += this.#move(set, other, stepsMax - steps);
+      else if (!cohort.isAtLarge) steps += this.#read(cohort);
+      else if (this.#large === undefined) this.#beginLarge(cohort);
+      else break;
     }
     return steps;
+  }
+
+  #beginLarge(cohort: Cohort): void {
+    cohort.held ??= this.#owner.store().holdHistory();
+    this.#large = { cohort, work: deliverLargeRevision(this.#owner, cohort.held, cohort.set) };
+  }
+
+  #continueLarge(cohort: Cohort, work: Generator<number, void>): number {
+    const slice = work.next();
+    if (slice.done !== true) return slice.value;
+    this.#large = undefined;
+    cohort.isAtLarge = false;
+    this.#limitHold(cohort);
+    return 1;
   }
 
   /**
@@ -196,11 +247,12 @@ export class CatchUp {
    * `joining` is the cohort that wants to merge, or undefined if a single watcher wants to join.
    */
   #joinable(position: number, joining: Cohort | undefined): Cohort | undefined {
+    if (joining?.held !== undefined) return undefined;
     const oldest = joining?.number ?? Number.POSITIVE_INFINITY;
     const distanceMax = Math.max(this.#owner.limits.cohortRevisions, (this.#owner.frontier() - position) / 2);
     return this.#cohorts.find((cohort) => {
       const from = cohort.reading === undefined ? cohort.set.position : cohort.reading.through + 1;
-      const isNear = from <= position && position - from < distanceMax;
+      const isNear = cohort.held === undefined && from <= position && position - from < distanceMax;
       return isNear && (from < position ? cohort !== joining : cohort.number < oldest);
     });
   }
@@ -225,8 +277,9 @@ export class CatchUp {
    * Removes the watchers whose next revision is below the compaction revision. The compaction revision itself keeps its events, so a
    * watcher at that revision stays [B76]. Events that were read before the compaction are still delivered.
    */
-  #dropCompacted({ set }: Cohort): number {
-    const { compactRevision } = this.#owner.store();
+  #dropCompacted(cohort: Cohort): number {
+    const { set } = cohort;
+    const { compactRevision } = cohort.held ?? this.#owner.store();
     if (set.position >= compactRevision) return 0;
     let steps = 0;
     for (const watcher of set.all()) {
@@ -237,67 +290,26 @@ export class CatchUp {
       }
     }
     set.position = compactRevision;
+    cohort.isAtLarge = false;
     return steps;
   }
 
   #read(cohort: Cohort): number {
     const { set } = cohort;
-    const frontier = this.#owner.frontier();
-    const options = { previous: set.wantsPrevious, eventsPerRevisionMax: this.#owner.limits.eventsPerRevisionMax };
-    const scan = historyScan(this.#owner.store(), set.range, set.position, frontier, options);
-    const events = scan.next(this.#owner.limits.changesPerReadMax) ?? [];
-    if (scan.isAtOversized && scan.revision < set.position) return this.#readOversized(cohort);
+    const { changesPerReadMax, eventsPerRevisionMax } = this.#owner.limits;
+    const through = Math.min(this.#owner.frontier(), cohort.heldThrough);
+    const eventsMax = Math.min(changesPerReadMax, eventsPerRevisionMax);
+    const options = { previous: set.wantsPrevious, eventsPerRevisionMax: eventsMax };
+    const scan = historyScan(cohort.held ?? this.#owner.store(), set.range, set.position, through, options);
+    const events = scan.next(changesPerReadMax) ?? [];
+    cohort.isAtLarge = scan.isAtOversized && scan.revision < set.position;
+    if (cohort.isAtLarge) return eventsMax;
     assert(
-      scan.revision >= set.position && scan.revision <= frontier,
+      scan.revision >= set.position && scan.revision <= through,
       () => `read from ${set.position} to ${scan.revision}`,
     );
     cohort.reading = { events, through: scan.revision, handed: 0, call: undefined };
     return Math.max(events.length, scan.revision - set.position + 1);
-  }
-
-  /**
-   * Reads a revision that has too many events to fit into memory. Serves as many watched key ranges as fit within `eventsPerRevisionMax`,
-   * starting with the ranges that have the fewest events.
-   *
-   * Watchers of the remaining ranges are closed as if the revision had been compacted.
-   */
-  #readOversized(cohort: Cohort): number {
-    const { set } = cohort;
-    const revision = set.position;
-    const { eventsPerRevisionMax } = this.#owner.limits;
-    const read = (isWanted: (key: Key) => boolean): readonly WatchEvent[] => {
-      const options = { previous: set.wantsPrevious, isWanted };
-      return historyScan(this.#owner.store(), set.range, revision, revision, options).next(1) ?? [];
-    };
-    const counts = new Map<WatchGroup, number>();
-    const count = (group: WatchGroup): void => void counts.set(group, 1 + (counts.get(group) ?? 0));
-    read((key) => {
-      set.visitGroups(key, count);
-      return false;
-    });
-    const served = new Set<WatchGroup>();
-    const ended: HubWatcher[] = [];
-    let eventsLeft = eventsPerRevisionMax;
-    for (const [group, events] of [...counts].toSorted(([, left], [, right]) => left - right)) {
-      const waiting = [...group.watchers].filter(({ position }) => position === revision);
-      if (waiting.length === 0) continue;
-      eventsLeft -= events;
-      if (eventsLeft >= 0) served.add(group);
-      else for (const watcher of waiting) ended.push(watcher);
-    }
-    const events = read((key) => {
-      let isServed = false;
-      set.visitGroups(key, (group) => {
-        isServed ||= served.has(group);
-      });
-      return isServed;
-    });
-    for (const watcher of ended) set.remove(watcher);
-    // Set `cohort.reading` before calling any sink, because a sink may open a new watcher at this revision. Once the field is set, that
-    // watcher cannot join this cohort, whose events were read without it.
-    cohort.reading = { events, through: revision, handed: 0, call: undefined };
-    for (const watcher of ended) if (!watcher.isClosed) this.#owner.endCompacted(watcher, revision + 1);
-    return eventsPerRevisionMax;
   }
 
   /** Continues delivering the events in `reading` to the cohort's watchers. */
@@ -319,6 +331,7 @@ export class CatchUp {
     reading.handed = call.end;
     reading.call = undefined;
     if (call.through === reading.through) cohort.reading = undefined;
+    this.#limitHold(cohort);
     return steps + 1;
   }
 }

@@ -13,7 +13,7 @@
  * The *frontier* is the last published revision. The hub uses the frontier rather than the store's revision, which may include commands
  * whose events have not been published yet.
  */
-import { EVERY_KEY_FROM, type Store, type StoreEvent } from '../store/index.js';
+import { EVERY_KEY_FROM, type HeldHistory, type KeyRange, type Store, type StoreEvent } from '../store/index.js';
 import { assert } from './assert.js';
 import { CatchUp } from './catch-up.js';
 import {
@@ -39,6 +39,8 @@ interface Publication {
   readonly events: readonly StoreEvent[];
   readonly revision: number;
   readonly isPartial: boolean;
+  /** Ranges whose watchers must read the command's events from `history`. Undefined for most commands. */
+  readonly deferred: { readonly ranges: readonly KeyRange[]; readonly history: HeldHistory } | undefined;
 }
 
 export class WatchHub {
@@ -84,6 +86,7 @@ export class WatchHub {
       store: source,
       frontier: () => this.#frontier,
       synced: () => this.#synced,
+      prepare: (watcher, match, through) => this.#prepare(watcher, match, through),
       hand: (watcher, match, through) => this.#hand(watcher, match, through),
       caughtUp: (watcher) => this.#caughtUp(watcher),
       endCompacted: (watcher, revision) => this.#endCompacted(watcher, revision),
@@ -181,10 +184,13 @@ export class WatchHub {
    * Publishes one command's events. Call this for every command that changed something, before applying the next command.
    *
    * `revision` is the store's revision after the command. `isPartial` means that `events` may omit changes to keys that nobody was watching
-   * (see the type Applied).
+   * or that lie in `ranges` (see `deferred` in the type Applied).
    */
-  publish(events: readonly StoreEvent[], revision: number, isPartial = false): void {
-    this.#publications.push({ events, revision, isPartial });
+  publish(events: readonly StoreEvent[], revision: number, isPartial = false, ranges?: readonly KeyRange[]): void {
+    // Hold the history at once, because the next command may be a compaction.
+    const isDeferred = ranges !== undefined && ranges.length > 0;
+    const deferred = isDeferred ? { ranges, history: this.#source().holdHistory() } : undefined;
+    this.#publications.push({ events, revision, isPartial, deferred });
     if (!this.#isGathering) this.deliver();
   }
 
@@ -222,6 +228,7 @@ export class WatchHub {
     );
     if (this.#watchers > 0) this.#collectFrom(store);
     else store.collectEvents = false;
+    this.#catchUp.limitHolds();
     if (store.revision === this.#frontier) return;
     const set = this.#synced;
     this.#frontier = store.revision;
@@ -254,6 +261,7 @@ export class WatchHub {
   #collectFrom(store: Store): void {
     store.collectEvents = true;
     store.eventsMax = this.limits.eventsPerRevisionMax;
+    store.deferredKeysMin = this.limits.changesPerReadMax;
     store.watchedWithin = (range) => this.#synced.within(range);
   }
 
@@ -265,7 +273,8 @@ export class WatchHub {
    */
   #nextPublication(): Publication | undefined {
     const waiting = this.#publications;
-    while (waiting[0] !== undefined && waiting[0].revision <= this.#frontier) waiting.shift();
+    while (waiting[0] !== undefined && waiting[0].revision <= this.#frontier)
+      waiting.shift()?.deferred?.history.release();
     const [first, second] = waiting;
     if (first === undefined || second === undefined || first.isPartial || second.isPartial) return waiting.shift();
     const { changesPerReadMax, bytesPerCallMax } = this.limits;
@@ -289,14 +298,15 @@ export class WatchHub {
       joined += 1;
     }
     waiting.splice(0, joined);
-    return { events, revision, isPartial: false };
+    return { events, revision, isPartial: false, deferred: undefined };
   }
 
   /**
    * Delivers the events of one or more commands to the up-to-date watchers, then advances those watchers to the last command's revision.
    */
-  #handOut({ events, revision, isPartial }: Publication): void {
+  #handOut({ events, revision, isPartial, deferred }: Publication): void {
     if (this.#watchers === 0) {
+      deferred?.history.release();
       this.#skipTo(revision);
       return;
     }
@@ -306,6 +316,11 @@ export class WatchHub {
     assert(isPartial || first === this.#frontier + 1, () => `published ${first} after ${this.#frontier}`);
     assert(isPartial || events.at(-1)?.keyValue.modRevision === revision, () => `events end before ${revision}`);
     const late = this.#early.size === 0 ? [] : this.#takeLate(revision, isPartial);
+    if (deferred !== undefined) {
+      // A large deletion has too many events for one turn. Its watchers catch up in slices, and all other watchers stay up to date.
+      this.#requestTurnUnless(this.#catchUp.hasWork);
+      this.#catchUp.enterSet(this.#synced.splitOff(deferred.ranges, revision), deferred.history);
+    }
     // Record the revision as published before calling any sink. If a sink then opens a watcher at this revision, the new watcher reads the
     // revision's events from the history.
     this.#frontier = revision;
@@ -380,6 +395,23 @@ export class WatchHub {
       this.#fail(watcher, error);
     }
     if (!wantsMore) this.#pause(watcher);
+  }
+
+  /** See WatchSink.prepare(). A watcher whose sink is full is paused, so that the sink prepares nothing in vain. */
+  #prepare(watcher: HubWatcher, { selection }: Match, through: number): boolean {
+    if (watcher.next > through || watcher.sink.prepare === undefined) return false;
+    const events = selection.passing(watcher.filter, watcher.next);
+    if (events.length === 0) return false;
+    if (this.#isFull(watcher)) {
+      this.#pause(watcher);
+      return false;
+    }
+    try {
+      return watcher.sink.prepare(events);
+    } catch (error) {
+      this.#fail(watcher, error);
+      return false;
+    }
   }
 
   #isFull(watcher: HubWatcher): boolean {

@@ -1,4 +1,5 @@
 /** The watch hub's public interface, for other modules and the simulator. */
+export { ConvertedEvents } from './converted-events.js';
 export { WatchHub } from './hub.js';
 export {
   WATCH_LIMITS,

@@ -36,6 +36,13 @@ export interface WatchSink {
    */
   events(events: readonly WatchEvent[], revision: number): boolean;
   /**
+   * Called repeatedly before events() receives a revision with many events, until it returns false. Each call should do about a millisecond
+   * of the work for these events, such as encoding them, so that events() does not hold up other requests.
+   *
+   * The watcher may be paused or closed before events() is called. Keep prepared results in a WeakMap whose key is the array.
+   */
+  prepare?(events: readonly WatchEvent[]): boolean;
+  /**
    * Called before each events() call. Return true to pause the watcher; events() is then not called.
    *
    * Implement this method if several watchers write to one queue. Without it, each watcher would add one more batch to a queue that is
@@ -90,7 +97,10 @@ export interface WatchHubOwner {
 export interface WatchLimits {
   /** Maximum number of watchers. Each takes 0.6 KB, or 0.2 KB if it shares its key range with other watchers. */
   readonly watchersMax: number;
-  /** Soft limit on the number of changes in one read of the history. The limit is exceeded only to finish a revision. */
+  /**
+   * Soft limit on the number of changes in one read of the history. The limit is exceeded only to finish a revision. A revision with more
+   * events than this is delivered over several turns (large-revision.ts).
+   */
   readonly changesPerReadMax: number;
   /**
    * Maximum number of events kept in memory for one revision. If a revision has more events, the watchers whose events do not fit are

@@ -113,6 +113,11 @@ function earlierEnd(one: Key, other: Key): Key {
   return other === EVERY_KEY_FROM || one < other ? one : other;
 }
 
+function overlap(one: KeyRange, other: KeyRange): boolean {
+  const end = earlierEnd(endOf(one), endOf(other));
+  return end === EVERY_KEY_FROM || (one.key < end && other.key < end);
+}
+
 /** A watch group and the events that match its key range. */
 export interface Match {
   readonly group: WatchGroup;
@@ -160,6 +165,18 @@ export class WatcherSet {
       else if (earlierEnd(last.rangeEnd, part.rangeEnd) === last.rangeEnd) last.rangeEnd = part.rangeEnd;
     }
     return merged;
+  }
+
+  /** Moves the watchers of keys in `ranges` to a new set at the same position, except for watchers that start after `revision`. */
+  splitOff(ranges: readonly KeyRange[], revision: number): WatcherSet {
+    const split = new WatcherSet(this.position, false);
+    const groups = [...this.#groups.all()].filter((group) => ranges.some((range) => overlap(group, range)));
+    for (const watcher of groups.flatMap(({ watchers }) => [...watchers])) {
+      if (watcher.next > revision) continue;
+      this.remove(watcher);
+      split.add(watcher);
+    }
+    return split;
   }
 
   /** Adds a watcher. The watcher must not belong to another set or be behind this set's position. */

@@ -76,7 +76,7 @@ function thinOut(store: Store, count: number, length?: number): void {
 test('a few survivors do not keep the pages of deleted keys in memory', () => {
   const store = new Store(platform, { collectEvents: false });
   for (let index = 0; index < 50_000; index++) apply(store, put(numbered(index), ''));
-  const { keys } = store.versions;
+  const { keys } = store.keyspace.versions;
   const { allocatedBytes } = keys;
   thinOut(store, 50_000);
   sweepAll(store, 1000);
@@ -117,7 +117,7 @@ for (const length of [12, PACKED_BYTES_MAX + 1]) {
     }
     for (const { view } of views) view.release();
     sweepAll(store, 7);
-    assert.equal(store.versions.keys.count, store.keyCount);
+    assert.equal(store.keyspace.versions.keys.count, store.keyCount);
   });
 }
 

@@ -185,23 +185,23 @@ test('[K1] [K2] [E28] large leases end as in the model, for commands, reads, wat
 
 test('leases of scattered keys that end together touch a few nodes, and the rest in slices', () => {
   const store = filled();
-  const rows = store.versions.count;
+  const rows = store.keyspace.versions.count;
   for (const lease of LEASES) apply(store, revoke(lease));
   const deleted = KEYS - store.keyCount;
   assert.ok(deleted > KEYS / 2);
-  assert.ok(store.versions.count - rows < 200, `${store.versions.count - rows} tombstones`);
+  assert.ok(store.keyspace.versions.count - rows < 200, `${store.keyspace.versions.count - rows} tombstones`);
   assert.equal(store.sweep(10), true);
-  assert.ok(store.versions.count - rows < 300, `${store.versions.count - rows} tombstones`);
+  assert.ok(store.keyspace.versions.count - rows < 300, `${store.keyspace.versions.count - rows} tombstones`);
   sweepAll(store, 10);
-  assert.equal(store.versions.count - rows, deleted);
+  assert.equal(store.keyspace.versions.count - rows, deleted);
 });
 
 test('a lease whose keys a large deletion has taken ends without a revision, and without expanding the deletion', () => {
   const store = filled();
   apply(store, del('\0', '\0'));
-  const [revision, rows] = [store.revision, store.versions.count];
+  const [revision, rows] = [store.revision, store.keyspace.versions.count];
   apply(store, revoke(2n));
-  assert.deepEqual([store.revision, store.versions.count, store.lease(2n)], [revision, rows, undefined]);
+  assert.deepEqual([store.revision, store.keyspace.versions.count, store.lease(2n)], [revision, rows, undefined]);
 });
 
 test('views from before and after the end of a lease keep their content while the marked leaves change', () => {
@@ -232,11 +232,14 @@ test('a slice of the sweep does not write the tombstones of every lease that has
   const store = interleaved(9, 5);
   for (let lease = 1n; lease <= 8n; lease++) apply(store, revoke(lease));
   for (let hasMore = true; hasMore; ) {
-    const rows = store.versions.count;
+    const rows = store.keyspace.versions.count;
     hasMore = store.sweep(100);
-    assert.ok(store.versions.count - rows <= 100 + NODE_ITEMS_MAX, `${store.versions.count - rows} tombstones`);
+    assert.ok(
+      store.keyspace.versions.count - rows <= 100 + NODE_ITEMS_MAX,
+      `${store.keyspace.versions.count - rows} tombstones`,
+    );
   }
-  assert.equal(store.versions.count, 2 * KEYS - store.keyCount);
+  assert.equal(store.keyspace.versions.count, 2 * KEYS - store.keyCount);
 });
 
 test('leases that end faster than the sweep runs leave little work to the next reader, and each does little work', () => {
@@ -244,10 +247,13 @@ test('leases that end faster than the sweep runs leave little work to the next r
   const leaseKeys = KEYS / leases;
   const [store, eager] = [interleaved(leases, 5), interleaved(leases, Number.POSITIVE_INFINITY)];
   for (let lease = 1n; lease < leases; lease++) {
-    const rows = store.versions.count;
+    const rows = store.keyspace.versions.count;
     assert.deepEqual(apply(store, revoke(lease)), apply(eager, revoke(lease)));
-    assert.ok(store.versions.count - rows <= 2 * leaseKeys, `${store.versions.count - rows} tombstones`);
-    const missing = eager.versions.count - store.versions.count;
+    assert.ok(
+      store.keyspace.versions.count - rows <= 2 * leaseKeys,
+      `${store.keyspace.versions.count - rows} tombstones`,
+    );
+    const missing = eager.keyspace.versions.count - store.keyspace.versions.count;
     assert.ok(missing <= SCATTERED_DELETIONS_MAX * leaseKeys, `${missing} tombstones are missing`);
     store.checkInvariants();
   }

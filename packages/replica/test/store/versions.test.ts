@@ -80,13 +80,13 @@ test('empty pages are dropped, and no version is freed twice', () => {
 test('deleting and compacting many keys frees the memory of their versions', () => {
   const store = new Store(platform, { collectEvents: false });
   for (let index = 0; index < 50_000; index++) apply(store, put(`key ${index}`, ''));
-  const { allocatedBytes } = store.versions;
+  const { allocatedBytes } = store.keyspace.versions;
   apply(store, del('k', 'l'));
   apply(store, put('last', ''));
   apply(store, compact(store.revision));
   sweepAll(store, 1000);
   store.checkInvariants();
-  assert.ok(store.versions.allocatedBytes < allocatedBytes / 5, `${store.versions.allocatedBytes}`);
+  assert.ok(store.keyspace.versions.allocatedBytes < allocatedBytes / 5, `${store.keyspace.versions.allocatedBytes}`);
 });
 
 test('a frozen view and its unfinished stream never see a version that reuses the row of a dropped tombstone', () => {

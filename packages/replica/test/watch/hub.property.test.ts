@@ -131,6 +131,7 @@ class Client implements WatchSink {
   isClosed = false;
   /** Number of history events already examined for this watcher. */
   #looked = 0;
+  #preparations = 0;
   readonly #expected: StoreEvent[] = [];
 
   constructor(world: World, options: WatchOptions, start: number, room: number, acts: readonly Act[]) {
@@ -175,6 +176,11 @@ class Client implements WatchSink {
     this.world.act(this);
     this.isPaused = --this.room <= 0 && !this.isClosed;
     return !this.isPaused;
+  }
+
+  prepare(): boolean {
+    assert.equal(this.isClosed || this.isPaused, false, 'prepares though closed or paused');
+    return ++this.#preparations % 3 !== 0;
   }
 
   isFull(): boolean {
@@ -345,6 +351,8 @@ class World {
       this.clients.reduce((sum, { delivered }) => sum + delivered, 0),
     );
     assert.equal(this.store.collectEvents, open > 0);
+    assert.equal(this.store.viewCount, 0, 'history is still held');
+    this.store.checkInvariants();
   }
 
   /** Performs the client's next action from inside its sink callback, to test reentrancy. */
@@ -375,9 +383,9 @@ class World {
 
   #apply(command: Command): void {
     this.#happen(command);
-    const { events, isPartial } = this.store.apply(command);
+    const { events, isPartial, deferred } = this.store.apply(command);
     if (command.operation.kind === 'raise-revision') this.hub.replaced();
-    if (events.length > 0 || isPartial === true) this.hub.publish(events, this.store.revision, isPartial);
+    if (events.length > 0 || isPartial === true) this.hub.publish(events, this.store.revision, isPartial, deferred);
   }
 
   #watch(options: WatchOptions, back: number, room: number, acts: readonly Act[]): void {

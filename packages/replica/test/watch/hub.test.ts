@@ -491,7 +491,7 @@ test('caughtUp() is called after all missed events, and not for a watcher that s
   assert.ok(synced.lines.every((line) => line.startsWith('put')));
 });
 
-test('the deletion of a large range reaches its watchers at once, even if a compaction follows', () => {
+test('the deletion of a large range reaches its watchers, even if a compaction and a sweep follow', () => {
   const bench = new Bench();
   const keys = Array.from({ length: 1500 }, (_, index) => `k${1000 + index}`);
   for (const key of keys) bench.apply(put(key, '1'));
@@ -503,7 +503,9 @@ test('the deletion of a large range reaches its watchers at once, even if a comp
   bench.apply(put('k1101', '2'));
   bench.apply(put('other', '3'));
   bench.compact(bench.store.revision);
-  assert.equal(bench.hub.hasWork, false);
+  assert.deepEqual(other.take(), [`put other=3 @${revision + 2}`], 'a watcher of other keys does not wait');
+  while (bench.hub.poll(1)) sweepAll(bench.store, 100);
+  assert.equal(bench.store.viewCount, 0);
   const deleted = keys.map((key) => `delete ${key} @${revision}`);
   const withoutPrevious = all.take().map((line) => line.replace(/ \(.*/, ''));
   assert.deepEqual(withoutPrevious, [...deleted, `put k1101=2 @${revision + 1}`, `put other=3 @${revision + 2}`]);
@@ -512,7 +514,6 @@ test('the deletion of a large range reaches its watchers at once, even if a comp
     `delete k1101 @${revision} (was 1 @103)`,
     `put k1101=2 @${revision + 1}`,
   ]);
-  assert.deepEqual(other.take(), [`put other=3 @${revision + 2}`]);
 });
 
 test('a large deletion reads only the keys that somebody watches', () => {

@@ -65,9 +65,9 @@ export class Bench {
 
   /** Applies the operation to the store and publishes its events to the hub, as a member does. */
   apply(operation: Command['operation']): void {
-    const { events, response, isPartial } = this.store.apply({ operation, limits: undefined });
+    const { events, response, isPartial, deferred } = this.store.apply({ operation, limits: undefined });
     if (response.kind === 'error') throw new Error(response.code);
-    if (events.length > 0 || isPartial === true) this.hub.publish(events, this.store.revision, isPartial);
+    if (events.length > 0 || isPartial === true) this.hub.publish(events, this.store.revision, isPartial, deferred);
   }
 
   compact(revision: number): void {

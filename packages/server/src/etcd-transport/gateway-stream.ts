@@ -10,11 +10,12 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type Codec, GRPC_CODES, type JsonPart, type Method, ProtoError, parseJson } from '@quorate/proto';
 import { encodingFailed } from '../etcd/errors.js';
-import type { Duplex, RpcFailure } from '../etcd/service.js';
+import type { Duplex, RpcFailure, SliceSender } from '../etcd/service.js';
 import { type CallCount, CLIENT_VERSION_HEADER } from './call-counts.js';
 import { HttpCall, statusOfFailure, streamErrorLine, writeHead } from './gateway-http.js';
 import { type CutResult, JsonObjects } from './json-objects.js';
 import { JsonSender, type UnreadAnswers } from './json-sender.js';
+import { convertNextSlice, joinSlices } from './json-slices.js';
 
 export interface GatewayStreamOptions {
   /** Maximum size of one JSON message in the request body, in bytes. */
@@ -107,10 +108,19 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   }
 
   send(message: unknown): boolean {
+    return this.#sendJson(() => this.#response.toJsonParts(message));
+  }
+
+  readonly slices: SliceSender = {
+    prepare: (slices) => convertNextSlice(this.#response, slices),
+    send: (slices, head) => void this.#sendJson(() => joinSlices(this.#response, slices, head)),
+  };
+
+  #sendJson(json: () => readonly JsonPart[]): boolean {
     if (this.#isDone) return true;
     let result: readonly JsonPart[];
     try {
-      result = this.#response.toJsonParts(message);
+      result = json();
     } catch (error) {
       encodingFailed(error, { fail: (failure) => this.stop(failure) });
       return true;

@@ -143,6 +143,7 @@ function watched(duplex: Duplex<unknown, unknown>, name: string, report: Recorde
       return duplex.send(message);
     },
     sendEncoded: (parts, head) => duplex.sendEncoded(parts, head),
+    slices: duplex.slices,
     get isFull() {
       return duplex.isFull;
     },

@@ -82,6 +82,17 @@ export interface DirectCall
  */
 export type DirectHandler = (request: Uint8Array, call: DirectCall) => boolean;
 
+/** Some items of a message's repeated field, encoded as a message of their own. */
+export type EncodedSlice = readonly Uint8Array[];
+
+/** Sends a very large message over a transport that must convert its encoding first, which takes too long for one turn. */
+export interface SliceSender {
+  /** Converts one more slice. Returns false if all are converted. */
+  prepare(slices: readonly EncodedSlice[]): boolean;
+  /** Like Duplex.sendEncoded(). All slices must be prepared, and must hold the same field, which comes after the fields of `head`. */
+  send(slices: readonly EncodedSlice[], head: Uint8Array): void;
+}
+
 /** A streaming call. In a server-streaming call, the client sends one message and then half-closes. */
 export interface Duplex<Request, Response> {
   /** The message and its byte fields are valid only until `listener` returns. */
@@ -94,6 +105,8 @@ export interface Duplex<Request, Response> {
    * them. The optional `head` is copied and sent first.
    */
   sendEncoded(parts: readonly Uint8Array[], head?: Uint8Array): boolean;
+  /** Undefined if the transport sends encoded messages as they are. */
+  readonly slices?: SliceSender | undefined;
   /** Whether the send buffer of this stream or its connection is full. Wait for onDrain() before creating a large message. */
   readonly isFull: boolean;
   onDrain(listener: () => void): void;

@@ -17,8 +17,10 @@ import {
   type EncodedEvents,
   encodedBatches,
   encodedEvents,
-  fragmentsOf,
+  isSliced,
   revisionsOf,
+  SlicedEncoding,
+  slicedEncoding,
 } from './watch-events.js';
 
 /** Maximum number of revisions per response while a watch is catching up. */
@@ -100,6 +102,21 @@ export class SessionWatch implements WatchSink {
     this.watcher.resume();
   }
 
+  prepare(events: readonly WatchEvent[]): boolean {
+    try {
+      const encoding = this.#slicedEncoding(events);
+      return encoding.step() || this.#stream.slices?.prepare(encoding.messages.flat()) === true;
+    } catch (error) {
+      encodingFailed(error, this.#owner);
+      return false;
+    }
+  }
+
+  #slicedEncoding(events: readonly WatchEvent[]): SlicedEncoding {
+    const bytesMax = this.#mayFragment ? this.#etcd.settings.requestBytesMax : Number.POSITIVE_INFINITY;
+    return slicedEncoding(events, this.#wantsPrevious, bytesMax);
+  }
+
   events(events: readonly WatchEvent[], revision: number): boolean {
     if (this.#isDenied) {
       this.watcher.close();
@@ -107,7 +124,8 @@ export class SessionWatch implements WatchSink {
       return true;
     }
     if (this.#gathered !== undefined || this.watcher.isBehind) {
-      this.#gather(events, revision);
+      if (isSliced(events)) this.#sendPrepared(events, revision);
+      else this.#gather(events, revision);
       return true;
     }
     try {
@@ -166,6 +184,18 @@ export class SessionWatch implements WatchSink {
     if (!this.watcher.isBehind) this.#sendGathered(revision);
   }
 
+  #sendPrepared(events: readonly WatchEvent[], revision: number): void {
+    if (this.#gathered !== undefined) this.#sendGathered(this.#gathered.through);
+    this.isActive = true;
+    const { messages } = this.#slicedEncoding(events);
+    const stream = this.#stream;
+    for (const [at, slices] of messages.entries()) {
+      const head = this.#head(revision, at < messages.length - 1);
+      if (stream.slices === undefined) stream.sendEncoded(slices.flat(), head);
+      else stream.slices.send(slices, head);
+    }
+  }
+
   #sendGathered(revision: number = this.watcher.revision): void {
     const gathered = this.#gathered;
     if (gathered === undefined) return;
@@ -186,9 +216,11 @@ export class SessionWatch implements WatchSink {
       this.#stream.sendEncoded(parts, this.#head(revision, false));
       return;
     }
-    const fragments = fragmentsOf(events, this.#wantsPrevious, requestBytesMax);
+    const encoding = new SlicedEncoding(events, this.#wantsPrevious, requestBytesMax);
+    while (encoding.step());
+    const fragments = encoding.messages;
     for (const [i, fragment] of fragments.entries()) {
-      this.#stream.sendEncoded(fragment, this.#head(revision, i < fragments.length - 1));
+      this.#stream.sendEncoded(fragment.flat(), this.#head(revision, i < fragments.length - 1));
     }
   }
 

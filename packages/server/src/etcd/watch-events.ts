@@ -1,7 +1,7 @@
 /** Encodes watch events in etcd's protobuf format. */
 import { type Event, WatchResponse, Writer } from '@quorate/proto';
 import type { WatchEvent } from '@quorate/replica';
-import { REFERENCED_BYTES_MIN } from './service.js';
+import { type EncodedSlice, REFERENCED_BYTES_MIN } from './service.js';
 import { keyBytes, keyValueMessage } from './translate.js';
 
 /** Watch events, encoded as the `events` field of a WatchResponse. */
@@ -103,26 +103,76 @@ function isCreation({ type, keyValue }: WatchEvent): boolean {
 
 const NO_BYTES = new Uint8Array(0);
 
-/** Splits events into messages of at most `bytesMax` bytes. An event that exceeds this limit gets a message of its own. */
-export function fragmentsOf(
-  events: readonly WatchEvent[],
-  withPrevious: boolean,
-  bytesMax: number,
-): readonly (readonly Uint8Array[])[] {
-  const fragments: (readonly Uint8Array[])[] = [];
-  let parts: Uint8Array[] = [];
-  let bytes = 0;
-  for (const event of events) {
-    const next = encode([event], withPrevious);
-    const nextBytes = lengthOf(next);
-    if (bytes > 0 && bytes + nextBytes > bytesMax) {
-      fragments.push(joined(parts).parts);
-      parts = [];
-      bytes = 0;
-    }
-    parts.push(...next);
-    bytes += nextBytes;
+/** Number of events that SlicedEncoding encodes per step: about a millisecond of work. */
+const SLICE_EVENTS = 400;
+
+/** Encodes events in steps, as messages of at most `bytesMax` bytes. An event that exceeds this limit gets a message of its own. */
+export class SlicedEncoding {
+  /** The messages so far. Every message but the last is a fragment. */
+  readonly messages: EncodedSlice[][] = [[]];
+  readonly #events: readonly WatchEvent[];
+  readonly #withPrevious: boolean;
+  readonly #bytesMax: number;
+  #encoded = 0;
+  /** Size of the last message. */
+  #bytes = 0;
+
+  constructor(events: readonly WatchEvent[], withPrevious: boolean, bytesMax: number) {
+    this.#events = events;
+    this.#withPrevious = withPrevious;
+    this.#bytesMax = bytesMax;
   }
-  fragments.push(joined(parts).parts);
-  return fragments;
+
+  /** Encodes the next events. Returns false if there were none left. */
+  step(): boolean {
+    const events = this.#events.slice(this.#encoded, this.#encoded + SLICE_EVENTS);
+    if (events.length === 0) return false;
+    this.#encoded += events.length;
+    const parts = encode(events, this.#withPrevious);
+    if (this.#bytes + lengthOf(parts) <= this.#bytesMax) this.#add(parts);
+    else this.#split(events);
+    return true;
+  }
+
+  #split(events: readonly WatchEvent[]): void {
+    let parts: Uint8Array[] = [];
+    let bytes = this.#bytes;
+    for (const event of events) {
+      const next = encode([event], this.#withPrevious);
+      if (bytes > 0 && bytes + lengthOf(next) > this.#bytesMax) {
+        this.#add(parts);
+        this.messages.push([]);
+        this.#bytes = 0;
+        parts = [];
+        bytes = 0;
+      }
+      parts.push(...next);
+      bytes += lengthOf(next);
+    }
+    this.#add(parts);
+  }
+
+  #add(parts: readonly Uint8Array[]): void {
+    if (parts.length === 0) return;
+    const slice = joined(parts);
+    this.messages.at(-1)?.push(slice.parts);
+    this.#bytes += slice.bytes;
+  }
+}
+
+/** The encodings of large batches, shared like those in ENCODED. The inner key names the encoding's settings. */
+const SLICED = new WeakMap<readonly WatchEvent[], Map<string, SlicedEncoding>>();
+
+/** Returns the shared encoding of a large batch. The encoding may be unfinished. */
+export function slicedEncoding(events: readonly WatchEvent[], withPrevious: boolean, bytesMax: number): SlicedEncoding {
+  const encodings = SLICED.get(events) ?? new Map<string, SlicedEncoding>();
+  const settings = `${withPrevious} ${bytesMax}`;
+  const encoding = encodings.get(settings) ?? new SlicedEncoding(events, withPrevious, bytesMax);
+  SLICED.set(events, encodings.set(settings, encoding));
+  return encoding;
+}
+
+/** Whether slicedEncoding() has been called for the batch. */
+export function isSliced(events: readonly WatchEvent[]): boolean {
+  return SLICED.has(events);
 }

@@ -32,6 +32,9 @@ const sorted = (ids: readonly number[]): readonly number[] => ids.toSorted((a, b
 const shown = ({ events }: WatchResponse): string[] =>
   events.map(({ type, kv }) => `${type === 'PUT' ? '+' : '-'}${text(kv?.key)}@${kv?.modRevision}`);
 
+const lines = ({ events }: WatchResponse): string[] =>
+  events.map(({ type, kv, prevKv }) => `${type} ${text(kv?.key)} ${text(prevKv?.value)}`);
+
 /** A fake stream whose send queue the test can mark as full. */
 class FullQueue implements Duplex<WatchRequest, WatchResponse> {
   sent = 0;
@@ -267,6 +270,39 @@ test('large responses come in fragments to those who can put them together', asy
   assert.deepEqual(parts.flatMap(shown), ['+a@2', '+b@3', '+c@4', '+d@5', '+e@6']);
   replayed.stream.cancel();
   watching.stream.cancel();
+});
+
+test('a revision of thousands of events arrives whole and in order: by gRPC, in fragments and as JSON', async (t) => {
+  const server = await runEtcd(t, { requestBytesMax: 20_000 });
+  const keys = Array.from({ length: 3_000 }, (_, at) => `k${1_000 + at}`);
+  // Some values are large enough to be sent from the store's memory.
+  const values = keys.map((key, at) => (at % 400 === 399 ? key.repeat(2_000) : key));
+  await Promise.all(keys.map((key, at) => server.member.kv.put(key, values[at] as string)));
+  const range = { key: bytes('k'), rangeEnd: bytes('l'), prevKv: true };
+  const [whole, fragmented] = [new Watching(server), new Watching(server)];
+  // The first watch fills the stream, so the second one reads the revision again.
+  whole.create(range);
+  whole.create(range);
+  fragmented.create({ ...range, fragment: true });
+  const json = new JsonStream(server, '/v3/watch');
+  json.send({ create_request: { key: base64('k'), range_end: base64('l'), prev_kv: true, watch_id: 7 } });
+  for (const stream of [whole, whole, fragmented, json]) await stream.next();
+  await call(server, DeleteRange, { key: range.key, rangeEnd: range.rangeEnd });
+  const expected = keys.map((key, at) => `DELETE ${key} ${values[at]}`);
+  assert.deepEqual([lines(await whole.next()), lines(await whole.next())], [expected, expected]);
+  const fragments = [await fragmented.next()];
+  while (fragments.at(-1)?.fragment === true) fragments.push(await fragmented.next());
+  assert.deepEqual(fragments.flatMap(lines), expected);
+  const { response: codec } = SERVICES['etcdserverpb.Watch'].Watch;
+  const sizes = fragments.map(({ events }) => codec.encode({ events }).length);
+  assert.ok(
+    sizes.every((size, at) => size <= 20_000 && size + (sizes[at + 1] ?? 20_001) > 20_000),
+    sizes.join(),
+  );
+  const line = codec.fromJson((await json.next()).result);
+  assert.deepEqual([line.watchId, line.header?.revision, lines(line)], [7, 3_002, expected]);
+  for (const { stream } of [whole, fragmented]) stream.cancel();
+  json.request.destroy();
 });
 
 test('progress is reported on request, once for the stream, after all events up to that revision', async (t) => {

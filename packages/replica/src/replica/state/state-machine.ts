@@ -104,6 +104,7 @@ export class StateMachine {
         response,
         events: NO_EVENTS,
         isPartial: undefined,
+        deferred: undefined,
         hasTooManyResults: undefined,
         hasTooManyEvents: undefined,
       };
@@ -128,8 +129,9 @@ export class StateMachine {
     }
     const command = commandIn(this.#platform, data);
     if (command === undefined) return NO_COMMAND;
-    const { response, events, isPartial, hasTooManyResults, hasTooManyEvents } = this.store.apply(command, resultsMax);
-    return { kind: command.operation.kind, response, events, isPartial, hasTooManyResults, hasTooManyEvents };
+    const applied = this.store.apply(command, resultsMax);
+    const { response, events, isPartial, deferred, hasTooManyResults, hasTooManyEvents } = applied;
+    return { kind: command.operation.kind, response, events, isPartial, deferred, hasTooManyResults, hasTooManyEvents };
   }
 
   /** Applies a configuration entry. The `config` argument is the resulting configuration, as computed by Raft. */

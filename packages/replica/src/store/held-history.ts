@@ -1,0 +1,32 @@
+/** A store's history, kept readable through later compactions. A watcher needs this while it reads a large revision over many turns. */
+import type { History } from './history-scan.js';
+import type { Keyspace } from './keyspace.js';
+import type { FrozenStore } from './snapshot.js';
+
+export class HeldHistory implements History {
+  readonly keyspace: Keyspace;
+  /** The store's compacted revision when the hold began. */
+  readonly compactRevision: number;
+  readonly #store: History;
+  readonly #view: FrozenStore;
+  readonly #onRelease: () => void;
+
+  /** `view` keeps the sweep from freeing the versions. The store itself keeps the index of changes until `onRelease` is called. */
+  constructor(store: History, view: FrozenStore, onRelease: () => void) {
+    this.keyspace = store.keyspace;
+    this.compactRevision = view.compactRevision;
+    this.#store = store;
+    this.#view = view;
+    this.#onRelease = onRelease;
+  }
+
+  get revision(): number {
+    return this.#store.revision;
+  }
+
+  /** Lets the store free the compacted history. Do not read the history afterwards. */
+  release(): void {
+    this.#view.release();
+    this.#onRelease();
+  }
+}

@@ -1,0 +1,127 @@
+/** Tests that a revision with many events reaches its watchers in one call, but is read and prepared over many turns. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { ConvertedEvents, type WatchEvent } from '../../src/watch/index.js';
+import { del, load, put, serialise, sweepAll } from '../store/support.js';
+import { Bench, Recorder, watchOf } from './support.js';
+
+const KEYS = 1000;
+const LIMITS = { changesPerReadMax: 10, sliceSteps: 10 };
+
+function filled(lease = 0n): Bench {
+  const bench = new Bench(LIMITS);
+  bench.apply({ kind: 'lease-grant', lease: 1n, ttlSeconds: 9, timeMs: 0 });
+  for (let number = 0; number < KEYS; number++) {
+    bench.apply(put(`k${1000 + number}`, 'v', { lease }));
+    if (lease !== 0n) bench.apply(put(`k${1000 + number}+`, 'v'));
+  }
+  return bench;
+}
+
+/** A sink that needs five slices to prepare a batch. */
+class Preparing extends Recorder {
+  slices = 0;
+
+  prepare(): boolean {
+    return ++this.slices < 5;
+  }
+}
+
+for (const [name, lease, operation] of [
+  ['a range', 0n, del('k', 'l')],
+  ['a lease', 1n, { kind: 'lease-revoke', lease: 1n }],
+] as const) {
+  test(`the deletion of ${name} with many watched keys is read in slices, prepared, and delivered in one call`, () => {
+    const bench = filled(lease);
+    const sink = new Preparing();
+    bench.watch(watchOf('k', 'l', { previous: true }), sink);
+    const { versions } = bench.store.keyspace;
+    let rows = versions.count;
+    bench.apply(operation);
+    let turns = 0;
+    for (let hasWork = true; hasWork; turns++) {
+      // Reading a deleted key writes its tombstone, a leaf of keys at a time.
+      assert.ok(versions.count - rows <= 128, `${versions.count - rows} keys were read in one turn`);
+      rows = versions.count;
+      hasWork = bench.hub.poll(1);
+    }
+    assert.ok(turns >= KEYS / LIMITS.changesPerReadMax, `${turns} turns`);
+    assert.deepEqual([sink.slices, sink.arrays.length, sink.revisions], [5, 1, [bench.store.revision]]);
+    assert.deepEqual(
+      sink.arrays[0]?.map(({ type, keyValue, previous }) => [type, keyValue.key, previous?.value.length]),
+      Array.from({ length: KEYS }, (_, number) => ['delete', `k${1000 + number}`, 1]),
+    );
+  });
+}
+
+test('compactions during a large revision end no watcher, and the history is freed afterwards', () => {
+  const bench = filled();
+  const { sink, watcher } = bench.watch(watchOf('k', 'l'));
+  bench.apply(del('k', 'l'));
+  let puts = 0;
+  while (sink.arrays.length === 0) {
+    bench.apply(put('k', `${puts++}`));
+    bench.compact(bench.store.revision);
+    sweepAll(bench.store, 100);
+    bench.hub.poll(1);
+  }
+  bench.poll();
+  assert.deepEqual([sink.compactedAt, sink.lines.length, watcher.isSynced], [undefined, KEYS + puts, true]);
+  sweepAll(bench.store, 100);
+  bench.store.checkInvariants();
+  assert.equal(bench.store.keyspace.versions.count, 1);
+});
+
+test('a watcher that closes, or whose sink fills up, in the middle of a large revision releases the history', () => {
+  for (const leave of ['close', 'fill'] as const) {
+    const bench = filled();
+    const sink = new Preparing();
+    const { watcher } = bench.watch(watchOf('k', 'l'), sink);
+    bench.apply(del('k', 'l'));
+    while (sink.slices < 2) bench.hub.poll(1);
+    if (leave === 'close') watcher.close();
+    else sink.room = 0;
+    bench.poll();
+    assert.deepEqual([bench.store.viewCount, sink.slices, sink.lines], [0, 2, []]);
+    sink.room = 9;
+    watcher.resume();
+    bench.poll();
+    assert.equal(sink.lines.length, leave === 'close' ? 0 : KEYS);
+  }
+});
+
+test('a large revision from the old store is completed after a snapshot has replaced that store', () => {
+  const bench = filled();
+  const { sink } = bench.watch(watchOf('k', 'l'));
+  bench.apply(del('k', 'l'));
+  bench.hub.poll(1);
+  bench.store = load(serialise(bench.store.freeze()));
+  bench.store.apply({ operation: put('k', 'new'), limits: undefined });
+  bench.hub.replaced();
+  bench.poll();
+  assert.deepEqual([sink.lines.length, sink.lines.at(-1)], [KEYS + 1, `put k=new @${bench.store.revision}`]);
+});
+
+test('watchers that arrive one after another share the reading of a large revision', () => {
+  const bench = filled();
+  bench.apply(del('k', 'l'));
+  const sinks = Array.from({ length: 20 }, () => {
+    const { sink } = bench.watch(watchOf('k', 'l', { startRevision: bench.store.revision }));
+    for (let turns = 0; turns < 3; turns++) bench.hub.poll(1);
+    assert.ok(bench.store.viewCount <= 1);
+    return sink;
+  });
+  bench.poll();
+  assert.ok(sinks.every(({ lines }) => lines.length === KEYS));
+  const readings = new Set(sinks.map(({ arrays }) => arrays[0])).size;
+  assert.ok(readings <= 3, `${readings} readings`);
+});
+
+test('a prepared batch is converted once, in slices', () => {
+  let conversions = 0;
+  const converted = new ConvertedEvents(() => conversions++);
+  const events = Array.from({ length: 2500 }, () => ({}) as WatchEvent);
+  assert.deepEqual([converted.prepare(events), conversions], [true, 1000]);
+  while (converted.prepare(events));
+  assert.deepEqual([converted.of(events), conversions], [[...events.keys()], 2500]);
+});
