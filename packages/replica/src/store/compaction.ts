@@ -126,7 +126,7 @@ export class Sweeper {
         pass.position = versions.key(head);
         return false;
       }
-      // Only the sweep removes keys, so the key at which the pass paused is still the cursor's first key.
+      // No command removes an existing key, so the key at which the pass paused is still the cursor's first key.
       const { resume } = pass;
       pass.resume = undefined;
       this.#budget--;
@@ -197,8 +197,10 @@ export class Sweeper {
   }
 
   /**
-   * Moves a key to a fuller page. Call this before cutting the key's chain, so that the versions that are cut off also get the new handle.
-   * Versions that an earlier pass cut off are already freed, or are waiting ahead of the old slot.
+   * Moves a key to the page that receives new keys. All versions of the key change in one step, however many there are.
+   *
+   * Call this before cutting the key's chain, so that the versions that are cut off also get the new handle. Versions that an earlier pass
+   * cut off are already freed, or are waiting ahead of the old slot.
    */
   #moveKey(head: Version): void {
     const { keys, versions } = this.#keyspace;

@@ -1,7 +1,13 @@
 /** A store's history, kept readable through later compactions. A watcher needs this while it reads a large revision over many turns. */
-import type { History } from './history-scan.js';
 import type { Keyspace } from './keyspace.js';
 import type { FrozenStore } from './snapshot.js';
+
+/** The source of a history scan: a Store, or a HeldHistory. */
+export interface History {
+  readonly keyspace: Keyspace;
+  readonly revision: number;
+  readonly compactRevision: number;
+}
 
 export class HeldHistory implements History {
   readonly keyspace: Keyspace;

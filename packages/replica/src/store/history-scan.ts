@@ -8,19 +8,11 @@
  * size only to finish a revision. revisionInSlices() reads a revision that is too large for one batch.
  */
 import { hasKeyInRange } from './cursor.js';
-import type { HeldHistory } from './held-history.js';
-import type { Keyspace } from './keyspace.js';
+import type { HeldHistory, History } from './held-history.js';
 import { RecordReader } from './record.js';
 import { type ChangeCursor, isCurrentAt } from './revision-index.js';
 import { deletedKeyValue, type Key, type KeyRange, type KeyValue, type StoreEvent } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
-
-/** The source of a scan: a Store, or a HeldHistory. */
-export interface History {
-  readonly keyspace: Keyspace;
-  readonly revision: number;
-  readonly compactRevision: number;
-}
 
 export interface HistoryScan {
   /** The last revision whose events have been returned. */
@@ -67,9 +59,9 @@ export function* revisionInSlices(
   options: HistoryOptions,
 ): Generator<readonly StoreEvent[], void> {
   const reader = new EventReader(history, range, options);
-  const cursor = history.keyspace.changes.cursor(revision, range);
+  const cursor = history.keyspace.changes.cursor(revision, range, revision);
   let events: StoreEvent[] = [];
-  for (let seen = 1; cursor.version !== NO_VERSION && cursor.revision === revision; seen++, cursor.next()) {
+  for (let seen = 1; cursor.version !== NO_VERSION; seen++, cursor.next()) {
     const event = reader.eventAt(cursor);
     if (event !== undefined) events.push(event);
     if (seen % changesMax !== 0) continue;
@@ -109,12 +101,11 @@ class Scan implements HistoryScan {
     const toRevision = Math.min(this.#toRevision, this.#history.revision);
     if (this.#revision >= toRevision || this.isCompacted || this.isAtOversized) return undefined;
     const events: StoreEvent[] = [];
-    const cursor = this.#history.keyspace.changes.cursor(this.#revision + 1, this.#range);
+    const cursor = this.#history.keyspace.changes.cursor(this.#revision + 1, this.#range, toRevision);
     let seen = 0;
     let earlierEvents = 0;
     for (; cursor.version !== NO_VERSION; cursor.next()) {
       const { revision } = cursor;
-      if (revision > toRevision) break;
       if (seen >= versionsMax && revision > this.#revision) return events;
       if (revision > this.#revision) earlierEvents = events.length;
       this.#revision = revision;

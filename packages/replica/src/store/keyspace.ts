@@ -196,9 +196,12 @@ export class Keyspace {
     return bytes;
   }
 
-  /** Estimated bytes that keys use on the JavaScript heap. Values, versions and the bytes of short keys live outside the heap. */
+  /**
+   * Estimated bytes on the JavaScript heap. Values, versions and the bytes of short keys live outside the heap. The objects around their
+   * arrays take less than one byte per version.
+   */
   get heapBytes(): number {
-    return this.keys.count * KEY_OVERHEAD_BYTES + this.keys.stringBytes;
+    return this.keys.count * KEY_OVERHEAD_BYTES + this.keys.stringBytes + this.versions.count;
   }
 
   /** See Store.streamBytes. */

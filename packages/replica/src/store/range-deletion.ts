@@ -51,10 +51,13 @@ export class RangeDeletion implements Mark, LazyDeletion {
    * The tombstones that expand() has visited, in key order. Undefined if the same transaction put one of the keys again: the sweep may free
    * that key's tombstone while this deletion is still in the index of changes.
    */
-  #tombstones: Version[] | undefined = [];
+  #tombstones: Int32Array | undefined;
+  #listed = 0;
   #isExpanded = false;
 
-  constructor(keyspace: Keyspace, range: KeyRange, revision: number, order: number) {
+  /** `keys` is the number of live keys in the range. */
+  constructor(keyspace: Keyspace, range: KeyRange, keys: number, revision: number, order: number) {
+    this.#tombstones = new Int32Array(keys);
     this.#keyspace = keyspace;
     this.#range = range;
     this.#position = range.key;
@@ -144,8 +147,8 @@ export class RangeDeletion implements Mark, LazyDeletion {
         return true;
       }
       const tombstone = this.tombstoneOf(head);
-      if (tombstone !== NO_VERSION) {
-        if (tombstone === versions.at(head, this.revision)) this.#tombstones?.push(tombstone);
+      if (tombstone !== NO_VERSION && this.#tombstones !== undefined) {
+        if (tombstone === versions.at(head, this.revision)) this.#tombstones[this.#listed++] = tombstone;
         else this.#tombstones = undefined;
       }
       cursor.next();
@@ -167,7 +170,7 @@ export class RangeDeletion implements Mark, LazyDeletion {
 
   walk(within: KeyRange): ChangesWalk {
     if (this.#isExpanded && this.#tombstones !== undefined) {
-      return new ListWalk(this.#keyspace.versions, this.#tombstones, within);
+      return new ListWalk(this.#keyspace.versions, this.#tombstones.subarray(0, this.#listed), within);
     }
     const key = within.key > this.#range.key ? within.key : this.#range.key;
     return new DeletionWalk(this.#keyspace, this, { key, rangeEnd: this.#range.rangeEnd }, within);
@@ -244,15 +247,15 @@ class DeletionWalk implements ChangesWalk {
 
 /** Iterates over the part of a deletion's tombstones, sorted by key, that lies within a range. */
 export class ListWalk implements ChangesWalk {
-  readonly #tombstones: readonly Version[];
+  readonly #tombstones: Int32Array;
   readonly #end: number;
   #index: number;
 
-  constructor(versions: Versions, tombstones: readonly Version[], within: KeyRange) {
+  constructor(versions: Versions, tombstones: Int32Array, within: KeyRange) {
     const end = endOf(within);
     this.#tombstones = tombstones;
-    this.#index = versions.lowerBound(tombstones, within.key) - 1;
-    this.#end = end === undefined ? tombstones.length : versions.lowerBound(tombstones, end);
+    this.#index = firstFrom(versions, tombstones, within.key) - 1;
+    this.#end = end === undefined ? tombstones.length : firstFrom(versions, tombstones, end);
   }
 
   get version(): Version {
@@ -263,4 +266,15 @@ export class ListWalk implements ChangesWalk {
     this.#index++;
     return this.#index < this.#end;
   }
+}
+
+/** Like Versions.lowerBound(). Passing a typed array to that method would slow down every lookup in the tree. */
+function firstFrom(versions: Versions, sorted: Int32Array, key: Key): number {
+  let low = 0;
+  for (let high = sorted.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if (versions.compareKey(sorted[middle] as Version, key) < 0) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }

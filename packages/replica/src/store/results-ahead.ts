@@ -1,16 +1,17 @@
 /**
- * Read-ahead buffer for range results. A result holds its key, and points to its record instead of copying the record. This is safe: records
- * are never overwritten, and their memory block (slab) stays alive while a reader refers to it.
+ * Read-ahead buffer for range results. A result copies its key, but only points to its record. This is safe: records are never
+ * overwritten, and their memory block (slab) stays alive while a reader refers to it.
  *
  * All read-ahead buffers of a store share one memory limit. Each result is charged for its record too, because the result can keep that
  * record in memory.
  */
+import type { KeyHandle, KeyTable } from './key-table.js';
 import type { RecordReader } from './record.js';
 import type { Key } from './types.js';
 
 const CHUNK_RESULTS = 4096;
 /** Bytes per result, besides its key and record. */
-const RESULT_BYTES = 48;
+const RESULT_BYTES = 30;
 
 /** Tracks the memory used by all read-ahead buffers of a store. */
 export interface AheadMemory {
@@ -18,11 +19,17 @@ export interface AheadMemory {
 }
 
 class Chunk {
-  readonly keys: Key[] = [];
+  /** The results' keys. Strings would exhaust a small heap long before the buffers reach their memory limit. */
+  readonly keys: KeyTable;
+  readonly handles: Int32Array = new Int32Array(CHUNK_RESULTS);
   readonly slabs: Uint8Array[] = [];
   readonly offsets: Int32Array = new Int32Array(CHUNK_RESULTS);
   readonly revisions: Float64Array = new Float64Array(CHUNK_RESULTS);
   readonly bytes: Int32Array = new Int32Array(CHUNK_RESULTS);
+
+  constructor(keys: KeyTable) {
+    this.keys = keys;
+  }
 }
 
 export class ResultsAhead {
@@ -37,18 +44,18 @@ export class ResultsAhead {
   }
 
   get isEmpty(): boolean {
-    return this.#at === (this.#chunks[0]?.keys.length ?? 0);
+    return this.#at === (this.#chunks[0]?.slabs.length ?? 0);
   }
 
   /** Buffers a result consisting of `key` and the reader's current record. */
-  push(key: Key, { slabBytes, recordOffset, recordBytes, modRevision }: RecordReader): void {
+  push(key: Key, { slabBytes, recordOffset, recordBytes, modRevision, versions }: RecordReader): void {
     let last = this.#chunks.at(-1);
-    if (last === undefined || last.keys.length === CHUNK_RESULTS) {
-      last = new Chunk();
+    if (last === undefined || last.slabs.length === CHUNK_RESULTS) {
+      last = new Chunk(versions.keys.another());
       this.#chunks.push(last);
     }
-    const index = last.keys.length;
-    last.keys.push(key);
+    const index = last.slabs.length;
+    last.handles[index] = last.keys.add(key);
     last.slabs.push(slabBytes);
     last.offsets[index] = recordOffset;
     last.revisions[index] = modRevision;
@@ -71,7 +78,7 @@ export class ResultsAhead {
 
   /** Removes the next result from the buffer and returns its key. Points the given reader at the result's record. */
   take(record: RecordReader): Key {
-    const { keys, slabs, offsets, revisions, bytes } = this.#chunks[0] as Chunk;
+    const { keys, handles, slabs, offsets, revisions, bytes } = this.#chunks[0] as Chunk;
     const index = this.#at;
     record.readAt(slabs[index] as Uint8Array, offsets[index] as number, revisions[index] as number);
     this.#count(-(bytes[index] as number));
@@ -80,6 +87,6 @@ export class ResultsAhead {
       this.#chunks.shift();
       this.#at = 0;
     }
-    return keys[index] as Key;
+    return keys.text(handles[index] as KeyHandle);
   }
 }

@@ -17,7 +17,8 @@
  * - Readers must see only the key's last change in R. Use isCurrentAt() to skip the earlier changes.
  * - The store's garbage collection (compaction.ts) may free the versions of those earlier changes, but frees no other version in the index.
  *   Call isCurrentAt() before reading a version at R.
- * - isCurrentAt() detects a freed version even if its handle has been reused, because the new version has a revision after R.
+ * - isCurrentAt() detects a freed version even if its handle has been reused, because the new version has another revision. The
+ *   store frees no version of R before all lazy deletions at R have written their tombstones.
  */
 
 import { EVERY_KEY } from './cursor.js';
@@ -180,16 +181,16 @@ export class RevisionIndex {
   }
 
   /**
-   * Returns a cursor at the first change at or above the given revision. After a trim(), the cursor may miss changes that are added later.
+   * Returns a cursor over the changes from `revision` to `through`. The cursor survives a trim() only if `through` is a past revision.
    *
    * `within` applies only to large range deletions, whose keys outside that range are skipped. The cursor returns all other changes
    * unfiltered.
    */
-  cursor(revision: number, within: KeyRange = EVERY_KEY): ChangeCursor {
+  cursor(revision: number, within: KeyRange = EVERY_KEY, through: number = Number.POSITIVE_INFINITY): ChangeCursor {
     const { chunk, index } = this.#find(revision);
     const deletions = this.#deletions;
     const walkOf = (number: number): ChangesWalk => (deletions.get(number) as ManyChanges).walk(within);
-    return new ChangeCursor(this.#chunks, chunk, index, walkOf);
+    return new ChangeCursor(this.#chunks, chunk, index, through, walkOf);
   }
 
   #find(revision: number): { readonly chunk: number; readonly index: number } {
@@ -237,15 +238,23 @@ export function isCurrentAt(
 export class ChangeCursor {
   readonly #chunks: readonly Chunk[];
   readonly #walkOf: (deletion: number) => ChangesWalk;
+  readonly #through: number;
   #chunk: number;
   #index: number;
   /** Iterator over the deleted keys while the cursor is at a large range deletion; otherwise undefined. */
   #walk: ChangesWalk | undefined;
 
-  constructor(chunks: readonly Chunk[], chunk: number, index: number, walkOf: (deletion: number) => ChangesWalk) {
+  constructor(
+    chunks: readonly Chunk[],
+    chunk: number,
+    index: number,
+    through: number,
+    walkOf: (deletion: number) => ChangesWalk,
+  ) {
     this.#chunks = chunks;
     this.#chunk = chunk;
     this.#index = index;
+    this.#through = through;
     this.#walkOf = walkOf;
   }
 
@@ -261,7 +270,8 @@ export class ChangeCursor {
   }
 
   get #entry(): Version {
-    return this.#chunks[this.#chunk]?.version(this.#index) ?? NO_VERSION;
+    const entry = this.#chunks[this.#chunk]?.version(this.#index) ?? NO_VERSION;
+    return this.revision > this.#through ? NO_VERSION : entry;
   }
 
   get revision(): number {

@@ -35,7 +35,7 @@ export class ScatteredDeletion implements LazyDeletion {
   readonly #order: number;
   readonly #keyspace: Keyspace;
   /** The tombstone of each key, or NO_VERSION if the tombstone has not been written yet. */
-  readonly #tombstones: Version[];
+  readonly #tombstones: Int32Array;
   /**
    * Tree nodes that were marked with this deletion and that expand() has yet to visit. A read may already have carried out the deletion on
    * some of these nodes.
@@ -46,7 +46,7 @@ export class ScatteredDeletion implements LazyDeletion {
   constructor(keyspace: Keyspace, keys: readonly Key[], revision: number, order: number) {
     this.#keyspace = keyspace;
     this.#keys = keys;
-    this.#tombstones = keys.map(() => NO_VERSION);
+    this.#tombstones = new Int32Array(keys.length);
     this.revision = revision;
     this.#order = order;
   }

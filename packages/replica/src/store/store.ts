@@ -588,6 +588,8 @@ export class Store {
       trimRevision = Math.min(trimRevision, frozen.compactRevision);
       oldestView = Math.min(oldestView, frozen.freezes);
     }
+    // A freed row must not get a tombstone of the same revision, or the index of changes could mistake the two (revision-index.ts).
+    if (this.#deletions.isPendingAt(trimRevision)) trimRevision--;
     return this.#sweeper.sweep(keysMax, trimRevision, oldestView) || this.#deletions.size > 0;
   }
 

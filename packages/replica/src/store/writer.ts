@@ -447,7 +447,7 @@ export class Writer {
     for (const watched of this.#partsWithEvents(range, deleted)) {
       this.#visitLive(watched, (head) => this.#addDeleteEvent(head));
     }
-    const deletion = new RangeDeletion(this.#keyspace, range, this.#revision + 1, this.#order);
+    const deletion = new RangeDeletion(this.#keyspace, range, deleted, this.#revision + 1, this.#order);
     deletion.run();
     this.deletions = [...this.deletions, deletion];
     return { kind: 'delete', revision: this.revisionNow, deleted, previous: [] };

@@ -1,6 +1,8 @@
 /** Tests that keys outside the heap keep their bytes and order while their slots are reused and moved, and that their memory is freed. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import * as fc from 'fast-check';
 import { type FrozenStore, historyScan, Store } from '../../src/store/index.js';
 import { KeyTable, PACKED_BYTES_MAX } from '../../src/store/key-table.js';
@@ -138,7 +140,41 @@ test('a watch from the compacted revision skips the freed tombstones of keys tha
     events?.map(({ type, keyValue }) => `${type} ${keyValue.key}`),
     [...expected('delete', 90, 10), ...expected('delete', 200, 10), ...expected('put', 100, 100)],
   );
-  assert.equal(store.range(ALL).kind, 'range');
+});
+
+test('a row that the sweep frees at the compacted revision is not mistaken for a tombstone written later', () => {
+  const store = new Store(platform);
+  for (let index = 0; index < 10_000; index++) apply(store, put(`k${numbered(index)}`, ''));
+  apply(store, put('a', ''));
+  apply(store, txn([], [del('k', 'l'), del('a', '\0'), put('a', '')]));
+  const { revision } = store;
+  apply(store, compact(revision));
+  sweepAll(store, 2000);
+  store.checkInvariants();
+  assert.equal(historyScan(store, ALL, revision, revision).next(1)?.length, 10_001);
+});
+
+test('buffered range results and the tombstones of range deletions stay off the heap', () => {
+  setFlagsFromString('--expose-gc');
+  const collect = runInNewContext('gc') as () => void;
+  const heapBytes = (): number => {
+    collect();
+    return getHeapStatistics().used_heap_size;
+  };
+  const keys = 100_000;
+  const store = new Store(platform, { collectEvents: false });
+  for (let index = 0; index < keys; index++) apply(store, put(numbered(index, PACKED_BYTES_MAX), ''));
+  const slices = store.rangeInSlices(ALL);
+  assert.ok(!('kind' in slices));
+  const before = heapBytes();
+  apply(store, del('0', '1'));
+  sweepAll(store, 2000);
+  apply(store, compact(2));
+  sweepAll(store, 2000);
+  assert.equal(store.viewCount, 0, 'the results are buffered');
+  const bytesPerKey = (heapBytes() - before) / keys;
+  assert.ok(bytesPerKey < 30, `${bytesPerKey} bytes per key`);
+  assert.equal(slices.next()[5]?.key, numbered(5, PACKED_BYTES_MAX));
 });
 
 function heapBytesOf(key: string, lease = 0n): number {

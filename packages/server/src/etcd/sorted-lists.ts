@@ -16,8 +16,8 @@ const SHORT_KEYS_MAX = 10_000;
 const KEYS_MAX = 4_000_000;
 
 /**
- * One request may sort at most (JavaScript heap size / this number) results. A request for a single range never reaches that limit, because
- * each stored key already takes more than this many bytes of heap.
+ * One request may sort at most (JavaScript heap size / this number) results. A request for a single range stays below that limit, because
+ * the heap quota admits fewer keys.
  */
 const HEAP_BYTES_PER_KEY = 64;
 
