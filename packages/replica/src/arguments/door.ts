@@ -51,8 +51,8 @@ export class CheckedDoor implements MemberDoor {
    * Cache of the last batch of watch events that was copied out of the store's memory. Watchers of the same range receive the same batch
    * one after another, so one copy serves them all.
    */
-  readonly #copies = new ConvertedEvents(copyOfEvent);
   #copied: { readonly from: readonly WatchEvent[]; readonly events: readonly WatchEvent[] } | undefined;
+  readonly #copies = new ConvertedEvents(copyOfEvent);
 
   constructor(door: MemberDoor) {
     this.#door = door;
@@ -112,12 +112,13 @@ export class CheckedDoor implements MemberDoor {
 
   watch(options: WatchOptions, sink: WatchSink): Watcher {
     const range = watchOptions('', options);
-    const { events, compacted, isFull, caughtUp } = (sink ?? {}) as Partial<WatchSink>;
+    const { events, compacted, isFull, caughtUp, prepare } = (sink ?? {}) as Partial<WatchSink>;
     if (typeof events !== 'function') throw invalid('sink.events', events, 'a function');
     if (typeof compacted !== 'function') throw invalid('sink.compacted', compacted, 'a function');
     if (isFull !== undefined && typeof isFull !== 'function') throw invalid('sink.isFull', isFull, 'a function');
     if (caughtUp !== undefined && typeof caughtUp !== 'function')
       throw invalid('sink.caughtUp', caughtUp, 'a function');
+    if (prepare !== undefined && typeof prepare !== 'function') throw invalid('sink.prepare', prepare, 'a function');
     const { key, rangeEnd } = range;
     if (rangeEnd !== undefined && rangeEnd !== EVERY_KEY_FROM && rangeEnd <= key) {
       throw invalidArgument('the range is empty: rangeEnd must be greater than key');
@@ -126,7 +127,10 @@ export class CheckedDoor implements MemberDoor {
       throw new QuorateError('busy', 'rejected', 'this member has reached its limit of watchers');
     return this.#door.watch(range, {
       events: (found, revision) => sink.events(this.#copiesOf(found), revision),
-      prepare: (found) => this.#copies.prepare(found),
+      // A sink with isFull() but without prepare() expects no turns between isFull() and events().
+      ...(isFull !== undefined && prepare === undefined
+        ? {}
+        : { prepare: (found) => this.#copies.prepare(found) || sink.prepare?.(this.#copiesOf(found)) === true }),
       compacted: (revision) => sink.compacted(revision),
       ...(isFull === undefined ? {} : { isFull: () => sink.isFull?.() === true }),
       ...(caughtUp === undefined ? {} : { caughtUp: (revision) => sink.caughtUp?.(revision) }),

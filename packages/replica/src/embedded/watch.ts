@@ -91,8 +91,10 @@ export class MemberWatch implements Watch {
         prepare: (events) => converted.prepare(events),
         events: (events, revision) => {
           mailbox.add({ revision, events: converted.of(events) });
-          return !mailbox.isFull;
+          return true;
         },
+        // Pause only when the next batch arrives. By then a fast reader has taken even a large batch.
+        isFull: () => mailbox.isFull,
         compacted: (compactRevision) => {
           const message = `the changes before revision ${compactRevision} are compacted: read the keys, and watch from there`;
           mailbox.end(new StoreError('compacted', 'invalid', message));

@@ -49,7 +49,7 @@ const IDS = { clusterId: MEMBER_ID, memberId: MEMBER_ID } as const;
 /** Milliseconds between checks for expired leases [E28]. */
 const EXPIRY_INTERVAL_MS = 500;
 
-/** An in-memory member. `nowMs` is the clock used for lease expiry. */
+/** An in-memory member. `testNowMs` is a test's clock for lease expiry. */
 export class Standalone implements Member, StoreOwner {
   readonly kv: StoreKv = new StoreKv(this);
   readonly cluster: Cluster;
@@ -68,19 +68,16 @@ export class Standalone implements Member, StoreOwner {
   #applied = 0;
   #settleStopped: (reason: Error | undefined) => void = () => {};
 
-  constructor(
-    name: string,
-    clientAddress: string,
-    faulted: (error: unknown) => void,
-    nowMs: () => number = () => systemClock.nowMs(),
-  ) {
-    this.#nowMs = nowMs;
-    this.#startMs = nowMs();
+  constructor(name: string, clientAddress: string, faulted: (error: unknown) => void, testNowMs?: () => number) {
+    this.#nowMs = testNowMs ?? (() => systemClock.nowMs());
+    this.#startMs = this.#nowMs();
     this.stopped = new Promise((resolve) => {
       this.#settleStopped = resolve;
     });
     this.cluster = new AloneCluster(() => this.#status(name, clientAddress));
-    this.#watches = new WatchHub(() => this.#store, { requestTurn: () => this.#requestPoll(), faulted });
+    // A test expects all events to have arrived once its clock has advanced, so even a large revision is delivered at once.
+    const limits = testNowMs === undefined ? {} : { eventsAtOnceMax: Number.MAX_SAFE_INTEGER };
+    this.#watches = new WatchHub(() => this.#store, { requestTurn: () => this.#requestPoll(), faulted }, limits);
     this.door = this.#makeDoor();
     this.#expiry = setInterval(() => this.#expireAll(), EXPIRY_INTERVAL_MS);
     this.#expiry.unref();

@@ -8,9 +8,9 @@
  * one cohort always makes progress. Thanks to merging, all cohorts together read only about three times as much history as the slowest
  * cohort alone.
  *
- * A revision with many events takes many turns (large-revision.ts). Meanwhile the cohort holds the store's history, and afterwards until
- * it has read the revisions that were written during those turns. A compaction therefore cannot end a watcher only because a revision was
- * large. Such a cohort merges with no other. Only one cohort at a time reads a large revision, which bounds the memory for events.
+ * A revision with many events takes many turns (large-revision.ts). The cohort holds the store's history meanwhile, and afterwards until
+ * it has caught up, so that a compaction does not end its watchers. A watcher that is paused leaves the cohort and loses this protection.
+ * Such a cohort merges with no other. Only one cohort at a time reads a large revision, which bounds the memory for events.
  *
  * Why no event is lost or repeated [B73] [B74] [B79]:
  *
@@ -27,12 +27,22 @@ import { deliverLargeRevision, type LargeRevisionOwner } from './large-revision.
 import type { WatchEvent } from './types.js';
 import { type HubWatcher, type Match, WatcherSet } from './watcher-set.js';
 
+/**
+ * A cohort that holds the history catches up in rounds. Each round reads the revisions that were written during the round before. After
+ * this many rounds the cohort releases the history anyway, because the writes may be faster than the cohort.
+ */
+const HELD_ROUNDS_MAX = 8;
+/** A cost in steps that ends the current poll. */
+const ALL_STEPS = Number.POSITIVE_INFINITY;
+
 /** The hub interface that the catch-up code depends on. */
 export interface CatchUpOwner extends LargeRevisionOwner {
   store(): Store;
   /** The last published revision. */
   frontier(): number;
   synced(): WatcherSet;
+  /** Calls the watcher's sink with the undelivered events that pass the watcher's filter. */
+  hand(watcher: HubWatcher, match: Match, through: number): void;
   /** Reports that the watcher has entered the synced set. */
   caughtUp(watcher: HubWatcher): void;
 }
@@ -66,8 +76,9 @@ interface Cohort {
   /** Whether the revision at the set's position has too many events for one read. */
   isAtLarge: boolean;
   held: HeldHistory | undefined;
-  /** The last revision to read from `held`. Infinity until the cohort has delivered its first read. */
+  /** The last revision of the current round of reading from `held`: see HELD_ROUNDS_MAX. */
   heldThrough: number;
+  roundsLeft: number;
 }
 
 export class CatchUp {
@@ -134,23 +145,35 @@ export class CatchUp {
    */
   enterSet(set: WatcherSet, held?: HeldHistory): void {
     const number = this.#nextNumber++;
-    this.#cohorts.push({
-      number,
-      set,
-      reading: undefined,
-      isAtLarge: false,
-      held,
-      heldThrough: Number.POSITIVE_INFINITY,
-    });
+    const heldThrough = Number.POSITIVE_INFINITY;
+    const cohort: Cohort = { number, set, reading: undefined, isAtLarge: false, held, heldThrough, roundsLeft: 0 };
+    if (held !== undefined) this.#hold(cohort, held);
+    this.#cohorts.push(cohort);
   }
 
   /** Ends every hold after the last published revision. Call this before the frontier moves into a store that replaced the held one. */
   limitHolds(): void {
-    for (const cohort of this.#cohorts) this.#limitHold(cohort);
+    for (const cohort of this.#cohorts) {
+      if (cohort.held === undefined || cohort.roundsLeft === 0) continue;
+      cohort.heldThrough = this.#owner.frontier();
+      cohort.roundsLeft = 0;
+    }
   }
 
-  #limitHold(cohort: Cohort): void {
-    if (cohort.held !== undefined) cohort.heldThrough = Math.min(cohort.heldThrough, this.#owner.frontier());
+  #hold(cohort: Cohort, held: HeldHistory): HeldHistory {
+    cohort.held = held;
+    cohort.heldThrough = cohort.set.position;
+    cohort.roundsLeft = HELD_ROUNDS_MAX;
+    return held;
+  }
+
+  #endRound(cohort: Cohort): void {
+    if (cohort.roundsLeft === 0 || cohort.set.position > this.#owner.frontier()) {
+      this.#release(cohort);
+      return;
+    }
+    cohort.roundsLeft--;
+    cohort.heldThrough = this.#owner.frontier();
   }
 
   #release(cohort: Cohort): void {
@@ -203,14 +226,16 @@ export class CatchUp {
     while (steps < stepsMax && cohort.set.size > 0) {
       if (cohort.reading !== undefined) {
         steps += this.#handOut(cohort, cohort.reading, stepsMax - steps);
+        // Give the sinks a turn to pass their events on. A watcher whose sink fills up would lose the held history.
+        if (cohort.held !== undefined) return ALL_STEPS;
         continue;
       }
       if (this.#large?.cohort === cohort) {
-        steps += this.#continueLarge(cohort, this.#large.work);
+        steps += this.#continueLarge(this.#large.work);
         continue;
       }
       const { set } = cohort;
-      if (set.position > cohort.heldThrough) this.#release(cohort);
+      if (set.position > cohort.heldThrough) this.#endRound(cohort);
       steps += this.#dropCompacted(cohort);
       const isDone = set.position > this.#owner.frontier();
       const other = isDone ? this.#owner.synced() : this.#joinable(set.position, cohort)?.set;
@@ -223,17 +248,24 @@ export class CatchUp {
   }
 
   #beginLarge(cohort: Cohort): void {
-    cohort.held ??= this.#owner.store().holdHistory();
-    this.#large = { cohort, work: deliverLargeRevision(this.#owner, cohort.held, cohort.set) };
+    const { set } = cohort;
+    // A new cohort begins a little before its watchers (see enter()). Do not read a large revision that none of them needs.
+    const needed = Math.min(set.firstNeeded, this.#owner.frontier() + 1);
+    cohort.isAtLarge = false;
+    if (needed > set.position) {
+      set.position = needed;
+      return;
+    }
+    const held = cohort.held ?? this.#hold(cohort, this.#owner.store().holdHistory());
+    this.#large = { cohort, work: deliverLargeRevision(this.#owner, held, set) };
   }
 
-  #continueLarge(cohort: Cohort, work: Generator<number, void>): number {
+  #continueLarge(work: Generator<number, void>): number {
     const slice = work.next();
     if (slice.done !== true) return slice.value;
+    // End this cohort's turn, so that a waiting cohort may read its large revision next.
     this.#large = undefined;
-    cohort.isAtLarge = false;
-    this.#limitHold(cohort);
-    return 1;
+    return ALL_STEPS;
   }
 
   /**
@@ -296,9 +328,9 @@ export class CatchUp {
 
   #read(cohort: Cohort): number {
     const { set } = cohort;
-    const { changesPerReadMax, eventsPerRevisionMax } = this.#owner.limits;
+    const { changesPerReadMax, eventsAtOnceMax, eventsPerRevisionMax } = this.#owner.limits;
     const through = Math.min(this.#owner.frontier(), cohort.heldThrough);
-    const eventsMax = Math.min(changesPerReadMax, eventsPerRevisionMax);
+    const eventsMax = Math.min(eventsAtOnceMax, eventsPerRevisionMax);
     const options = { previous: set.wantsPrevious, eventsPerRevisionMax: eventsMax };
     const scan = historyScan(cohort.held ?? this.#owner.store(), set.range, set.position, through, options);
     const events = scan.next(changesPerReadMax) ?? [];
@@ -331,7 +363,6 @@ export class CatchUp {
     reading.handed = call.end;
     reading.call = undefined;
     if (call.through === reading.through) cohort.reading = undefined;
-    this.#limitHold(cohort);
     return steps + 1;
   }
 }

@@ -18,6 +18,7 @@ import { assert } from './assert.js';
 import { CatchUp } from './catch-up.js';
 import {
   WATCH_LIMITS,
+  type WatchEvent,
   type Watcher,
   type WatchHubOwner,
   type WatchLimits,
@@ -86,7 +87,9 @@ export class WatchHub {
       store: source,
       frontier: () => this.#frontier,
       synced: () => this.#synced,
-      prepare: (watcher, match, through) => this.#prepare(watcher, match, through),
+      pauseIfFull: (watcher) => this.#pauseIfFull(watcher),
+      prepare: (watcher, events) => this.#prepare(watcher, events),
+      give: (watcher, events, through) => this.#give(watcher, events, through),
       hand: (watcher, match, through) => this.#hand(watcher, match, through),
       caughtUp: (watcher) => this.#caughtUp(watcher),
       endCompacted: (watcher, revision) => this.#endCompacted(watcher, revision),
@@ -261,7 +264,7 @@ export class WatchHub {
   #collectFrom(store: Store): void {
     store.collectEvents = true;
     store.eventsMax = this.limits.eventsPerRevisionMax;
-    store.deferredKeysMin = this.limits.changesPerReadMax;
+    store.deferredKeysMin = this.limits.eventsAtOnceMax;
     store.watchedWithin = (range) => this.#synced.within(range);
   }
 
@@ -381,10 +384,10 @@ export class WatchHub {
   #hand(watcher: HubWatcher, { selection }: Match, through: number): void {
     if (watcher.next > through) return;
     const events = selection.passing(watcher.filter, watcher.next);
-    if (events.length > 0 && this.#isFull(watcher)) {
-      this.#pause(watcher);
-      return;
-    }
+    if (events.length === 0 || !this.#pauseIfFull(watcher)) this.#give(watcher, events, through);
+  }
+
+  #give(watcher: HubWatcher, events: readonly WatchEvent[], through: number): void {
     watcher.next = through + 1;
     if (events.length === 0) return;
     this.#eventsDelivered += events.length;
@@ -397,30 +400,24 @@ export class WatchHub {
     if (!wantsMore) this.#pause(watcher);
   }
 
-  /** See WatchSink.prepare(). A watcher whose sink is full is paused, so that the sink prepares nothing in vain. */
-  #prepare(watcher: HubWatcher, { selection }: Match, through: number): boolean {
-    if (watcher.next > through || watcher.sink.prepare === undefined) return false;
-    const events = selection.passing(watcher.filter, watcher.next);
-    if (events.length === 0) return false;
-    if (this.#isFull(watcher)) {
-      this.#pause(watcher);
-      return false;
-    }
+  #prepare(watcher: HubWatcher, events: readonly WatchEvent[]): boolean {
     try {
-      return watcher.sink.prepare(events);
+      return watcher.sink.prepare?.(events) === true;
     } catch (error) {
       this.#fail(watcher, error);
       return false;
     }
   }
 
-  #isFull(watcher: HubWatcher): boolean {
+  /** Returns true if the watcher can take no events: its sink is full or has thrown an error. */
+  #pauseIfFull(watcher: HubWatcher): boolean {
     try {
-      return watcher.sink.isFull?.() === true;
+      if (watcher.sink.isFull?.() !== true) return false;
+      this.#pause(watcher);
     } catch (error) {
       this.#fail(watcher, error);
-      return true;
     }
+    return true;
   }
 
   /** Pauses the watcher at its current position. Does nothing if the watcher is already closed. */

@@ -16,10 +16,12 @@ import type { HubWatcher, Match, WatcherSet, WatchGroup } from './watcher-set.js
 
 export interface LargeRevisionOwner {
   readonly limits: WatchLimits;
+  /** Pauses the watcher and returns true if its sink is full. */
+  pauseIfFull(watcher: HubWatcher): boolean;
   /** Lets the watcher's sink do one slice of its preparation. Returns true if more remains. */
-  prepare(watcher: HubWatcher, match: Match, through: number): boolean;
-  /** Calls the watcher's sink with the undelivered events that pass the watcher's filter. */
-  hand(watcher: HubWatcher, match: Match, through: number): void;
+  prepare(watcher: HubWatcher, events: readonly WatchEvent[]): boolean;
+  /** Advances the watcher past `through`, and calls its sink with the events, if there are any. */
+  give(watcher: HubWatcher, events: readonly WatchEvent[], through: number): void;
   /**
    * Closes a watcher that cannot receive its next revision: that revision was compacted, or its events exceed `eventsPerRevisionMax`. Both
    * cases are reported as a compaction, and `compactRevision` is the revision at which a new watch can start.
@@ -38,11 +40,23 @@ export function* deliverLargeRevision(owner: LargeRevisionOwner, history: HeldHi
     const served = yield* chooseServed(owner, history, set);
     matches = (yield* readMatches(owner.limits, history, set, served)) ?? [];
   }
-  for (const match of matches) {
-    for (const watcher of match.group.watchers) {
-      while (watcher.set === set && owner.prepare(watcher, match, revision)) yield owner.limits.sliceSteps;
-      if (watcher.set === set) owner.hand(watcher, match, revision);
-      yield owner.limits.changesPerReadMax;
+  const { eventsAtOnceMax, sliceSteps } = owner.limits;
+  let mayOverfill = true;
+  for (const { group, selection } of matches) {
+    for (const watcher of group.watchers) {
+      const events = watcher.next > revision ? [] : selection.passing(watcher.filter, revision);
+      if (events.length === 0) continue;
+      // A busy stream may be full at the end of every reading. So each reading serves one watcher that has missed an earlier reading and
+      // has had room since then.
+      if (mayOverfill && watcher.missedRevision === revision && watcher.sink.prepare !== undefined) {
+        mayOverfill = false;
+      } else if (owner.pauseIfFull(watcher)) {
+        watcher.missedRevision = revision;
+        continue;
+      }
+      while (events.length > eventsAtOnceMax && watcher.set === set && owner.prepare(watcher, events)) yield sliceSteps;
+      if (watcher.set === set) owner.give(watcher, events, revision);
+      yield Math.min(events.length, sliceSteps);
     }
   }
   set.position = revision + 1;

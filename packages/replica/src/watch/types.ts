@@ -39,7 +39,8 @@ export interface WatchSink {
    * Called repeatedly before events() receives a revision with many events, until it returns false. Each call should do about a millisecond
    * of the work for these events, such as encoding them, so that events() does not hold up other requests.
    *
-   * The watcher may be paused or closed before events() is called. Keep prepared results in a WeakMap whose key is the array.
+   * The watcher may be closed before events() is called, so keep prepared results in a WeakMap whose key is the array. isFull() is asked
+   * before the first slice only, and not again for this revision once the watcher has been paused and resumed.
    */
   prepare?(events: readonly WatchEvent[]): boolean;
   /**
@@ -97,11 +98,10 @@ export interface WatchHubOwner {
 export interface WatchLimits {
   /** Maximum number of watchers. Each takes 0.6 KB, or 0.2 KB if it shares its key range with other watchers. */
   readonly watchersMax: number;
-  /**
-   * Soft limit on the number of changes in one read of the history. The limit is exceeded only to finish a revision. A revision with more
-   * events than this is delivered over several turns (large-revision.ts).
-   */
+  /** Soft limit on the number of changes in one read of the history. The limit is exceeded only to finish a revision. */
   readonly changesPerReadMax: number;
+  /** A revision with more events than this is delivered over several turns (large-revision.ts). */
+  readonly eventsAtOnceMax: number;
   /**
    * Maximum number of events kept in memory for one revision. If a revision has more events, the watchers whose events do not fit are
    * closed: see WatchSink.compacted().
@@ -124,6 +124,7 @@ export interface WatchLimits {
 export const WATCH_LIMITS: WatchLimits = {
   watchersMax: 1_000_000,
   changesPerReadMax: 1_000,
+  eventsAtOnceMax: 1_000,
   eventsPerRevisionMax: Number.MAX_SAFE_INTEGER,
   bytesPerCallMax: 1024 * 1024,
   sliceSteps: 2_000,

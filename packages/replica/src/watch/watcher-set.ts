@@ -54,6 +54,8 @@ export class HubWatcher implements Watcher, KeyRange {
    */
   set: WatcherSet | undefined;
   isClosed = false;
+  /** The last large revision that was read for this watcher in vain, because its sink was full. */
+  missedRevision = 0;
   readonly #owner: WatcherOwner;
   readonly #startRevision: number;
 
@@ -165,6 +167,13 @@ export class WatcherSet {
       else if (earlierEnd(last.rangeEnd, part.rangeEnd) === last.rangeEnd) last.rangeEnd = part.rangeEnd;
     }
     return merged;
+  }
+
+  /** The first revision that any watcher in the set needs. Visits every watcher. */
+  get firstNeeded(): number {
+    let first = Number.POSITIVE_INFINITY;
+    for (const { position } of this.all()) first = Math.min(first, position);
+    return first;
   }
 
   /** Moves the watchers of keys in `ranges` to a new set at the same position, except for watchers that start after `revision`. */

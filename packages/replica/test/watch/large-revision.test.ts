@@ -1,12 +1,15 @@
 /** Tests that a revision with many events reaches its watchers in one call, but is read and prepared over many turns. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+import { type MemberStore, openStandalone } from '../../src/index.js';
+import { testStore } from '../../src/test-store.js';
 import { ConvertedEvents, type WatchEvent } from '../../src/watch/index.js';
 import { del, load, put, serialise, sweepAll } from '../store/support.js';
 import { Bench, Recorder, watchOf } from './support.js';
 
 const KEYS = 1000;
-const LIMITS = { changesPerReadMax: 10, sliceSteps: 10 };
+const LIMITS = { changesPerReadMax: 10, eventsAtOnceMax: 10, sliceSteps: 10 };
 
 function filled(lease = 0n): Bench {
   const bench = new Bench(LIMITS);
@@ -72,22 +75,15 @@ test('compactions during a large revision end no watcher, and the history is fre
   assert.equal(bench.store.keyspace.versions.count, 1);
 });
 
-test('a watcher that closes, or whose sink fills up, in the middle of a large revision releases the history', () => {
-  for (const leave of ['close', 'fill'] as const) {
-    const bench = filled();
-    const sink = new Preparing();
-    const { watcher } = bench.watch(watchOf('k', 'l'), sink);
-    bench.apply(del('k', 'l'));
-    while (sink.slices < 2) bench.hub.poll(1);
-    if (leave === 'close') watcher.close();
-    else sink.room = 0;
-    bench.poll();
-    assert.deepEqual([bench.store.viewCount, sink.slices, sink.lines], [0, 2, []]);
-    sink.room = 9;
-    watcher.resume();
-    bench.poll();
-    assert.equal(sink.lines.length, leave === 'close' ? 0 : KEYS);
-  }
+test('a watcher that closes in the middle of a large revision releases the history', () => {
+  const bench = filled();
+  const sink = new Preparing();
+  const { watcher } = bench.watch(watchOf('k', 'l'), sink);
+  bench.apply(del('k', 'l'));
+  while (sink.slices < 2) bench.hub.poll(1);
+  watcher.close();
+  bench.poll();
+  assert.deepEqual([bench.store.viewCount, sink.slices, sink.lines], [0, 2, []]);
 });
 
 test('a large revision from the old store is completed after a snapshot has replaced that store', () => {
@@ -115,6 +111,82 @@ test('watchers that arrive one after another share the reading of a large revisi
   assert.ok(sinks.every(({ lines }) => lines.length === KEYS));
   const readings = new Set(sinks.map(({ arrays }) => arrays[0])).size;
   assert.ok(readings <= 3, `${readings} readings`);
+});
+
+test('a later large deletion right after a compaction does not disturb the reading', () => {
+  const bench = filled();
+  for (let number = 0; number < KEYS; number++) bench.apply(put(`x${number}`, ''));
+  const { sink } = bench.watch(watchOf('k', 'l'));
+  bench.apply(del('k', 'l'));
+  for (let turns = 0; turns < 5; turns++) bench.hub.poll(1);
+  bench.compact(bench.store.revision);
+  bench.apply(del('x', 'y'));
+  bench.poll();
+  assert.equal(sink.lines.length, KEYS);
+});
+
+test('the history stays held through a second large deletion', () => {
+  const bench = filled();
+  for (let number = 0; number < KEYS; number++) bench.apply(put(`x${number}`, ''));
+  const { sink } = bench.watch(watchOf('k', 'y'));
+  bench.apply(del('k', 'l'));
+  bench.apply(del('x', 'y'));
+  while (bench.hub.poll(10)) {
+    bench.apply(put('z', ''));
+    bench.compact(bench.store.revision);
+  }
+  assert.deepEqual([sink.compactedAt, sink.lines.length, bench.store.viewCount], [undefined, 2 * KEYS, 0]);
+});
+
+test('a sink that is full at the end of every reading still gets the revision', () => {
+  const bench = filled();
+  const sink = new Preparing(0);
+  const { watcher } = bench.watch(watchOf('k', 'l'), sink);
+  bench.apply(del('k', 'l'));
+  bench.poll();
+  assert.equal(sink.lines.length, 0);
+  watcher.resume();
+  bench.poll();
+  assert.equal(sink.lines.length, KEYS);
+});
+
+/** Fills the store with watched keys. The returned promise resolves with the number of deletions before the next put of such a key. */
+async function watchDeletions(
+  store: MemberStore | ReturnType<typeof testStore>,
+): Promise<{ readonly deletions: Promise<number> }> {
+  await Promise.all(Array.from({ length: 3000 }, (_, number) => store.kv.put(`k${number}`, '')));
+  const count = async (): Promise<number> => {
+    let events = 0;
+    for await (const { type } of store.watch({ prefix: 'k' })) {
+      if (type === 'put') break;
+      events++;
+    }
+    return events;
+  };
+  const deletions = count();
+  await setImmediate();
+  return { deletions };
+}
+
+test('the reader of an embedded watch survives a compaction after a large deletion', async (t) => {
+  const store = openStandalone();
+  t.after(() => store.close());
+  const { deletions } = await watchDeletions(store);
+  await store.kv.deleteRange({ prefix: 'k' });
+  await store.kv.put('other', '');
+  await store.kv.compact((await store.kv.put('other', '')).revision);
+  await store.kv.put('k', '');
+  assert.equal(await deletions, 3000);
+});
+
+test('a test store has delivered a large deletion once its clock has advanced', async (t) => {
+  const store = testStore();
+  t.after(() => store.close());
+  const { deletions } = await watchDeletions(store);
+  await store.kv.deleteRange({ prefix: 'k' });
+  await store.kv.put('k', '');
+  await store.clock.advance(1);
+  assert.equal(await Promise.race([deletions, Promise.resolve('not yet')]), 3000);
 });
 
 test('a prepared batch is converted once, in slices', () => {
