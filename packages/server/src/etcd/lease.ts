@@ -3,7 +3,7 @@ import {
   type LeaseGrantRequest,
   type LeaseGrantResponse,
   type LeaseKeepAliveRequest,
-  type LeaseKeepAliveResponse,
+  LeaseKeepAliveResponse,
   type LeaseLeasesResponse,
   type LeaseRevokeRequest,
   type LeaseRevokeResponse,
@@ -113,6 +113,13 @@ export class LeaseService {
 /** Maximum renewals in flight per stream. */
 const RENEWALS_MAX = 1024;
 
+/** The fields of a keep-alive response other than its header. */
+interface Renewed {
+  readonly ID: LeaseId;
+  readonly TTL: number;
+  readonly encoded: readonly Uint8Array[];
+}
+
 /**
  * One client's stream of lease renewals, answered in order. To bound memory, the server pauses reading from the stream while too many
  * renewals are in flight, or while the client leaves responses unread.
@@ -122,8 +129,10 @@ class KeepAlive {
   readonly #renewals: Renewals;
   readonly #stream: Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
   #endStop: () => void = () => {};
-  /** Responses waiting to be sent in order, by request number. */
-  readonly #answers = new Map<number, LeaseKeepAliveResponse>();
+  /** Responses that wait for earlier ones, by request number. */
+  readonly #answers = new Map<number, Renewed>();
+  /** The last response. Most streams renew one lease, so the next response is usually the same. */
+  #last: Renewed | undefined;
   #received = 0;
   #answered = 0;
   #isFull = false;
@@ -169,9 +178,19 @@ class KeepAlive {
       }
       // For an unknown lease, respond with a TTL of 0 instead of an error [E29].
       const TTL = result.value.kind === 'lease' ? result.value.ttlSeconds : 0;
-      this.#answers.set(number, { header: this.#owner.headers.now(), ID, TTL });
+      if (this.#last?.ID !== ID || this.#last.TTL !== TTL) {
+        this.#last = { ID, TTL, encoded: [LeaseKeepAliveResponse.encode({ ID, TTL })] };
+      }
+      if (number === this.#answered) this.#answer(this.#last);
+      else this.#answers.set(number, this.#last);
       this.#send();
     });
+  }
+
+  #answer({ encoded }: Renewed): void {
+    const { headers, door } = this.#owner;
+    this.#answered += 1;
+    if (!this.#stream.sendEncoded(encoded, headers.answer(door.header.revision))) this.#isFull = true;
   }
 
   #send(): void {
@@ -181,8 +200,7 @@ class KeepAlive {
       answer = this.#answers.get(this.#answered)
     ) {
       this.#answers.delete(this.#answered);
-      this.#answered += 1;
-      if (!this.#stream.send(answer)) this.#isFull = true;
+      this.#answer(answer);
     }
     if (this.#isHalfClosed && this.#answered === this.#received) this.#end(undefined);
     else this.#regulate();

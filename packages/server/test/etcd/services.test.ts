@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import type { ServiceError } from '@grpc/grpc-js';
 import {
   type LeaseKeepAliveRequest,
-  type LeaseKeepAliveResponse,
+  LeaseKeepAliveResponse,
   type MessageInit,
   type Method,
   RangeRequest,
@@ -306,13 +306,13 @@ class PausingStream implements Duplex<unknown, unknown> {
 
   onDrain(): void {}
 
-  send(message: unknown): boolean {
-    this.answers.push((message as LeaseKeepAliveResponse).ID);
-    return true;
+  send(): boolean {
+    throw new Error('not used');
   }
 
-  sendEncoded(): boolean {
-    throw new Error('not used');
+  sendEncoded(parts: readonly Uint8Array[]): boolean {
+    this.answers.push(LeaseKeepAliveResponse.decode(Buffer.concat(parts)).ID);
+    return true;
   }
 
   readonly isFull = false;
