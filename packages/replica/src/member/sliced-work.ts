@@ -1,17 +1,18 @@
 /**
  * Runs long tasks in short time slices, so that they do not hold up other requests. All members in this process share one scheduler.
  *
- * Each event loop iteration runs slices until its time budget (PASS_MS) is used up. Clients take turns, one slice at a time. If a client
+ * Each event loop iteration runs slices until its time budget is used up. Clients take turns, one slice at a time. If a client
  * has several tasks, those tasks take turns too.
  */
 import { systemClock } from '../adapters/system.js';
 import { soon } from '../adapters/timers.js';
 
 /**
- * Milliseconds that long-running tasks may use per event loop iteration. The budget is small because other requests wait while these tasks
- * run. A client's write takes about three iterations, so it can be delayed by three times this budget.
+ * Bounds for the milliseconds that long-running tasks may use per event loop iteration. Within the bounds, the tasks get as much time as
+ * the rest of the iteration took. A lone write takes several short iterations, and so waits little. Under load, the tasks still advance.
  */
-const PASS_MS = 0.5;
+const PASS_MS_MIN = 0.1;
+const PASS_MS_MAX = 0.5;
 /**
  * Maximum number of requests that may start their work immediately in one event loop iteration. Each of them runs one time slice without
  * queueing.
@@ -29,6 +30,8 @@ export class SlicedWork {
   readonly #tasks: Map<unknown, SlicedTask[]> = new Map();
   #firstSlices = 0;
   #isScheduled = false;
+  /** When the tasks last stopped for other work. */
+  #pausedMs = 0;
 
   /** Whether the task queue is empty. */
   get isIdle(): boolean {
@@ -81,7 +84,8 @@ export class SlicedWork {
   readonly #pass = (): void => {
     this.#isScheduled = false;
     this.#firstSlices = 0;
-    const endMs = systemClock.nowMs() + PASS_MS;
+    const begunMs = systemClock.nowMs();
+    const endMs = begunMs + Math.min(PASS_MS_MAX, Math.max(PASS_MS_MIN, begunMs - this.#pausedMs));
     try {
       // Round-robin: deleting and re-inserting a client moves it to the end of the map.
       for (const [client, tasks] of this.#tasks) {
@@ -89,7 +93,8 @@ export class SlicedWork {
         const task = tasks.shift();
         if (tasks.length > 0) this.#tasks.set(client, tasks);
         if (task?.() === true) this.add(task, client);
-        if (systemClock.nowMs() >= endMs) break;
+        this.#pausedMs = systemClock.nowMs();
+        if (this.#pausedMs >= endMs) break;
       }
     } finally {
       this.#schedule();
