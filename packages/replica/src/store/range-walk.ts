@@ -12,6 +12,7 @@
  * - Any other order: visit all keys to select the results (selection.ts), then sort and return the results.
  */
 import { Cursor } from './cursor.js';
+import type { KeyHandle, KeyTable } from './key-table.js';
 import { countLatest, type ReadView } from './read-view.js';
 import type { RecordReader } from './record.js';
 import { ResultsAhead } from './results-ahead.js';
@@ -24,6 +25,8 @@ const VERSIONS_PER_STEP = 16;
 
 export class RangeWalk {
   readonly operation: RangeOperation;
+  /** Length of the current result's key. */
+  keyBytes = 0;
   /** The current result's fields other than the key. The next read from the store overwrites them. */
   readonly record: RecordReader;
   /** True if the range has more keys than `limit`. Valid once `isDone` is true. */
@@ -43,8 +46,9 @@ export class RangeWalk {
   readonly #offersMax: number;
   #cursor: Cursor;
   #version: Version = NO_VERSION;
-  /** The current result's key if the result came from #ahead; #version may then have been freed. */
-  #aheadKey: Key | undefined;
+  /** The current result's key, and the table that holds it: the store's, or one of #ahead. */
+  #key = 0 as KeyHandle;
+  #keys: KeyTable;
   /** Number of keys in the range; undefined until it is known. */
   #knownCount: number | undefined;
   /** #visited counts the keys visited in the range. #passed counts the visited keys that passed the request's filters. */
@@ -73,6 +77,7 @@ export class RangeWalk {
     const { countOnly, limit, revision, sortOrder, sortTarget } = operation;
     this.operation = operation;
     this.record = view.record;
+    this.#keys = view.record.versions.keys;
     this.#view = view;
     this.#freeze = freeze;
     this.#isLatest = revision <= 0 || revision === view.revision;
@@ -92,21 +97,12 @@ export class RangeWalk {
 
   /** The key of the result that step() has found. `keyBytes` and copyKey() are faster, because they create no string. */
   get key(): Key {
-    return this.#aheadKey ?? this.record.versions.key(this.#version);
-  }
-
-  get keyBytes(): number {
-    const { versions } = this.record;
-    return this.#aheadKey?.length ?? versions.keys.length(versions.keyHandle(this.#version));
+    return this.#keys.text(this.#key);
   }
 
   /** Copies the current result's key to `offset` in `into`, and returns the key's length. */
   copyKey(into: Uint8Array, offset: number): number {
-    const { versions } = this.record;
-    const key = this.#aheadKey;
-    if (key === undefined) return versions.keys.copy(versions.keyHandle(this.#version), into, offset);
-    for (let at = 0; at < key.length; at++) into[offset + at] = key.charCodeAt(at);
-    return key.length;
+    return this.#keys.copy(this.#key, into, offset);
   }
 
   get isDone(): boolean {
@@ -175,15 +171,27 @@ export class RangeWalk {
   step(): boolean {
     if (this.#ahead === undefined || this.#ahead.isEmpty) return this.#stepOn();
     this.work++;
-    this.#aheadKey = this.#ahead.take(this.record);
+    const { keys } = this.#ahead;
+    this.#setKey(keys, this.#ahead.take(this.record));
     return true;
+  }
+
+  #setKey(keys: KeyTable, key: KeyHandle): void {
+    this.#keys = keys;
+    this.#key = key;
+    this.keyBytes = keys.length(key);
+  }
+
+  #setVersion(version: Version): void {
+    const { versions } = this.record;
+    this.#version = version;
+    this.#setKey(versions.keys, versions.keyHandle(version));
   }
 
   #stepOn(): boolean {
     if (this.#isCutShort) throw new Error('a released view of the store was read');
     if (this.#isOver) return false;
     this.work++;
-    this.#aheadKey = undefined;
     if (this.#selection === undefined) return this.#visitNext();
     if (!this.#isSelecting) return this.#returnNext(this.#selection);
     this.#selectNext(this.#selection);
@@ -220,7 +228,7 @@ export class RangeWalk {
       this.#end();
       return false;
     }
-    this.#version = selection.version(this.#returned);
+    this.#setVersion(selection.version(this.#returned));
     this.#returned++;
     this.record.read(this.#version);
     return true;
@@ -247,7 +255,7 @@ export class RangeWalk {
     record.read(version);
     if (this.#hasFilters && !passesFilters(this.operation, record.modRevision, record.createRevision)) return false;
     this.#passed++;
-    this.#version = version;
+    this.#setVersion(version);
     return true;
   }
 

@@ -76,9 +76,14 @@ export class ResultsAhead {
     this.#at = 0;
   }
 
-  /** Removes the next result from the buffer and returns its key. Points the given reader at the result's record. */
-  take(record: RecordReader): Key {
-    const { keys, handles, slabs, offsets, revisions, bytes } = this.#chunks[0] as Chunk;
+  /** The table that holds the next result's key. */
+  get keys(): KeyTable {
+    return (this.#chunks[0] as Chunk).keys;
+  }
+
+  /** Removes the next result from the buffer and returns its key's handle. Points the given reader at the result's record. */
+  take(record: RecordReader): KeyHandle {
+    const { handles, slabs, offsets, revisions, bytes } = this.#chunks[0] as Chunk;
     const index = this.#at;
     record.readAt(slabs[index] as Uint8Array, offsets[index] as number, revisions[index] as number);
     this.#count(-(bytes[index] as number));
@@ -87,6 +92,6 @@ export class ResultsAhead {
       this.#chunks.shift();
       this.#at = 0;
     }
-    return keys.text(handles[index] as KeyHandle);
+    return handles[index] as KeyHandle;
   }
 }
