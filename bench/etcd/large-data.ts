@@ -1,16 +1,17 @@
 /**
- * Measures how one Quorate member copes with a large store: its memory, a restart, a backup and a restore. Prints a table.
+ * Measures how one Quorate member copes with a large store: its memory, a restart, a backup, a restore, and a second member that
+ * catches up. Prints a table.
  *
  *     node bench/dist/etcd/large-data.js [--gigabytes 1]
  *
- * A gigabyte is 10^9 bytes of keys and values: 3.5 million keys. The machine needs twice that much memory, and four times that much disk.
- * Above 7 GB, raise the heap limit with NODE_OPTIONS=--max-old-space-size=8000. For a new member that catches up, see lifecycle.ts.
+ * A gigabyte is 10^9 bytes of keys and values: 3.5 million keys. The machine needs three times that much memory, and four times that much
+ * disk.
  */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { parseArgs, promisify } from 'node:util';
-import { TxnRequest } from '@quorate/proto';
-import { leaderMember, machine, POLL_MS, serves } from './cluster.js';
+import { MemberAddRequest, MemberRemoveRequest, RangeRequest, TxnRequest } from '@quorate/proto';
+import { leaderMember, machine, POLL_MS, serves, statusOf, untilDone } from './cluster.js';
 import { framed } from './h2load.js';
 import { headerBlock, LoadConnection } from './load-connection.js';
 import { KEY_BYTES, spreadKey, VALUE } from './rows.js';
@@ -47,12 +48,21 @@ async function fill(origin: string): Promise<void> {
 }
 
 /** Starts the member, and waits until it serves the last key. */
-async function startUp(member: SystemMember): Promise<void> {
-  member.start();
+async function startUp(member: SystemMember, state?: 'existing'): Promise<void> {
+  member.start(state);
   while (!(await serves(member, spreadKey(keys - 1)))) {
     if (!member.isRunning) throw new Error(`the member has exited:\n${member.logEnd()}`);
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
+}
+
+/** Takes a member out of the cluster that `leader` leads, and empties the member's folder. */
+async function remove(member: SystemMember, leader: SystemMember): Promise<void> {
+  const ID = (await statusOf(member.origin))?.header?.memberId;
+  if (ID === undefined) throw new Error('the second member does not answer');
+  await untilDone(leader.origin, '/etcdserverpb.Cluster/MemberRemove', MemberRemoveRequest.encode({ ID }));
+  await member.stop('SIGKILL');
+  member.wipe();
 }
 
 async function snapshot(...args: string[]): Promise<void> {
@@ -69,19 +79,20 @@ function printMemory(when: string, member: SystemMember): void {
   console.log(`| memory ${when}, GB per GB | ${(member.usage().residentBytes / 1e9 / gigabytes).toFixed(2)} |`);
 }
 
-const system = await System.create('quorate', { size: 1 });
+const system = await System.create('quorate', { size: 2 });
 try {
-  const member = system.members[0] as SystemMember;
-  const backup = `${member.folder}.backup`;
   console.log(`${machine()}, Node.js ${process.version}\n\n| | ${gigabytes} GB |\n|---|---|`);
   system.start();
-  await leaderMember(system);
+  const member = await leaderMember(system);
+  const second = system.members.find((other) => other !== member) as SystemMember;
+  const backup = `${member.folder}.backup`;
+  await remove(second, member);
   await printTime('fill', () => fill(member.origin));
   printMemory('when filled', member);
   await member.stop('SIGKILL');
   await printTime('restart after kill -9', () => startUp(member));
   printMemory('after the restart', member);
-  await leaderMember(system);
+  await untilDone(member.origin, '/etcdserverpb.KV/Range', RangeRequest.encode({ key: spreadKey(0) }));
   await printTime('save a backup', () => snapshot('save', backup, '--endpoint', member.origin));
   await member.stop('SIGKILL');
   member.wipe();
@@ -89,6 +100,10 @@ try {
   await printTime('restore', () => snapshot('restore', backup, '--data-dir', member.folder, ...cluster));
   await printTime('first start after the restore', () => startUp(member));
   printMemory('after that start', member);
+  const learner = MemberAddRequest.encode({ peerURLs: [second.peerUrl], isLearner: true });
+  await untilDone(member.origin, '/etcdserverpb.Cluster/MemberAdd', learner);
+  await printTime('a new member catches up', () => startUp(second, 'existing'));
+  printMemory('of the new member', second);
 } finally {
   await system.destroy();
 }
