@@ -132,7 +132,7 @@ export class CheckedDoor implements MemberDoor {
         ? {}
         : { prepare: (found) => this.#copies.prepare(found) || sink.prepare?.(this.#copiesOf(found)) === true }),
       compacted: (revision) => sink.compacted(revision),
-      ...(isFull === undefined ? {} : { isFull: () => sink.isFull?.() === true }),
+      ...(isFull === undefined ? {} : { isFull: (isRetry) => sink.isFull?.(isRetry) === true }),
       ...(caughtUp === undefined ? {} : { caughtUp: (revision) => sink.caughtUp?.(revision) }),
     });
   }

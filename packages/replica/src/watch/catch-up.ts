@@ -8,9 +8,9 @@
  * one cohort always makes progress. Thanks to merging, all cohorts together read only about three times as much history as the slowest
  * cohort alone.
  *
- * A revision with many events takes many turns (large-revision.ts). The cohort holds the store's history meanwhile, and afterwards until
- * it has caught up, so that a compaction does not end its watchers. A watcher that is paused leaves the cohort and loses this protection.
- * Such a cohort merges with no other. Only one cohort at a time reads a large revision, which bounds the memory for events.
+ * A revision with many events takes many turns (large-revision.ts). Only one cohort at a time reads such a revision, which bounds the memory
+ * for events. Up-to-date watchers that wait for a large deletion form a cohort with a backlog (backlog.ts). Neither kind of cohort merges
+ * with another.
  *
  * Why no event is lost or repeated [B73] [B74] [B79]:
  *
@@ -23,15 +23,11 @@
  */
 import { type HeldHistory, historyScan, type Store } from '../store/index.js';
 import { assert } from './assert.js';
+import { Backlog, type BacklogPart } from './backlog.js';
 import { deliverLargeRevision, type LargeRevisionOwner } from './large-revision.js';
 import type { WatchEvent } from './types.js';
 import { type HubWatcher, type Match, WatcherSet } from './watcher-set.js';
 
-/**
- * A cohort that holds the history catches up in rounds. Each round reads the revisions that were written during the round before. After
- * this many rounds the cohort releases the history anyway, because the writes may be faster than the cohort.
- */
-const HELD_ROUNDS_MAX = 8;
 /** A cost in steps that ends the current poll. */
 const ALL_STEPS = Number.POSITIVE_INFINITY;
 
@@ -75,10 +71,16 @@ interface Cohort {
   reading: Reading | undefined;
   /** Whether the revision at the set's position has too many events for one read. */
   isAtLarge: boolean;
-  held: HeldHistory | undefined;
-  /** The last revision of the current round of reading from `held`: see HELD_ROUNDS_MAX. */
-  heldThrough: number;
-  roundsLeft: number;
+  /** If set, the cohort's next revisions come from here instead of from the store's history. */
+  backlog: Backlog | undefined;
+}
+
+/** The delivery of a large revision that is in progress. */
+interface LargeDelivery {
+  readonly cohort: Cohort;
+  readonly work: Generator<number, void>;
+  /** The history that was held for this delivery alone. */
+  readonly held: HeldHistory | undefined;
 }
 
 export class CatchUp {
@@ -86,8 +88,9 @@ export class CatchUp {
   /** Round-robin queue of cohorts. */
   readonly #cohorts: Cohort[] = [];
   #nextNumber = 0;
-  /** The delivery of a large revision that is in progress. */
-  #large: { readonly cohort: Cohort; readonly work: Generator<number, void> } | undefined;
+  #large: LargeDelivery | undefined;
+  /** The newest cohort that was given a backlog. No other backlog is open. */
+  #delayed: Cohort | undefined;
   /** Watchers whose next revision was compacted and that have not been notified yet. */
   readonly #lost: Set<HubWatcher> = new Set();
 
@@ -141,46 +144,58 @@ export class CatchUp {
 
   /**
    * Turns a set of lagging watchers into a new cohort (a group that catches up together). After installing a snapshot, the hub passes all
-   * of its previously up-to-date watchers here. The cohort releases `held` when done.
+   * of its previously up-to-date watchers here.
    */
-  enterSet(set: WatcherSet, held?: HeldHistory): void {
-    const number = this.#nextNumber++;
-    const heldThrough = Number.POSITIVE_INFINITY;
-    const cohort: Cohort = { number, set, reading: undefined, isAtLarge: false, held, heldThrough, roundsLeft: 0 };
-    if (held !== undefined) this.#hold(cohort, held);
+  enterSet(set: WatcherSet): void {
+    this.#addCohort(set, undefined);
+  }
+
+  #addCohort(set: WatcherSet, backlog: Backlog | undefined): Cohort {
+    const cohort = { number: this.#nextNumber++, set, reading: undefined, isAtLarge: false, backlog };
     this.#cohorts.push(cohort);
+    return cohort;
   }
 
-  /** Ends every hold after the last published revision. Call this before the frontier moves into a store that replaced the held one. */
-  limitHolds(): void {
-    for (const cohort of this.#cohorts) {
-      if (cohort.held === undefined || cohort.roundsLeft === 0) continue;
-      cohort.heldThrough = this.#owner.frontier();
-      cohort.roundsLeft = 0;
+  /** The watchers whose backlog receives new publications, if there are any. */
+  get delayed(): WatcherSet | undefined {
+    const cohort = this.#delayed;
+    return cohort?.backlog?.isOpen === true && cohort.set.size > 0 ? cohort.set : undefined;
+  }
+
+  /**
+   * Publishes the revisions `from` to `through`, whose events must be read from `history`. `watchers` have just left the synced set, and
+   * join the delayed watchers. Releases `history` when done.
+   */
+  delay(watchers: readonly HubWatcher[], history: HeldHistory, from: number, through: number): void {
+    if (this.delayed === undefined) {
+      this.closeBacklog();
+      const backlog = new Backlog(this.#owner.limits.eventsPerRevisionMax);
+      this.#delayed = this.#addCohort(new WatcherSet(from, false), backlog);
     }
+    const { set, backlog } = this.#delayed as Cohort;
+    for (const watcher of watchers) set.add(watcher);
+    backlog?.addHistory(history, from, through);
   }
 
-  #hold(cohort: Cohort, held: HeldHistory): HeldHistory {
-    cohort.held = held;
-    cohort.heldThrough = cohort.set.position;
-    cohort.roundsLeft = HELD_ROUNDS_MAX;
-    return held;
+  /** Publishes events to the delayed watchers. */
+  publish(events: readonly WatchEvent[], through: number): void {
+    const set = this.delayed;
+    if (set === undefined) return;
+    const watched = events.filter(({ keyValue }) => set.isWatched(keyValue.key));
+    this.#delayed?.backlog?.addEvents(watched, through);
   }
 
-  #endRound(cohort: Cohort): void {
-    if (cohort.roundsLeft === 0 || cohort.set.position > this.#owner.frontier()) {
-      this.#release(cohort);
-      return;
-    }
-    cohort.roundsLeft--;
-    cohort.heldThrough = this.#owner.frontier();
+  /** Call this before revisions pass without being published. The delayed watchers then read those revisions from the history. */
+  closeBacklog(): void {
+    const backlog = this.#delayed?.backlog;
+    if (backlog !== undefined) backlog.isOpen = false;
+    this.#delayed = undefined;
   }
 
-  #release(cohort: Cohort): void {
-    if (this.#large?.cohort === cohort) this.#large = undefined;
-    cohort.held?.release();
-    cohort.held = undefined;
-    cohort.heldThrough = Number.POSITIVE_INFINITY;
+  /** Frees what an empty cohort still holds. */
+  #drop(cohort: Cohort): void {
+    if (this.#large?.cohort === cohort) this.#endLarge();
+    cohort.backlog?.discard();
   }
 
   /** Forgets a watcher that is closed. */
@@ -204,7 +219,7 @@ export class CatchUp {
         left -= 1 + this.#turn(cohort, sliceSteps);
         this.#cohorts.shift();
         if (cohort.set.size > 0) this.#cohorts.push(cohort);
-        else this.#release(cohort);
+        else this.#drop(cohort);
       }
     } while (left > 0 && this.hasWork);
   }
@@ -222,50 +237,64 @@ export class CatchUp {
 
   /** Does a bounded amount of catch-up work for one cohort of watchers. Returns the approximate cost in steps. */
   #turn(cohort: Cohort, stepsMax: number): number {
+    const { set } = cohort;
     let steps = 0;
-    while (steps < stepsMax && cohort.set.size > 0) {
+    while (steps < stepsMax && set.size > 0) {
       if (cohort.reading !== undefined) {
         steps += this.#handOut(cohort, cohort.reading, stepsMax - steps);
-        // Give the sinks a turn to pass their events on. A watcher whose sink fills up would lose the held history.
-        if (cohort.held !== undefined) return ALL_STEPS;
         continue;
       }
       if (this.#large?.cohort === cohort) {
         steps += this.#continueLarge(this.#large.work);
         continue;
       }
-      const { set } = cohort;
-      if (set.position > cohort.heldThrough) this.#endRound(cohort);
-      steps += this.#dropCompacted(cohort);
-      const isDone = set.position > this.#owner.frontier();
-      const other = isDone ? this.#owner.synced() : this.#joinable(set.position, cohort)?.set;
+      const part = nextPart(cohort);
+      if (part?.events !== undefined) {
+        cohort.backlog?.removeFirst();
+        cohort.reading = { events: part.events, through: part.through, handed: 0, call: undefined };
+        continue;
+      }
+      if (part === undefined) steps += this.#dropCompacted(cohort);
+      const other = part === undefined ? this.#destinationOf(cohort) : undefined;
       if (other !== undefined) steps += this.#move(set, other, stepsMax - steps);
-      else if (!cohort.isAtLarge) steps += this.#read(cohort);
-      else if (this.#large === undefined) this.#beginLarge(cohort);
+      else if (!cohort.isAtLarge) steps += this.#read(cohort, part);
+      else if (this.#large === undefined) this.#beginLarge(cohort, part);
       else break;
     }
     return steps;
   }
 
-  #beginLarge(cohort: Cohort): void {
+  /** The set that the cohort's watchers can move to: the synced set, or that of a cohort nearby. */
+  #destinationOf(cohort: Cohort): WatcherSet | undefined {
+    const { position } = cohort.set;
+    return position > this.#owner.frontier() ? this.#owner.synced() : this.#joinable(position, cohort)?.set;
+  }
+
+  #beginLarge(cohort: Cohort, part: BacklogPart | undefined): void {
     const { set } = cohort;
     // A new cohort begins a little before its watchers (see enter()). Do not read a large revision that none of them needs.
-    const needed = Math.min(set.firstNeeded, this.#owner.frontier() + 1);
+    const needed = Math.min(set.firstNeeded, (part?.through ?? this.#owner.frontier()) + 1);
     cohort.isAtLarge = false;
     if (needed > set.position) {
       set.position = needed;
       return;
     }
-    const held = cohort.held ?? this.#hold(cohort, this.#owner.store().holdHistory());
-    this.#large = { cohort, work: deliverLargeRevision(this.#owner, held, set) };
+    const history = part?.history ?? this.#owner.store().holdHistory();
+    const held = part === undefined ? history : undefined;
+    this.#large = { cohort, work: deliverLargeRevision(this.#owner, history, set), held };
   }
 
   #continueLarge(work: Generator<number, void>): number {
     const slice = work.next();
     if (slice.done !== true) return slice.value;
-    // End this cohort's turn, so that a waiting cohort may read its large revision next.
-    this.#large = undefined;
+    this.#endLarge();
+    // End the poll. The sinks can then pass the events on before they get more, and a waiting cohort reads its large revision next.
     return ALL_STEPS;
+  }
+
+  #endLarge(): void {
+    this.#large?.held?.release();
+    this.#large = undefined;
   }
 
   /**
@@ -279,12 +308,15 @@ export class CatchUp {
    * `joining` is the cohort that wants to merge, or undefined if a single watcher wants to join.
    */
   #joinable(position: number, joining: Cohort | undefined): Cohort | undefined {
-    if (joining?.held !== undefined) return undefined;
     const oldest = joining?.number ?? Number.POSITIVE_INFINITY;
     const distanceMax = Math.max(this.#owner.limits.cohortRevisions, (this.#owner.frontier() - position) / 2);
     return this.#cohorts.find((cohort) => {
       const from = cohort.reading === undefined ? cohort.set.position : cohort.reading.through + 1;
-      const isNear = cohort.held === undefined && from <= position && position - from < distanceMax;
+      const isNear =
+        cohort.backlog === undefined &&
+        cohort !== this.#large?.cohort &&
+        from <= position &&
+        position - from < distanceMax;
       return isNear && (from < position ? cohort !== joining : cohort.number < oldest);
     });
   }
@@ -311,7 +343,7 @@ export class CatchUp {
    */
   #dropCompacted(cohort: Cohort): number {
     const { set } = cohort;
-    const { compactRevision } = cohort.held ?? this.#owner.store();
+    const { compactRevision } = this.#owner.store();
     if (set.position >= compactRevision) return 0;
     let steps = 0;
     for (const watcher of set.all()) {
@@ -326,13 +358,14 @@ export class CatchUp {
     return steps;
   }
 
-  #read(cohort: Cohort): number {
+  /** Reads the cohort's next revisions, from `part` of its backlog or else from the store. */
+  #read(cohort: Cohort, part: BacklogPart | undefined): number {
     const { set } = cohort;
     const { changesPerReadMax, eventsAtOnceMax, eventsPerRevisionMax } = this.#owner.limits;
-    const through = Math.min(this.#owner.frontier(), cohort.heldThrough);
+    const through = part?.through ?? this.#owner.frontier();
     const eventsMax = Math.min(eventsAtOnceMax, eventsPerRevisionMax);
     const options = { previous: set.wantsPrevious, eventsPerRevisionMax: eventsMax };
-    const scan = historyScan(cohort.held ?? this.#owner.store(), set.range, set.position, through, options);
+    const scan = historyScan(part?.history ?? this.#owner.store(), set.range, set.position, through, options);
     const events = scan.next(changesPerReadMax) ?? [];
     cohort.isAtLarge = scan.isAtOversized && scan.revision < set.position;
     if (cohort.isAtLarge) return eventsMax;
@@ -365,6 +398,20 @@ export class CatchUp {
     if (call.through === reading.through) cohort.reading = undefined;
     return steps + 1;
   }
+}
+
+/**
+ * Advances a cohort to the next part of its backlog, and returns that part. Returns undefined if there is none. A closed backlog is removed
+ * once it is empty.
+ */
+function nextPart(cohort: Cohort): BacklogPart | undefined {
+  const { backlog, set } = cohort;
+  if (backlog === undefined) return undefined;
+  while (backlog.first !== undefined && backlog.first.through < set.position) backlog.removeFirst();
+  const part = backlog.first;
+  set.position = Math.max(set.position, part?.from ?? backlog.through + 1);
+  if (part === undefined && !backlog.isOpen) cohort.backlog = undefined;
+  return part;
 }
 
 /**

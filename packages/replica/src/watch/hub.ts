@@ -87,7 +87,7 @@ export class WatchHub {
       store: source,
       frontier: () => this.#frontier,
       synced: () => this.#synced,
-      pauseIfFull: (watcher) => this.#pauseIfFull(watcher),
+      pauseIfFull: (watcher, isRetry) => this.#pauseIfFull(watcher, isRetry),
       prepare: (watcher, events) => this.#prepare(watcher, events),
       give: (watcher, events, through) => this.#give(watcher, events, through),
       hand: (watcher, match, through) => this.#hand(watcher, match, through),
@@ -231,8 +231,8 @@ export class WatchHub {
     );
     if (this.#watchers > 0) this.#collectFrom(store);
     else store.collectEvents = false;
-    this.#catchUp.limitHolds();
     if (store.revision === this.#frontier) return;
+    this.#catchUp.closeBacklog();
     const set = this.#synced;
     this.#frontier = store.revision;
     this.#synced = new WatcherSet(this.#frontier + 1, true);
@@ -265,7 +265,7 @@ export class WatchHub {
     store.collectEvents = true;
     store.eventsMax = this.limits.eventsPerRevisionMax;
     store.deferredKeysMin = this.limits.eventsAtOnceMax;
-    store.watchedWithin = (range) => this.#synced.within(range);
+    store.watchedWithin = (range) => this.#synced.within(range, this.#catchUp.delayed);
   }
 
   /**
@@ -319,10 +319,13 @@ export class WatchHub {
     assert(isPartial || first === this.#frontier + 1, () => `published ${first} after ${this.#frontier}`);
     assert(isPartial || events.at(-1)?.keyValue.modRevision === revision, () => `events end before ${revision}`);
     const late = this.#early.size === 0 ? [] : this.#takeLate(revision, isPartial);
-    if (deferred !== undefined) {
-      // A large deletion has too many events for one turn. Its watchers catch up in slices, and all other watchers stay up to date.
+    if (deferred === undefined) {
+      this.#catchUp.publish(events, revision);
+    } else {
+      // A large deletion has too many events for one turn. Its watchers get them later, and all other watchers stay up to date.
       this.#requestTurnUnless(this.#catchUp.hasWork);
-      this.#catchUp.enterSet(this.#synced.splitOff(deferred.ranges, revision), deferred.history);
+      const watchers = this.#synced.removeWatchersOf(deferred.ranges, revision);
+      this.#catchUp.delay(watchers, deferred.history, this.#frontier + 1, revision);
     }
     // Record the revision as published before calling any sink. If a sink then opens a watcher at this revision, the new watcher reads the
     // revision's events from the history.
@@ -384,7 +387,7 @@ export class WatchHub {
   #hand(watcher: HubWatcher, { selection }: Match, through: number): void {
     if (watcher.next > through) return;
     const events = selection.passing(watcher.filter, watcher.next);
-    if (events.length === 0 || !this.#pauseIfFull(watcher)) this.#give(watcher, events, through);
+    if (events.length === 0 || !this.#pauseIfFull(watcher, false)) this.#give(watcher, events, through);
   }
 
   #give(watcher: HubWatcher, events: readonly WatchEvent[], through: number): void {
@@ -410,9 +413,9 @@ export class WatchHub {
   }
 
   /** Returns true if the watcher can take no events: its sink is full or has thrown an error. */
-  #pauseIfFull(watcher: HubWatcher): boolean {
+  #pauseIfFull(watcher: HubWatcher, isRetry: boolean): boolean {
     try {
-      if (watcher.sink.isFull?.() !== true) return false;
+      if (watcher.sink.isFull?.(isRetry) !== true) return false;
       this.#pause(watcher);
     } catch (error) {
       this.#fail(watcher, error);

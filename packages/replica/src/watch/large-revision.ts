@@ -16,8 +16,8 @@ import type { HubWatcher, Match, WatcherSet, WatchGroup } from './watcher-set.js
 
 export interface LargeRevisionOwner {
   readonly limits: WatchLimits;
-  /** Pauses the watcher and returns true if its sink is full. */
-  pauseIfFull(watcher: HubWatcher): boolean;
+  /** Pauses the watcher and returns true if its sink is full. See WatchSink.isFull(). */
+  pauseIfFull(watcher: HubWatcher, isRetry: boolean): boolean;
   /** Lets the watcher's sink do one slice of its preparation. Returns true if more remains. */
   prepare(watcher: HubWatcher, events: readonly WatchEvent[]): boolean;
   /** Advances the watcher past `through`, and calls its sink with the events, if there are any. */
@@ -32,7 +32,7 @@ export interface LargeRevisionOwner {
 /** Work that pauses after each slice, and yields the slice's cost in steps. */
 type Sliced<Result> = Generator<number, Result>;
 
-/** Delivers the revision at the set's position, and advances the set. Watchers may leave the set meanwhile, but none may join it. */
+/** Delivers the revision at the set's position, and advances the set. A watcher that joins meanwhile must start after that revision. */
 export function* deliverLargeRevision(owner: LargeRevisionOwner, history: HeldHistory, set: WatcherSet): Sliced<void> {
   const revision = set.position;
   let matches = yield* readMatches(owner.limits, history, set, undefined);
@@ -41,16 +41,11 @@ export function* deliverLargeRevision(owner: LargeRevisionOwner, history: HeldHi
     matches = (yield* readMatches(owner.limits, history, set, served)) ?? [];
   }
   const { eventsAtOnceMax, sliceSteps } = owner.limits;
-  let mayOverfill = true;
   for (const { group, selection } of matches) {
     for (const watcher of group.watchers) {
       const events = watcher.next > revision ? [] : selection.passing(watcher.filter, revision);
       if (events.length === 0) continue;
-      // A busy stream may be full at the end of every reading. So each reading serves one watcher that has missed an earlier reading and
-      // has had room since then.
-      if (mayOverfill && watcher.missedRevision === revision && watcher.sink.prepare !== undefined) {
-        mayOverfill = false;
-      } else if (owner.pauseIfFull(watcher)) {
+      if (owner.pauseIfFull(watcher, watcher.missedRevision === revision)) {
         watcher.missedRevision = revision;
         continue;
       }

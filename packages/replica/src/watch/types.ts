@@ -40,7 +40,7 @@ export interface WatchSink {
    * of the work for these events, such as encoding them, so that events() does not hold up other requests.
    *
    * The watcher may be closed before events() is called, so keep prepared results in a WeakMap whose key is the array. isFull() is asked
-   * before the first slice only, and not again for this revision once the watcher has been paused and resumed.
+   * before the first slice only.
    */
   prepare?(events: readonly WatchEvent[]): boolean;
   /**
@@ -48,8 +48,11 @@ export interface WatchSink {
    *
    * Implement this method if several watchers write to one queue. Without it, each watcher would add one more batch to a queue that is
    * already full.
+   *
+   * `isRetry` means that a large revision has been read again, because the sink was full the first time. Reading takes many turns, so a busy
+   * queue may be full at the end of every reading. Such a queue should take the batch if it has had room in the meantime.
    */
-  isFull?(): boolean;
+  isFull?(isRetry: boolean): boolean;
   /**
    * Called when a lagging or paused watcher has caught up to `revision`. Later events are delivered live.
    *

@@ -151,10 +151,10 @@ export class WatcherSet {
     return only ?? { key: '', rangeEnd: EVERY_KEY_FROM };
   }
 
-  /** Returns the watched parts of `range` as sorted, disjoint ranges. Visits every group. */
-  within(range: KeyRange): readonly KeyRange[] {
+  /** Returns the parts of `range` that this set or `other` watches, as sorted, disjoint ranges. Visits every group. */
+  within(range: KeyRange, other?: WatcherSet): readonly KeyRange[] {
     const parts: { key: Key; rangeEnd: Key }[] = [];
-    for (const group of this.#groups.all()) {
+    for (const group of other === undefined ? this.#groups.all() : [...this.#groups.all(), ...other.#groups.all()]) {
       const key = group.key > range.key ? group.key : range.key;
       const rangeEnd = earlierEnd(endOf(group), endOf(range));
       if (rangeEnd === EVERY_KEY_FROM || key < rangeEnd) parts.push({ key, rangeEnd });
@@ -176,16 +176,20 @@ export class WatcherSet {
     return first;
   }
 
-  /** Moves the watchers of keys in `ranges` to a new set at the same position, except for watchers that start after `revision`. */
-  splitOff(ranges: readonly KeyRange[], revision: number): WatcherSet {
-    const split = new WatcherSet(this.position, false);
+  /** Removes and returns the watchers of keys in `ranges`, except for watchers that start after `revision`. */
+  removeWatchersOf(ranges: readonly KeyRange[], revision: number): readonly HubWatcher[] {
     const groups = [...this.#groups.all()].filter((group) => ranges.some((range) => overlap(group, range)));
-    for (const watcher of groups.flatMap(({ watchers }) => [...watchers])) {
-      if (watcher.next > revision) continue;
-      this.remove(watcher);
-      split.add(watcher);
-    }
-    return split;
+    const removed = groups.flatMap(({ watchers }) => [...watchers]).filter(({ next }) => next <= revision);
+    for (const watcher of removed) this.remove(watcher);
+    return removed;
+  }
+
+  isWatched(key: Key): boolean {
+    let isWatched = false;
+    this.#groups.find(key, () => {
+      isWatched = true;
+    });
+    return isWatched;
   }
 
   /** Adds a watcher. The watcher must not belong to another set or be behind this set's position. */

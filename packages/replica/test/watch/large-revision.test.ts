@@ -4,15 +4,15 @@ import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { type MemberStore, openStandalone } from '../../src/index.js';
 import { testStore } from '../../src/test-store.js';
-import { ConvertedEvents, type WatchEvent } from '../../src/watch/index.js';
+import { ConvertedEvents, type WatchEvent, type WatchLimits } from '../../src/watch/index.js';
 import { del, load, put, serialise, sweepAll } from '../store/support.js';
 import { Bench, Recorder, watchOf } from './support.js';
 
 const KEYS = 1000;
 const LIMITS = { changesPerReadMax: 10, eventsAtOnceMax: 10, sliceSteps: 10 };
 
-function filled(lease = 0n): Bench {
-  const bench = new Bench(LIMITS);
+function filled(lease = 0n, limits: Partial<WatchLimits> = {}): Bench {
+  const bench = new Bench({ ...LIMITS, ...limits });
   bench.apply({ kind: 'lease-grant', lease: 1n, ttlSeconds: 9, timeMs: 0 });
   for (let number = 0; number < KEYS; number++) {
     bench.apply(put(`k${1000 + number}`, 'v', { lease }));
@@ -138,16 +138,45 @@ test('the history stays held through a second large deletion', () => {
   assert.deepEqual([sink.compactedAt, sink.lines.length, bench.store.viewCount], [undefined, 2 * KEYS, 0]);
 });
 
-test('a sink that is full at the end of every reading still gets the revision', () => {
+test('a sink that was full for a large revision learns that the next reading is a retry', () => {
   const bench = filled();
-  const sink = new Preparing(0);
+  const asked: boolean[] = [];
+  const sink = Object.assign(new Recorder(), { isFull: (isRetry = false) => asked.push(isRetry) > 0 && !isRetry });
   const { watcher } = bench.watch(watchOf('k', 'l'), sink);
   bench.apply(del('k', 'l'));
   bench.poll();
-  assert.equal(sink.lines.length, 0);
   watcher.resume();
   bench.poll();
-  assert.equal(sink.lines.length, KEYS);
+  assert.deepEqual([asked, sink.lines.length], [[false, true], KEYS]);
+});
+
+test('the watchers of a large deletion are soon up to date again, however much else is written and compacted', () => {
+  const bench = filled();
+  const watches = [bench.watch(watchOf('k', 'l')), bench.watch(watchOf('k1500'))];
+  bench.apply(del('k', 'l'));
+  let turns = 0;
+  do {
+    for (let puts = 0; puts < 50; puts++) bench.apply(put(puts === 0 ? 'k' : 'other', ''));
+    bench.compact(bench.store.revision);
+    assert.ok(++turns < 200, 'they fall behind');
+  } while (bench.hub.poll(10));
+  assert.deepEqual(
+    watches.map(({ sink, watcher }) => [sink.compactedAt, sink.lines.length, watcher.isSynced]),
+    [
+      [undefined, KEYS + turns, true],
+      [undefined, 1, true],
+    ],
+  );
+});
+
+test('watchers whose backlog is full read the later revisions from the history', () => {
+  const bench = filled(0n, { eventsPerRevisionMax: KEYS });
+  const { sink, watcher } = bench.watch(watchOf('k', 'l'));
+  bench.apply(del('k', 'l'));
+  for (let puts = 0; puts < 2 * KEYS; puts++) bench.apply(put('k', `${puts}`));
+  bench.poll();
+  const values = sink.lines.slice(KEYS).map((line) => Number(/=(\d+)/.exec(line)?.[1]));
+  assert.deepEqual([values, watcher.isSynced], [[...Array(2 * KEYS).keys()], true]);
 });
 
 /** Fills the store with watched keys. The returned promise resolves with the number of deletions before the next put of such a key. */

@@ -42,6 +42,8 @@ export interface WatchOwner {
   readonly fail: (failure: RpcFailure) => void;
   /** Called when the stream's send buffer is full. The stream then calls the watch's resume() as soon as there is room. */
   awaitRoom(watch: SessionWatch): void;
+  /** Whether a watch may add a large revision to the full send buffer. Returns true at most once each time the buffer has drained. */
+  mayOverfill(): boolean;
   /** Called when the watch ends because its permission was revoked. */
   denied(id: number): void;
   /** Called when the watch ends because its next revision is compacted. */
@@ -140,8 +142,8 @@ export class SessionWatch implements WatchSink {
    * Returns whether the connection's send buffer, which all of its watches share, is full. As a side effect, a full buffer queues this
    * watch to be resumed later.
    */
-  isFull(): boolean {
-    if (!this.#stream.isFull) return false;
+  isFull(isRetry = false): boolean {
+    if (!this.#stream.isFull || (isRetry && this.#owner.mayOverfill())) return false;
     this.#owner.awaitRoom(this);
     return true;
   }

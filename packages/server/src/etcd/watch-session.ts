@@ -3,7 +3,7 @@
  *
  * Events come from the member's watch hub, which delivers whole revisions and buffers nothing. When the stream's send buffer is full, the
  * hub pauses the watch, and later resumes the watch from the store's history. So a stalled client costs only one cursor per watch and at
- * most one queued message. That message references large values in the store instead of copying them.
+ * most two queued messages. These messages reference large values in the store instead of copying them.
  *
  * A progress response for the whole stream guarantees that no event at or below its revision will follow [E23] [B72]. Three rules keep that
  * guarantee:
@@ -49,6 +49,7 @@ export class WatchSession implements WatchOwner {
   #resuming: NodeJS.Immediate | undefined;
   #progressTimer: NodeJS.Timeout | undefined;
   #isClosed = false;
+  #hasDrained = false;
 
   /** `fail` is a callback that closes the session and ends the stream with an error. */
   constructor(etcd: EtcdOwner, watches: Duplex<WatchRequest, WatchResponse>, fail: (failure: RpcFailure) => void) {
@@ -56,7 +57,10 @@ export class WatchSession implements WatchOwner {
     this.stream = watches;
     this.fail = fail;
     watches.onMessage((request) => this.#receive(request));
-    watches.onDrain(() => this.#resumeSome());
+    watches.onDrain(() => {
+      this.#hasDrained = true;
+      this.#resumeSome();
+    });
   }
 
   close(): void {
@@ -153,6 +157,12 @@ export class WatchSession implements WatchOwner {
     this.#watches.delete(id);
     if (watch !== undefined) this.#waiting.delete(watch);
     this.#send({ watchId: id, canceled: true, cancelReason: reasonOf(etcdFailure('PermissionDenied')) });
+  }
+
+  mayOverfill(): boolean {
+    const hasDrained = this.#hasDrained;
+    this.#hasDrained = false;
+    return hasDrained;
   }
 
   awaitRoom(watch: SessionWatch): void {

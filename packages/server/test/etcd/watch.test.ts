@@ -305,6 +305,34 @@ test('a revision of thousands of events arrives whole and in order: by gRPC, in 
   json.request.destroy();
 });
 
+test('a stream that is full again after each reading takes one large revision each time it has drained', async (t) => {
+  const server = await runEtcd(t);
+  const { member } = server;
+  const prefixes = ['a', 'b', 'c'];
+  const keys = prefixes.flatMap((prefix) => Array.from({ length: 1_500 }, (_, at) => `${prefix}/${at}`));
+  await Promise.all(keys.map((key) => member.kv.put(key, '')));
+  const queue = new FullQueue();
+  const { watchTimes } = new CallCounts();
+  const headers = new Headers(member.door);
+  const backend = { ...member, headers, settings: ETCD_DEFAULTS, watchTimes, onStop: () => () => {} };
+  const session = new WatchSession(backend, queue, () => assert.fail());
+  t.after(() => session.close());
+  for (const prefix of prefixes) {
+    queue.receive({ createRequest: { key: bytes(`${prefix}/`), rangeEnd: bytes(`${prefix}0`) } });
+  }
+  queue.isFull = true;
+  for (const prefix of prefixes) {
+    await call(server, DeleteRange, { key: bytes(`${prefix}/`), rangeEnd: bytes(`${prefix}0`) });
+  }
+  for (let drains = 0; drains <= prefixes.length; drains++) {
+    await until(() => member.metrics().watchersPending === 0);
+    assert.equal(queue.events, drains * 1_500);
+    queue.isFull = false;
+    queue.drain();
+    queue.isFull = true;
+  }
+});
+
 test('progress is reported on request, once for the stream, after all events up to that revision', async (t) => {
   const server = await runEtcd(t);
   const watching = new Watching(server);
