@@ -169,7 +169,7 @@ export class CatchUp {
   delay(watchers: readonly HubWatcher[], history: HeldHistory, from: number, through: number): void {
     if (this.delayed === undefined) {
       this.closeBacklog();
-      const backlog = new Backlog(this.#owner.limits.eventsPerRevisionMax);
+      const backlog = new Backlog(this.#owner.limits);
       this.#delayed = this.#addCohort(new WatcherSet(from, false), backlog);
     }
     const { set, backlog } = this.#delayed as Cohort;
@@ -242,6 +242,8 @@ export class CatchUp {
     while (steps < stepsMax && set.size > 0) {
       if (cohort.reading !== undefined) {
         steps += this.#handOut(cohort, cohort.reading, stepsMax - steps);
+        // End the poll between two batches of a backlog. The sinks could otherwise fill up, and their watchers would lose the backlog.
+        if (hasMoreBatches(cohort)) return ALL_STEPS;
         continue;
       }
       if (this.#large?.cohort === cohort) {
@@ -398,6 +400,10 @@ export class CatchUp {
     if (call.through === reading.through) cohort.reading = undefined;
     return steps + 1;
   }
+}
+
+function hasMoreBatches({ backlog, reading }: Cohort): boolean {
+  return backlog !== undefined && (reading !== undefined || backlog.first?.events !== undefined);
 }
 
 /**

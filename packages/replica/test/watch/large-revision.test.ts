@@ -3,8 +3,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { type MemberStore, openStandalone } from '../../src/index.js';
+import { deletedKeyValue } from '../../src/store/index.js';
 import { testStore } from '../../src/test-store.js';
-import { ConvertedEvents, type WatchEvent, type WatchLimits } from '../../src/watch/index.js';
+import { Backlog } from '../../src/watch/backlog.js';
+import { ConvertedEvents, WATCH_LIMITS, type WatchEvent, type WatchLimits } from '../../src/watch/index.js';
 import { del, load, put, serialise, sweepAll } from '../store/support.js';
 import { Bench, Recorder, watchOf } from './support.js';
 
@@ -167,6 +169,28 @@ test('the watchers of a large deletion are soon up to date again, however much e
       [undefined, 1, true],
     ],
   );
+});
+
+test('a backlog is delivered in small batches, one per poll', () => {
+  const bench = filled();
+  const { sink } = bench.watch(watchOf('k', 'l'));
+  bench.apply(del('k', 'l'));
+  for (let puts = 0; puts < 35; puts++) bench.apply(put('k', ''));
+  const calls: number[][] = [];
+  for (let hasWork = true; hasWork; calls.push(sink.arrays.splice(0).map(({ length }) => length))) {
+    hasWork = bench.hub.poll(1_000_000);
+  }
+  assert.deepEqual(calls, [[KEYS], [10], [10], [10], [5]]);
+});
+
+test('a few events with very long keys fill a backlog', () => {
+  const backlog = new Backlog({ ...WATCH_LIMITS, eventsPerRevisionMax: 1_000 });
+  const keyValue = deletedKeyValue('k'.repeat(100_000), 2);
+  const states = [2, 3, 4].map((revision) => {
+    backlog.addEvents([{ type: 'delete', keyValue, previous: undefined }], revision);
+    return backlog.isOpen;
+  });
+  assert.deepEqual(states, [true, true, false]);
 });
 
 test('watchers whose backlog is full read the later revisions from the history', () => {
