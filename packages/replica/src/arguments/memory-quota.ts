@@ -5,8 +5,8 @@
  * gets only half of the rest (SHARE), for two reasons: a member keeps its old state while receiving a snapshot, and overwritten values
  * fragment memory.
  *
- * Keys and leases live on the JavaScript heap and have a separate quota. Part of the heap is reserved for short-lived objects
- * (HEAP_RESERVE_BYTES), and the quota is 45% of the rest (HEAP_SHARE).
+ * The key tree, long keys and leases live on the JavaScript heap and have a separate quota. Part of the heap is reserved for short-lived
+ * objects (HEAP_RESERVE_BYTES), and the quota is 45% of the rest (HEAP_SHARE).
  */
 import { totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';

@@ -73,7 +73,7 @@ export class Slabs {
 
   /**
    * Preallocates slabs for this many bytes of records, before a snapshot is loaded. V8 runs a full garbage collection after every 64 MB of
-   * new arrays. These collections are much cheaper before the keys are on the heap.
+   * new arrays. These collections are much cheaper before the key tree is on the heap.
    *
    * Unused buffers cost only address space, because the OS commits memory on first write.
    */

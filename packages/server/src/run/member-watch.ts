@@ -97,8 +97,8 @@ export class MemberWatch {
     const sizes = { storeBytes, quotaBytes };
     if (!isFull) this.#log.info(sizes, 'the store has room again');
     else {
-      // If the store refuses writes although it is well below its quota, the JavaScript heap is full. Keys and leases live on that heap,
-      // which has its own limit.
+      // If the store refuses writes although it is well below its quota, the JavaScript heap is full. The key tree and leases live on
+      // that heap, which has its own limit.
       const more = storeBytes < HEAP_SIGN * quotaBytes ? MORE_HEAP : MORE_MEMORY;
       const advice = `delete keys or compact, or ${more}`;
       this.#log.warn({ ...sizes, advice }, 'the store has reached its quota: writes that need more memory are refused');
