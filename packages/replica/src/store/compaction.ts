@@ -82,7 +82,7 @@ export class Sweeper {
     return [...this.#detached, ...this.#waiting.flatMap(({ tombstones }) => tombstones)];
   }
 
-  /** Keys that no longer belong to the tree but are not yet freed. Used by invariant checks. */
+  /** Slots of removed or moved keys that are not yet freed. Used by invariant checks. */
   get waitingKeys(): readonly KeyHandle[] {
     return this.#waiting.flatMap(({ keys }) => keys);
   }

@@ -30,7 +30,7 @@ export const SCATTERED_DELETIONS_MAX = 8;
 
 export class ScatteredDeletion implements LazyDeletion {
   readonly revision: number;
-  /** The deleted keys. They are released once all tombstones exist, because the heap quota no longer counts these strings. */
+  /** The deleted keys. They are released once all tombstones exist, because the heap quota does not count these strings. */
   #keys: readonly Key[];
   readonly #order: number;
   readonly #keyspace: Keyspace;

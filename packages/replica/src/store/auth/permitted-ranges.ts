@@ -1,16 +1,11 @@
 /** The union of the key ranges that a user's roles permit, as sorted, disjoint ranges. */
+import { endOf } from '../cursor.js';
 import type { Permission } from './types.js';
 
 type Bounds = Pick<Permission, 'key' | 'rangeEnd'>;
 
 /** Marks a range with no upper bound. */
 const NO_END = undefined;
-
-/** Returns the exclusive upper bound of a range. */
-function endOf({ key, rangeEnd }: Bounds): string | typeof NO_END {
-  if (rangeEnd === undefined) return `${key}\0`;
-  return rangeEnd === '\0' ? NO_END : rangeEnd;
-}
 
 export class PermittedRanges {
   readonly #starts: string[] = [];
