@@ -180,7 +180,7 @@ export function newestVersion(root: Node, versions: Versions, key: Key): Version
     node = opened(children[childIndex(node.separators, key)] as Node);
     children = node.children;
   }
-  const index = versions.search(node.versions, key);
+  const index = versions.searchLeaf(node.versions, key);
   return index < 0 ? NO_VERSION : (node.versions[index] as Version);
 }
 
@@ -252,7 +252,7 @@ export class Tree {
     }
     this.#depth = depth;
     this.#leaf = node;
-    const index = this.#versions.search(node.versions, key);
+    const index = this.#versions.searchLeaf(node.versions, key);
     this.#index = index < 0 ? ~index : index;
     return index < 0 ? NO_VERSION : (node.versions[index] as Version);
   }

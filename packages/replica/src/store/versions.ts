@@ -27,6 +27,7 @@
  * isCurrentAt().
  */
 import type { KeyHandle, KeyTable } from './key-table.js';
+import { LeafHints } from './leaf-hints.js';
 import type { Slab, Slabs } from './slabs.js';
 import type { Key } from './types.js';
 
@@ -104,6 +105,7 @@ export class Versions {
   #current: Page = NO_PAGE;
   /** Partly filled pages, excluding the current page. */
   readonly #roomy: Page[] = [];
+  readonly #hints: LeafHints = new LeafHints();
   /** Number of rows in use. */
   count = 0;
 
@@ -136,17 +138,16 @@ export class Versions {
 
   /**
    * Searches versions that are sorted by key. Returns the index of the version with `key`. If there is none, returns the bitwise
-   * complement of the index at which the key belongs.
+   * complement of the index at which the key belongs. The search begins at the index `guess`, if `sorted` has that index.
    */
-  search(sorted: readonly Version[], key: Key): number {
+  search(sorted: readonly Version[], key: Key, guess = -1): number {
     let low = 0;
     let high = sorted.length;
     // Neighbouring keys tend to share a long prefix. Every key between the two bounds begins with the bytes that both bounds share with
     // `key`, so the comparisons skip those bytes.
     let lowBytes = 0;
     let highBytes = 0;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
+    for (let middle = guess >= 0 && guess < high ? guess : high >>> 1; low < high; middle = (low + high) >>> 1) {
       const order = this.keys.compare(this.keyHandle(sorted[middle] as Version), key, Math.min(lowBytes, highBytes));
       if (order === 0) return middle;
       if (order < 0) {
@@ -158,6 +159,16 @@ export class Versions {
       }
     }
     return ~low;
+  }
+
+  /** Like search(), for a leaf of the tree. Begins where the key was last seen. */
+  searchLeaf(leaf: readonly Version[], key: Key): number {
+    const hints = this.#hints;
+    hints.reserve(this.keys.count);
+    const slot = hints.slotOf(key);
+    const found = this.search(leaf, key, hints.get(slot));
+    hints.set(slot, found < 0 ? ~found : found);
+    return found;
   }
 
   /** Index of the first version whose key is not less than `key`, in versions that are sorted by key. */

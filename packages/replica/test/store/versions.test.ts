@@ -144,3 +144,31 @@ test('a stream of a view that was released is refused', () => {
   assert.throws(() => hasher.step(), /released view/);
   assert.throws(() => view.range(ALL), /released view/);
 });
+
+test('a search gives the same result wherever it begins', () => {
+  const anyKey = fc.string({ unit: fc.constantFrom('a', 'b', 'x'.repeat(70)), minLength: 1, maxLength: 5 });
+  fc.assert(
+    fc.property(fc.uniqueArray(anyKey, { maxLength: 20 }), anyKey, (keys, wanted) => {
+      const versions = table();
+      keys.sort();
+      const leaf = keys.map((key) => versions.add(versions.keys.add(key), 1, NO_SLAB, 0, NO_VERSION));
+      const below = keys.filter((key) => key < wanted).length;
+      for (let guess = -1; guess <= keys.length + 1; guess++) {
+        assert.equal(versions.search(leaf, wanted, guess), keys.includes(wanted) ? below : ~below);
+      }
+    }),
+    { seed: 1, numRuns: 300 },
+  );
+});
+
+test('most keys are found again with one comparison', (t) => {
+  const store = new Store(platform);
+  const keys = Array.from({ length: 5000 }, (_, at) => `key/${String((at * 7919) % 5000).padStart(10, '0')}/kkkk`);
+  const { tree, keys: keyTable } = store.keyspace;
+  for (const key of keys) apply(store, put(key, 'value'));
+  for (const key of keys) tree.find(key);
+  const compare = t.mock.method(keyTable, 'compare');
+  for (const key of keys) assert.notEqual(tree.find(key), NO_VERSION);
+  // A binary search takes about five.
+  assert.ok(compare.mock.callCount() < 2 * keys.length, `${compare.mock.callCount()} comparisons`);
+});
