@@ -13,8 +13,8 @@ function applied(voters: readonly number[], appliedIndex = founding.commit): App
   return { appliedIndex, config: { ...EMPTY_CONFIG, voters } };
 }
 
-function electionOf(self: number, met: ReadonlySet<number>): FirstElection {
-  return new FirstElection(self, HEARTBEAT_TICKS, (id) => met.has(id));
+function electionOf(self: number, met: ReadonlySet<number>, vote = NO_MEMBER): FirstElection {
+  return new FirstElection(self, HEARTBEAT_TICKS, (id) => met.has(id), { term: restarted.term, vote });
 }
 
 /**
@@ -52,6 +52,13 @@ test('the other voters follow one after the other if no leader appears', () => {
 
 test('a cluster that has had a leader waits for its heartbeat', () => {
   assert.equal(dueTick(electionOf(1, new Set([2])), restarted, [1, 2, 3]), 1 + 2 * HEARTBEAT_TICKS);
+});
+
+test('the last leader does not wait, unless it has learned of a later term', () => {
+  assert.equal(dueTick(electionOf(3, new Set([2]), 3), restarted, [1, 2, 3]), 1);
+  assert.equal(dueTick(electionOf(3, new Set(), 3), restarted, [1, 2, 3]), undefined);
+  assert.equal(dueTick(electionOf(3, new Set([2]), 2), restarted, [1, 2, 3]), 1 + 4 * HEARTBEAT_TICKS);
+  assert.equal(dueTick(electionOf(3, new Set([2]), 3), { ...restarted, term: 8 }, [1, 2, 3]), 1 + 4 * HEARTBEAT_TICKS);
 });
 
 test('a sole voter waits for nobody', () => {

@@ -4,9 +4,9 @@
  *
  * It is an ordinary election with a pre-vote, so its timing cannot affect safety: if a leader exists, its followers reject the pre-vote.
  * Members become candidates one after the other, so that votes are not split. If one cannot win because its log is too short, the next one
- * tries.
+ * tries. After a restart, the last leader goes first: it has the longest log, and need not wait for another leader's heartbeat.
  */
-import { type ConfigState, type MemberId, majorityOf, NO_MEMBER } from '@quorate/raft';
+import { type ConfigState, type HardState, type MemberId, majorityOf, NO_MEMBER } from '@quorate/raft';
 
 /** Term of the bootstrap entries. This term never has a leader. */
 const FOUNDING_TERM = 1;
@@ -26,21 +26,26 @@ export interface AppliedView {
   readonly config: ConfigState;
 }
 
+type StoredVote = Pick<HardState, 'term' | 'vote'>;
+
 export class FirstElection {
   readonly #self: MemberId;
   readonly #heartbeatTicks: number;
   readonly #hasMet: (id: MemberId) => boolean;
+  /** The term at startup if this member voted for itself in that term, as every leader has; otherwise undefined. */
+  readonly #ownTerm: number | undefined;
   /** Tick at which to campaign; undefined until a quorum has connected. */
   #dueTick: number | undefined;
   /** Term for which #dueTick was computed. */
   #term = 0;
   #isOver = false;
 
-  /** `hasMet` returns whether a peer has completed a handshake with this member. */
-  constructor(self: MemberId, heartbeatTicks: number, hasMet: (id: MemberId) => boolean) {
+  /** `hasMet` returns whether a peer has completed a handshake with this member. `stored` is the state found on the disk. */
+  constructor(self: MemberId, heartbeatTicks: number, hasMet: (id: MemberId) => boolean, stored: StoredVote) {
     this.#self = self;
     this.#heartbeatTicks = heartbeatTicks;
     this.#hasMet = hasMet;
+    this.#ownTerm = stored.vote === self ? stored.term : undefined;
   }
 
   /** Whether this member should start an election now. Call it at each tick. */
@@ -65,6 +70,7 @@ export class FirstElection {
     const rank = voters.indexOf(this.#self);
     const present = voters.filter((id) => id === this.#self || this.#hasMet(id)).length;
     if (rank < 0 || present < majorityOf(voters.length)) return undefined;
+    if (term === this.#ownTerm) return nowTick;
     // A sole voter need not wait for an existing leader, because no other member can be the leader.
     const isSole = voters.length === 1 && votersOutgoing.length === 0;
     const heartbeats = rank + (term > FOUNDING_TERM && !isSole ? HEARTBEATS_AWAITED : 0);
