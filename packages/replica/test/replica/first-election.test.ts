@@ -14,7 +14,10 @@ function applied(voters: readonly number[], appliedIndex = founding.commit): App
 }
 
 function electionOf(self: number, met: ReadonlySet<number>, vote = NO_MEMBER): FirstElection {
-  return new FirstElection(self, HEARTBEAT_TICKS, (id) => met.has(id), { term: restarted.term, vote });
+  return new FirstElection({ memberId: self, heartbeatTicks: HEARTBEAT_TICKS }, (id) => met.has(id), {
+    term: restarted.term,
+    vote,
+  });
 }
 
 /**

@@ -26,6 +26,11 @@ export interface AppliedView {
   readonly config: ConfigState;
 }
 
+interface ElectionOptions {
+  readonly memberId: MemberId;
+  readonly heartbeatTicks: number;
+}
+
 type StoredVote = Pick<HardState, 'term' | 'vote'>;
 
 export class FirstElection {
@@ -41,7 +46,11 @@ export class FirstElection {
   #isOver = false;
 
   /** `hasMet` returns whether a peer has completed a handshake with this member. `stored` is the state found on the disk. */
-  constructor(self: MemberId, heartbeatTicks: number, hasMet: (id: MemberId) => boolean, stored: StoredVote) {
+  constructor(
+    { memberId: self, heartbeatTicks }: ElectionOptions,
+    hasMet: (id: MemberId) => boolean,
+    stored: StoredVote,
+  ) {
     this.#self = self;
     this.#heartbeatTicks = heartbeatTicks;
     this.#hasMet = hasMet;
