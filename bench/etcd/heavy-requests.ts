@@ -97,6 +97,11 @@ const HEAVY: readonly Heavy[] = [
     RangeRequest.encode({ ...EVERY_KEY, sortTarget: 'MOD', sortOrder: 'ASCEND' }),
   ),
   one('list everything in a transaction', TXN, TxnRequest.encode({ success: [{ requestRange: EVERY_KEY }] })),
+  one(
+    'list everything in a transaction that writes',
+    TXN,
+    TxnRequest.encode({ success: [{ requestPut: { key: Buffer.from('written') } }, { requestRange: EVERY_KEY }] }),
+  ),
   {
     name: `${LISTS} lists of ${LIST_KEYS} keys at once`,
     run: async (ask, keys) => {
@@ -124,6 +129,14 @@ const HEAVY: readonly Heavy[] = [
   { ...revocation('revoke a lease of every tenth key, with a watcher', 10), isWatched: true },
   DELETION,
   { ...DELETION, name: 'delete everything, with a watcher', isWatched: true },
+  {
+    ...one(
+      'delete everything, returning the values',
+      DELETE,
+      DeleteRangeRequest.encode({ ...EVERY_KEY, prevKv: true }),
+    ),
+    prepare: fillStore,
+  },
 ];
 
 interface Order {

@@ -10,6 +10,7 @@ import {
   type KeyRange,
   type LeaseBackend,
   LeaseKeeper,
+  type OperationResult,
   type RangeResult,
   STORE_CLOSED,
   StoreError,
@@ -22,8 +23,10 @@ import type { Consistency, Member, MemberDoor } from '../api/api.js';
 import { toError } from '../api/member-errors.js';
 import { directDoor } from '../arguments/door.js';
 import { inSlices, storeError } from '../member/key-value.js';
+import type { ServedDoor } from '../member/user-door.js';
 import type { Result } from '../replica/common/failure.js';
 import type { Command, Response, Store } from '../store/index.js';
+import { longResultOf } from './long-results.js';
 import { randomLeaseId } from './put-updates.js';
 import { rangeOperation, resultOf, txnOperation } from './requests.js';
 import { MemberWatch } from './watch.js';
@@ -43,7 +46,7 @@ export class MemberBackend implements Backend {
   readonly name: string;
   readonly leases: MemberLeases;
   readonly random: () => number;
-  readonly #door: MemberDoor;
+  readonly #door: ServedDoor;
   readonly #newLeaseId: () => bigint;
   readonly #closed = new AbortController();
 
@@ -52,7 +55,7 @@ export class MemberBackend implements Backend {
     this.clock = clock;
     this.name = name;
     this.random = random;
-    this.#door = directDoor(member.door);
+    this.#door = directDoor(member.door) as ServedDoor;
     this.#newLeaseId = newLeaseId;
     this.leases = new MemberLeases(this, this.#door, newLeaseId);
     this.#door.onStop(() => this.end());
@@ -79,10 +82,25 @@ export class MemberBackend implements Backend {
   }
 
   async txn(request: MessageInit<TxnRequest>, call: CallOptions): Promise<TxnResult> {
-    const response = await this.execute(txnOperation(request, this.#newLeaseId), call);
+    const command = { operation: txnOperation(request, this.#newLeaseId), limits: undefined };
+    const [response, result] = await bounded(this.clock, call, 'unknown', () => this.#transact(command));
+    if (response.kind === 'error') throw refusal(response);
     if (response.kind !== 'txn')
       throw new Error(`assertion failed: a transaction was answered with a ${response.kind}`);
-    return { revision: response.revision, succeeded: response.succeeded, results: response.responses.map(resultOf) };
+    const results = result?.kind === 'txn' ? result.results : response.responses.map(resultOf);
+    return { revision: response.revision, succeeded: response.succeeded, results };
+  }
+
+  /** Resolves with the response, and with the complete result if the response lacks the key-values of large reads. */
+  #transact(command: Command): Promise<[Response, OperationResult?]> {
+    return new Promise((resolve, reject) => {
+      this.#door.execute(
+        command,
+        (result) => (result.ok ? resolve([result.value]) : reject(toError(result))),
+        (answer, resultsMax) =>
+          void longResultOf(answer, resultsMax).then((result) => resolve([answer.response, result]), reject),
+      );
+    });
   }
 
   async compact(revision: number, call: CallOptions): Promise<void> {

@@ -2,11 +2,11 @@
 import { NO_MEMBER } from '@quorate/raft';
 import { isVoter } from '@quorate/raft/internal';
 import { nodePlatform } from '../adapters/platform.js';
-import type { Consistency, DoorHeader, MemberDoor, PutWaiter, StateSnapshot, StoreRights } from '../api/api.js';
+import type { Consistency, DoorHeader, MemberDoor, StateSnapshot, StoreRights } from '../api/api.js';
 import { type Result, stopping, success } from '../replica/common/failure.js';
 import { SNAPSHOT_SLICE_BYTES } from '../replica/common/limits.js';
 import type { Replica } from '../replica/replica.js';
-import type { CommandWaiter } from '../replica/requests/requests.js';
+import type { CommandWaiter, LongListener } from '../replica/requests/requests.js';
 import type { FrozenState } from '../replica/state/state-machine.js';
 import {
   type Command,
@@ -19,6 +19,7 @@ import {
 import type { FolderIds } from '../wal/snapshot-header.js';
 import { SnapshotFramer } from '../wal/snapshot-stream.js';
 import type { Watcher, WatchOptions, WatchSink } from '../watch/index.js';
+import type { LongWaiter } from './user-door.js';
 
 export interface DoorOptions extends FolderIds {
   readonly quotaBytes: number;
@@ -31,10 +32,14 @@ export interface DoorOptions extends FolderIds {
  * flight.
  */
 class PutAnswer implements CommandWaiter {
-  readonly #waiter: PutWaiter;
+  readonly #waiter: LongWaiter;
 
-  constructor(waiter: PutWaiter) {
+  constructor(waiter: LongWaiter) {
     this.#waiter = waiter;
+  }
+
+  get long(): LongListener | undefined {
+    return this.#waiter.long;
   }
 
   done(result: Result<Response>): void {
@@ -71,11 +76,11 @@ export class ReplicaDoor implements MemberDoor {
     };
   }
 
-  execute(command: Command, done: (result: Result<Response>) => void): void {
-    this.#replica.execute(encodeCommand(nodePlatform, command), done);
+  execute(command: Command, done: (result: Result<Response>) => void, long?: LongListener): void {
+    this.#replica.submit(encodeCommand(nodePlatform, command), { done, long });
   }
 
-  put(command: Uint8Array, waiter: PutWaiter): void {
+  put(command: Uint8Array, waiter: LongWaiter): void {
     this.#replica.submit(command, new PutAnswer(waiter));
   }
 

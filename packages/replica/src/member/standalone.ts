@@ -17,13 +17,15 @@ import { CheckedMember } from '../arguments/member.js';
 import { type Result, stopping, success } from '../replica/common/failure.js';
 import { EXPIRED_AT_ONCE_MAX, WATCH_SLICE } from '../replica/common/limits.js';
 import { Directory } from '../replica/members/directory.js';
+import type { LongListener } from '../replica/requests/requests.js';
 import { count, type ReplicaCounters, zeroCounters } from '../replica/state/counters.js';
 import { FrozenState } from '../replica/state/state-machine.js';
-import { bySystem, type Command, decodeCommand, type Response, Store } from '../store/index.js';
+import { type Applied, bySystem, type Command, decodeCommand, type Response, Store } from '../store/index.js';
 import { WatchHub } from '../watch/index.js';
 import { faultsTo, streamState } from './door.js';
 import { FairShare } from './fair-share.js';
 import { StoreKv, type StoreOwner } from './key-value.js';
+import type { ServedDoor } from './user-door.js';
 
 export interface StandaloneOptions {
   readonly name?: string;
@@ -137,17 +139,35 @@ export class Standalone implements Member, StoreOwner {
     return Promise.resolve();
   }
 
-  #apply({ operation, limits, author }: Command): Response {
+  #apply(command: Command): Response {
+    return this.#applyAndPublish(command, false).response;
+  }
+
+  #execute(command: Command, done: (result: Result<Response>) => void, long?: LongListener): void {
+    if (this.#hasStopped) {
+      done(stopping);
+      return;
+    }
+    const { response, walks } = this.#applyAndPublish(command, long !== undefined);
+    if (walks === undefined) done(success(response));
+    else long?.({ response, walks }, Number.POSITIVE_INFINITY);
+  }
+
+  #applyAndPublish({ operation, limits, author }: Command, mayPostpone: boolean): Applied {
     this.#applied += 1;
     const timeMs = this.#timeMs();
     const timed = 'timeMs' in operation ? { ...operation, timeMs } : operation;
-    const { response, events, isPartial, deferred } = this.#store.apply({ operation: timed, limits, author, timeMs });
+    const command = { operation: timed, limits, author, timeMs };
+    const applied = this.#store.apply(command, Number.POSITIVE_INFINITY, mayPostpone);
+    const { response, events, isPartial, deferred, walks } = applied;
+    // Watchers and the sweep change the store before the caller gets the walks.
+    for (const walk of walks?.values() ?? []) walk.keep(true);
     count(this.#counters, { kind: operation.kind, response, events });
     if (operation.kind === 'raise-revision') this.#watches.replaced();
     if (events.length > 0 || isPartial === true)
       this.#watches.publish(events, this.#store.revision, isPartial, deferred);
     this.#store.sweep(1);
-    return response;
+    return applied;
   }
 
   #timeMs(): number {
@@ -177,7 +197,7 @@ export class Standalone implements Member, StoreOwner {
     });
   }
 
-  #makeDoor(): MemberDoor {
+  #makeDoor(): ServedDoor {
     const store = this.#store;
     const watches = this.#watches;
     const answer = <T>(done: (result: Result<T>) => void, value: () => T): void =>
@@ -190,12 +210,9 @@ export class Standalone implements Member, StoreOwner {
         },
         raftTerm: 0,
       },
-      execute: (command: Command, done: (result: Result<Response>) => void) => answer(done, () => this.#apply(command)),
+      execute: (command, done, long) => this.#execute(command, done, long),
       put: (command, waiter) =>
-        answer(
-          (result) => waiter.done(result),
-          () => this.#apply(decodeCommand(nodePlatform, command)),
-        ),
+        this.#execute(decodeCommand(nodePlatform, command), (result) => waiter.done(result), waiter.long),
       read: (_: Consistency, done: (result: Result<undefined>) => void) => answer(done, () => undefined),
       store: () => store,
       rights: () => store,

@@ -7,6 +7,7 @@
 import { nodePlatform } from '../adapters/platform.js';
 import { type MemberDoor, type PutWaiter, QuorateError, type StoreReader, type StoreRights } from '../api/api.js';
 import type { Result } from '../replica/common/failure.js';
+import type { CommandWaiter, LongListener } from '../replica/requests/requests.js';
 import {
   type AuthErrorCode,
   type Command,
@@ -34,13 +35,18 @@ export interface Caller {
 }
 
 /** The store methods that services may call. judgedStore() adds permission checks to the methods that return keys or values. */
-export type ServedStore = StoreReader & Pick<Store, 'walkRange' | 'changesOf'>;
+export type ServedStore = StoreReader & Pick<Store, 'walkRange' | 'longQuery' | 'changesOf'>;
+
+type Done = (result: Result<Response>) => void;
+
+export type LongWaiter = PutWaiter & Pick<CommandWaiter, 'long'>;
 
 export interface ServedDoor extends MemberDoor {
   store(): ServedStore;
+  /** A large answer may go to `long` instead of to `done`. */
+  execute(command: Command, done: Done, long?: LongListener): void;
+  put(command: Uint8Array, waiter: LongWaiter): void;
 }
-
-type Done = (result: Result<Response>) => void;
 
 /** Maximum number of times that a command is proposed. A command is retried if users or roles change while it is in flight. */
 const PROPOSALS_MAX = 5;
@@ -93,9 +99,9 @@ export class UserDoor implements ServedDoor {
     return { user: caller.user, revision: caller.revision ?? this.#door.rights().auth.revision };
   }
 
-  execute(command: Command, done: Done): void {
+  execute(command: Command, done: Done, long?: LongListener): void {
     if (!this.#door.rights().auth.isEnabled) {
-      this.#door.execute(command, done);
+      this.#door.execute(command, done, long);
       return;
     }
     // Encode now, because the caller may reuse the command's buffers after this call returns. The permission check may still run later on
@@ -104,10 +110,11 @@ export class UserDoor implements ServedDoor {
     this.#proposeIfPermitted(command.operation, encoded, {
       put: (revision) => done({ ok: true, value: { kind: 'put', revision, previous: undefined } }),
       done,
+      long,
     });
   }
 
-  put(command: Uint8Array, waiter: PutWaiter): void {
+  put(command: Uint8Array, waiter: LongWaiter): void {
     const author = this.#door.rights().auth.isEnabled ? this.#author : undefined;
     if (author === undefined || !this.#plainPut.read(command, 0, command.length)) {
       // Pass the command on without a user name. If authentication is enabled, the store rejects the command as anonymous.
@@ -121,7 +128,7 @@ export class UserDoor implements ServedDoor {
    * Checks permissions before proposing, to keep denied commands out of the log. A denial may be out of date, because this member may not
    * have applied a recent grant yet. So after a denial, this method catches up with a linearizable read and checks again.
    */
-  #proposeIfPermitted(demand: Demand, command: Uint8Array, waiter: PutWaiter): void {
+  #proposeIfPermitted(demand: Demand, command: Uint8Array, waiter: LongWaiter): void {
     if (this.refusalOf(demand) === undefined) {
       this.#propose(command, waiter, 1);
       return;
@@ -134,10 +141,11 @@ export class UserDoor implements ServedDoor {
     });
   }
 
-  #propose(command: Uint8Array, waiter: PutWaiter, proposals: number): void {
+  #propose(command: Uint8Array, waiter: LongWaiter, proposals: number): void {
     const author = this.#author;
     this.#door.put(author === undefined ? command.slice() : withAuthor(nodePlatform, command, author), {
       put: (revision) => waiter.put(revision),
+      long: waiter.long,
       done: (result) => {
         const isOld = result.ok && result.value.kind === 'error' && result.value.code === 'auth-old';
         // The store answers `auth-old` if users or roles changed while the command was in flight. The command was not applied, so a retry
@@ -269,6 +277,7 @@ function judgedStore(door: ServedDoor, refusalOf: (demand: Demand) => AuthErrorC
     rangeInSlices: (operation) => judged(operation, () => door.store().rangeInSlices(operation)),
     walkRange: (operation) => judged(operation, () => door.store().walkRange(operation)),
     query: (operation) => judged(operation, () => door.store().query(operation)),
+    longQuery: (operation) => judged(operation, () => door.store().longQuery(operation)),
     hash: (revision) => door.store().hash(revision),
     stateHash: () => door.store().stateHash(),
   };

@@ -74,13 +74,16 @@ export class Applier {
 
   #applyNormal(state: StateMachine, entry: Entry): void {
     const { requests, watches, work, resultsMax } = this.#owner;
-    const applied = state.apply(entry, work, requests.mayAwait(entry.index) ? resultsMax : 0);
+    const need = requests.needOf(entry.index, entry.term);
+    const applied = state.apply(entry, work, need === 'nothing' ? 0 : resultsMax, need === 'long');
     if (applied !== undefined) {
       this.#note(state, entry, applied);
     } else if (entry.data[0] === PUBLICATION_TAG) {
       this.#owner.published();
     }
     if (applied?.hasTooManyResults === true) requests.appliedUnanswered(entry.index, entry.term, this.#tooManyResults);
+    else if (applied?.walks !== undefined)
+      requests.appliedLong(entry.index, { response: applied.response, walks: applied.walks }, resultsMax);
     else requests.applied(entry.index, entry.term, applied?.response);
     if (applied === undefined) return;
     const { events } = applied;

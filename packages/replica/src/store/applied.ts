@@ -2,6 +2,7 @@
  * The output of a command: its response and its events. Members may ask for different amounts of output, for example by turning events off.
  * That choice must never affect the store's state, or the members would diverge.
  */
+import type { LongAnswer } from './long-answer.js';
 import type { KeyRange, Response, StoreEvent } from './types.js';
 
 export interface Applied {
@@ -22,4 +23,6 @@ export interface Applied {
    * from the history.
    */
   readonly hasTooManyEvents?: boolean | undefined;
+  /** Defined if reads were postponed. `response` then lacks the key-values that these walks return. */
+  readonly walks?: LongAnswer['walks'] | undefined;
 }

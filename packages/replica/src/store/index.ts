@@ -19,6 +19,7 @@ export type { HeldHistory } from './held-history.js';
 export { type HistoryOptions, type HistoryScan, historyScan, revisionInSlices } from './history-scan.js';
 export { LEASE_TTL_SECONDS_MAX, LEASES_MAX } from './leases.js';
 export type { StoreLoader } from './loader.js';
+export { isUnread, type LongAnswer, unreadRange } from './long-answer.js';
 export type { StoreOptions } from './options.js';
 export { PLAIN_PUT_HEAD, PlainPutReader } from './plain-put.js';
 export { FEW_STEPS, nextSlice, type RangeInSlices, SLICE_STEPS, slicesThrough } from './range.js';

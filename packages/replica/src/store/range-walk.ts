@@ -71,9 +71,9 @@ export class RangeWalk {
 
   /**
    * The caller must have validated the operation's revision. `freeze` is a callback that keeps `view` valid beyond the current event loop
-   * turn. It returns a function that releases the view.
+   * turn. It returns a function that releases the view. Without `freeze`, the walk must end in this turn.
    */
-  constructor(view: ReadView, operation: RangeOperation, freeze: () => () => void) {
+  constructor(view: ReadView, operation: RangeOperation, freeze: () => () => void = neverKept) {
     const { countOnly, limit, revision, sortOrder, sortTarget } = operation;
     this.operation = operation;
     this.record = view.record;
@@ -103,6 +103,12 @@ export class RangeWalk {
   /** Copies the current result's key to `offset` in `into`, and returns the key's length. */
   copyKey(into: Uint8Array, offset: number): number {
     return this.#keys.copy(this.#key, into, offset);
+  }
+
+  /** About how many results the walk holds in memory to sort them. */
+  get keysToSort(): number {
+    if (this.#selection === undefined) return 0;
+    return Math.min(this.#limit, countLatest(this.#view.root, this.record.versions, this.operation));
   }
 
   get isDone(): boolean {
@@ -283,6 +289,10 @@ export class RangeWalk {
       this.#knownCount ?? (this.#isLatest ? countLatest(root, record.versions, this.operation) : this.#visited);
     this.more = !this.operation.countOnly && this.#passed > this.#limit;
   }
+}
+
+function neverKept(): never {
+  throw new Error('a range is read in one turn');
 }
 
 export function hasFilters(operation: RangeOperation): boolean {

@@ -30,7 +30,7 @@ export function readRange(
     if (count > 0 && !countOnly) keyValues.push(view.record.keyValue(key, version, keysOnly));
     return { kind: 'range', revision: view.revision, keyValues, more: false, count };
   }
-  const walk = new RangeWalk(view, operation, neverKept);
+  const walk = new RangeWalk(view, operation);
   while (!walk.isDone && keyValues.length < resultsMax) if (walk.step()) keyValues.push(walk.keyValue());
   return { kind: 'range', revision: view.revision, keyValues, more: walk.more, count: walk.count };
 }
@@ -42,10 +42,6 @@ function versionOf({ root, record }: ReadView, { key, revision }: RangeOperation
   return isTombstone(version) ? NO_VERSION : version;
 }
 
-function neverKept(): never {
-  throw new Error('a range is read in one turn');
-}
-
 /**
  * Maximum number of steps in one batch of a range read. Visiting a key, sorting a result and returning a result each count as one step.
  * Together with the size limit SLICE_BYTES, this limit keeps a batch to about a millisecond.
@@ -53,7 +49,7 @@ function neverKept(): never {
 export const SLICE_STEPS = 1000;
 /** A range read of at most this many steps counts as cheap: it costs no more than an ordinary request. */
 export const FEW_STEPS = 128;
-const SLICE_BYTES = 256 * 1024;
+export const SLICE_BYTES: number = 256 * 1024;
 
 /** Returns the next batch of a range read's results. The batch may be empty. */
 export function nextSlice(walk: RangeWalk, stepsMax: number = SLICE_STEPS): readonly KeyValue[] {

@@ -30,14 +30,15 @@ import { changesOf, type KeyChange } from './key-changes.js';
 import { Keyspace } from './keyspace.js';
 import { compareByDeadline } from './leases.js';
 import { type LoadedState, StoreLoader } from './loader.js';
+import type { LongAnswer, WalkNow } from './long-answer.js';
+import { OpenWalks } from './open-walks.js';
 import type { StoreOptions } from './options.js';
 import { PendingDeletions } from './pending-deletions.js';
 import { PlainPutReader } from './plain-put.js';
 import { checkRevision, nextSlice, type RangeInSlices, readRange, slicesThrough } from './range.js';
 import { MARKED_DELETION_KEYS_MIN } from './range-deletion.js';
-import { RangeWalk } from './range-walk.js';
+import type { RangeWalk } from './range-walk.js';
 import type { ReadView } from './read-view.js';
-import type { AheadMemory } from './results-ahead.js';
 import { SLAB_BYTES_DEFAULT } from './slabs.js';
 import {
   FIRST_CLUSTER_VERSION,
@@ -76,8 +77,6 @@ import {
 import { isTombstone, NO_VERSION } from './versions.js';
 import { NO_EVENTS, refusal, Writer } from './writer.js';
 
-const SLOW_READERS_BYTES_MAX = 256 * 1024 * 1024;
-
 /** The revision of an empty store. */
 const FIRST_REVISION = 1;
 /** Highest revision that a `raise-revision` command may request. The limit leaves enough higher revisions for the lifetime of any store. */
@@ -92,10 +91,7 @@ export class Store {
   readonly #txnOperationsMax: number;
   readonly #frozen: Set<FrozenStore> = new Set();
   readonly #held: Set<HeldHistory> = new Set();
-  /** The range reads that take more than one event loop turn, each with the frozen view that it reads from. */
-  readonly #walks: Map<RangeWalk, FrozenStore> = new Map();
-  readonly #aheadMemory: AheadMemory = { bytes: 0 };
-  readonly #slowReadersBytesMax: number;
+  readonly #walks: OpenWalks;
   readonly #plainPut: PlainPutReader;
   readonly #earlierCounts: EarlierCounts;
   readonly #markedKeysMin: number;
@@ -130,7 +126,7 @@ export class Store {
     // versions.
     this.#sweeper = new Sweeper(this.keyspace, this.#compactRevision);
     this.#txnOperationsMax = options.txnOperationsMax ?? TXN_OPERATIONS_MAX;
-    this.#slowReadersBytesMax = options.slowReadersBytesMax ?? SLOW_READERS_BYTES_MAX;
+    this.#walks = new OpenWalks(this, options.slowReadersBytesMax);
     this.collectEvents = options.collectEvents ?? true;
     this.#markedKeysMin = options.markedKeysMin ?? MARKED_DELETION_KEYS_MIN;
   }
@@ -260,12 +256,12 @@ export class Store {
 
   /**
    * Applies a command. If the command is rejected, returns an error response instead of throwing. `resultsMax` is the maximum number of
-   * key-values that the command's range reads and deletions may return.
+   * key-values that the command's range reads and deletions may return. With `mayPostpone`, large reads are left to Applied.walks.
    */
-  apply(command: Command, resultsMax: number = Number.POSITIVE_INFINITY): Applied {
+  apply(command: Command, resultsMax: number = Number.POSITIVE_INFINITY, mayPostpone = false): Applied {
     const { rights } = this.#control;
     this.#control.advance(command);
-    if (!rights.state.isEnabled) return this.#apply(command, resultsMax);
+    if (!rights.state.isEnabled) return this.#apply(command, resultsMax, mayPostpone);
     const { operation, author } = command;
     const denied = rights.refusalOf(author, operation);
     if (denied !== undefined) {
@@ -273,17 +269,17 @@ export class Store {
       return refused(denied);
     }
     const before = this.#revision;
-    const applied = this.#apply(command, resultsMax);
+    const applied = this.#apply(command, resultsMax, mayPostpone);
     if (this.#revision > before) rights.authors.note(before + 1, author);
     return applied;
   }
 
-  #apply({ operation, limits }: Command, resultsMax: number): Applied {
+  #apply({ operation, limits }: Command, resultsMax: number, mayPostpone: boolean): Applied {
     switch (operation.kind) {
       case 'put':
       case 'delete':
       case 'txn':
-        return this.#write(operation, limits, resultsMax);
+        return this.#write(operation, this.#writer(limits, resultsMax, mayPostpone));
       case 'auth': {
         const denied = this.#control.rights.change(operation, this.#revision);
         if (denied !== undefined) return refused(denied);
@@ -326,14 +322,9 @@ export class Store {
     return true;
   }
 
-  #write(
-    operation: PutOperation | DeleteOperation | TxnOperation,
-    limits: WriteLimits | undefined,
-    resultsMax: number,
-  ): Applied {
+  #write(operation: PutOperation | DeleteOperation | TxnOperation, writer: Writer): Applied {
     const invalid = validateOperation(operation, this.#txnOperationsMax) ?? this.#alarmed(operation);
     if (invalid !== undefined) return refused(invalid);
-    const writer = this.#writer(limits, resultsMax);
     let response: Response;
     switch (operation.kind) {
       case 'put':
@@ -348,21 +339,22 @@ export class Store {
     }
     this.#revision = writer.revisionNow;
     if (this.keyspace.leases.left.length > 0) this.keyspace.endLeft();
-    const { changedEvents: events, deletions, deferred, hasTooManyResults, hasTooManyEvents } = writer;
+    const { changedEvents: events, deletions, deferred, hasTooManyResults, hasTooManyEvents, walks } = writer;
     const isPartial = deletions.length > 0;
-    if (!isPartial && !hasTooManyResults && !hasTooManyEvents) return { response, events };
+    if (!isPartial && !hasTooManyResults && !hasTooManyEvents && walks === undefined) return { response, events };
     this.#deletions.add(deletions);
-    return { response, events, isPartial, deferred, hasTooManyResults, hasTooManyEvents };
+    return { response, events, isPartial, deferred, hasTooManyResults, hasTooManyEvents, walks };
   }
 
-  #writer(limits: WriteLimits | undefined, resultsMax = Number.POSITIVE_INFINITY): Writer {
+  #writer(limits: WriteLimits | undefined, resultsMax = Number.POSITIVE_INFINITY, mayPostpone = false): Writer {
+    const walkNow = mayPostpone ? this.#walkNow : undefined;
     const watchedWithin = this.collectEvents ? this.watchedWithin : undefined;
     return new Writer(
       this.keyspace,
       this.#revision,
       this.#compactRevision,
       limits,
-      { watchedWithin, eventsMax: this.eventsMax, deferredKeysMin: this.deferredKeysMin, resultsMax },
+      { watchedWithin, eventsMax: this.eventsMax, deferredKeysMin: this.deferredKeysMin, resultsMax, walkNow },
       this.#markedKeysMin,
       this.#control.timeMs,
     );
@@ -485,16 +477,17 @@ export class Store {
     if (operation.key === '') return refusal('key-empty');
     const refusedRevision = checkRevision(operation.revision, this.#revision, this.#compactRevision);
     if (refusedRevision !== undefined) return refusedRevision;
-    const walk = new RangeWalk(this.#view(), operation, () => {
-      const frozen = this.freeze();
-      this.#walks.set(walk, frozen);
-      return () => {
-        this.#walks.delete(walk);
-        frozen.release();
-      };
-    });
-    return walk;
+    return this.#walks.open(this.#view(), operation);
   }
+
+  /** Earlier counts are derived from whole commands, so they are of no use once the current command has changed a key. */
+  readonly #walkNow: WalkNow = (operation, revision) => {
+    const { countAt, ...view } = { ...this.#view(), root: this.keyspace.tree.freeze(), revision };
+    return this.#walks.open(
+      revision === this.#revision && countAt !== undefined ? { ...view, countAt } : view,
+      operation,
+    );
+  };
 
   /** Like range(), but reads incrementally from a frozen view, so later commands do not affect the result. Call release() when done. */
   rangeInSlices(operation: RangeOperation): RangeInSlices | ErrorResponse {
@@ -512,7 +505,7 @@ export class Store {
       revision: this.#revision,
       compactRevision: this.#compactRevision,
       compare: this.#platform.compare,
-      aheadMemory: this.#aheadMemory,
+      aheadMemory: this.#walks.aheadMemory,
       countAt: this.#countAt,
     };
   }
@@ -521,9 +514,20 @@ export class Store {
 
   /** Runs a read-only transaction (see isReadOnly()), even if an alarm is active. */
   query(operation: TxnOperation): Response {
+    return this.#query(operation, this.#writer(undefined));
+  }
+
+  /** Like query(), but postpones large reads. */
+  longQuery(operation: TxnOperation): Response | LongAnswer {
+    const writer = this.#writer(undefined, Number.POSITIVE_INFINITY, true);
+    const response = this.#query(operation, writer);
+    return writer.walks === undefined ? response : { response, walks: writer.walks };
+  }
+
+  #query(operation: TxnOperation, writer: Writer): Response {
     if (!isReadOnly(operation)) throw new Error('a transaction that may write is a command');
     const invalid = validateOperation(operation, this.#txnOperationsMax);
-    return invalid === undefined ? this.#transaction(this.#writer(undefined), operation) : refusal(invalid);
+    return invalid === undefined ? this.#transaction(writer, operation) : refusal(invalid);
   }
 
   /** Returns the key's KeyValue at the latest revision, or undefined if the key does not exist. */
@@ -573,15 +577,7 @@ export class Store {
    */
   sweep(keysMax: number): boolean {
     this.#deletions.expand(keysMax);
-    // A range read that began before the last compaction keeps the compacted history in memory. Buffer the read's remaining results, so
-    // that the history can be freed. Once the buffers exceed their memory limit, stop buffering. If the history is larger than that limit
-    // too, abort the read.
-    for (const [walk, { compactRevision }] of this.#walks) {
-      if (compactRevision >= this.#compactRevision) continue;
-      const hasMemory = this.#aheadMemory.bytes <= this.#slowReadersBytesMax;
-      if (hasMemory && walk.readAhead(keysMax)) return true;
-      if (!hasMemory && this.historyBytes > this.#slowReadersBytesMax) walk.giveUp();
-    }
+    if (this.#walks.readAhead(keysMax)) return true;
     let trimRevision = this.#compactRevision;
     let oldestView = Number.POSITIVE_INFINITY;
     for (const frozen of this.#frozen) {

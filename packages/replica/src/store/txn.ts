@@ -175,14 +175,15 @@ function isSatisfiedByNothing(compare: Compare): boolean {
 
 /** Compares the version's target field with the operand. Returns a negative number, zero or a positive number. */
 function compareVersion(compare: Compare, version: Version, record: RecordReader): number {
-  record.read(version);
+  // The revision is in the version's row. Leaving the record unread makes a comparison of many keys several times faster.
+  if (compare.target !== 'mod') record.read(version);
   switch (compare.target) {
     case 'version':
       return record.version - compare.operand;
     case 'create':
       return record.createRevision - compare.operand;
     case 'mod':
-      return record.modRevision - compare.operand;
+      return record.versions.modRevision(version) - compare.operand;
     case 'value':
       return compareBytes(record.value(version), compare.operand);
     case 'lease':

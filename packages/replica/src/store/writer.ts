@@ -9,9 +9,10 @@ import { unreachable } from './bytes.js';
 import { Cursor } from './cursor.js';
 import type { Keyspace } from './keyspace.js';
 import { LEASES_MAX, lastingMs } from './leases.js';
+import { CommandReads, type LongAnswer, unreadRange, type WalkNow } from './long-answer.js';
 import { checkRevision, readRange } from './range.js';
 import { type LazyDeletion, RangeDeletion, stillLive } from './range-deletion.js';
-import { countLatest } from './read-view.js';
+import { countLatest, type ReadView } from './read-view.js';
 import { ScatteredDeletion } from './scattered-deletion.js';
 import {
   type DeleteOperation,
@@ -31,6 +32,7 @@ import {
   type RangeOperation,
   type RangeResponse,
   type Response,
+  rangeOf,
   type StoreErrorCode,
   type StoreEvent,
   type TxnOperation,
@@ -72,6 +74,8 @@ export interface OutputDemand {
   readonly eventsMax: number;
   readonly deferredKeysMin: number;
   readonly resultsMax: number;
+  /** Defined if large reads may be postponed (long-answer.ts). */
+  readonly walkNow: WalkNow | undefined;
 }
 
 export class Writer {
@@ -84,6 +88,10 @@ export class Writer {
   deferred: readonly KeyRange[] = NO_RANGES;
   /** Number of key-values that range reads and deletions may still add to the response. Negative once the limit has been exceeded. */
   #resultsLeft: number;
+  /** False on a member where nobody awaits the response. */
+  readonly #wantsResults: boolean;
+  readonly #walkNow: WalkNow | undefined;
+  #reads: CommandReads | undefined;
   /** True if the command's deletions exceeded Store.eventsMax. The list of events is then incomplete. */
   hasTooManyEvents = false;
   readonly #limits: WriteLimits | undefined;
@@ -132,6 +140,8 @@ export class Writer {
     this.#eventsMax = demand.eventsMax;
     this.#deferredKeysMin = demand.deferredKeysMin;
     this.#resultsLeft = demand.resultsMax;
+    this.#wantsResults = demand.resultsMax > 0;
+    this.#walkNow = demand.walkNow;
     this.#markedKeysMin = markedKeysMin;
     this.#timeMs = timeMs;
   }
@@ -144,6 +154,12 @@ export class Writer {
   /** True if the response would exceed the caller's limit on key-values (`resultsMax`). The response is then incomplete. */
   get hasTooManyResults(): boolean {
     return this.#resultsLeft < 0;
+  }
+
+  /** The walks of the command's postponed reads; undefined if there are none. */
+  get walks(): LongAnswer['walks'] | undefined {
+    const walks = this.#reads?.walks;
+    return walks?.size === 0 ? undefined : walks;
   }
 
   /** The events for the command's changes so far, in order. */
@@ -169,6 +185,7 @@ export class Writer {
       this.#events.length = 0;
       this.hasTooManyEvents = false;
       this.#resultsLeft = 0;
+      this.#reads = undefined;
     }
     return response;
   }
@@ -302,12 +319,32 @@ export class Writer {
   }
 
   #range(operation: RangeOperation): RangeResponse | ErrorResponse {
-    const { tree, record } = this.#keyspace;
-    const compactRevision = this.#compactRevision;
-    const view = { root: tree.root, record, revision: this.revisionNow, compactRevision };
-    const response = readRange(view, operation, this.#resultsLeft + 1);
-    if (response.kind === 'range') this.#resultsLeft -= response.keyValues.length;
+    // Even a range with one result may visit a million keys to select that result.
+    if (!this.#wantsResults && operation.rangeEnd !== undefined) {
+      this.#takeResults(1);
+      return unreadRange(this.revisionNow);
+    }
+    const reads = this.#readsFor(operation);
+    const read = reads?.read(this.#view, operation) ?? readRange(this.#view, operation, this.#resultsLeft + 1);
+    if ('kind' in read) {
+      if (read.kind === 'range') this.#resultsLeft -= read.keyValues.length;
+      return read;
+    }
+    const response = unreadRange(this.revisionNow);
+    reads?.walks.set(response, read);
     return response;
+  }
+
+  get #view(): ReadView {
+    const { tree, record } = this.#keyspace;
+    return { root: tree.root, record, revision: this.revisionNow, compactRevision: this.#compactRevision };
+  }
+
+  /** Returns undefined if reading the range cannot be postponed. */
+  #readsFor({ rangeEnd }: KeyRange): CommandReads | undefined {
+    if (rangeEnd === undefined || this.#walkNow === undefined) return undefined;
+    this.#reads ??= new CommandReads(this.#walkNow);
+    return this.#reads;
   }
 
   put(operation: PutOperation): PutResponse | ErrorResponse {
@@ -398,6 +435,16 @@ export class Writer {
   }
 
   delete(operation: DeleteOperation): DeleteResponse {
+    const reads = operation.returnPrevious ? this.#readsFor(operation) : undefined;
+    if (reads === undefined) return this.#delete(operation);
+    const read = reads.read(this.#view, rangeOf(operation.key, operation.rangeEnd));
+    const response = this.#delete({ ...operation, returnPrevious: false });
+    if ('kind' in read) return { ...response, previous: read.keyValues };
+    reads.walks.set(response, read);
+    return response;
+  }
+
+  #delete(operation: DeleteOperation): DeleteResponse {
     const { tree, versions } = this.#keyspace;
     const isUndoable = this.#undo !== undefined;
     const previous: KeyValue[] = [];

@@ -1,8 +1,18 @@
 /** Tests deleting thousands of keys at once. All members must agree, watchers must see every event, and other writes must not stall. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { nodePlatform } from '../../src/adapters/platform.js';
 import { RESULT_HEAP_BYTES } from '../../src/replica/common/limits.js';
-import { type LeaseId, type Operation, putOf, rangeOf, type StoreEvent } from '../../src/store/index.js';
+import {
+  encodeCommand,
+  type LeaseId,
+  nextSlice,
+  type Operation,
+  putOf,
+  type RangeWalk,
+  rangeOf,
+  type StoreEvent,
+} from '../../src/store/index.js';
 import { VirtualCluster, type VirtualMember } from './virtual-cluster.js';
 
 const KEYS = 3_000;
@@ -200,4 +210,40 @@ describe('a command whose output would not fit into the heap', () => {
       after: ['y'],
     });
   });
+});
+
+describe('a deletion that returns the previous key-values', () => {
+  for (const role of ['leader', 'follower'] as const) {
+    it(`is answered from a frozen view at the ${role} that was asked`, () => {
+      const cluster = new VirtualCluster(3);
+      fill(cluster.theLeader);
+      const member = role === 'leader' ? cluster.theLeader : (cluster.followers[0] as VirtualMember);
+      const command = encodeCommand(nodePlatform, {
+        operation: { ...EVERYTHING, returnPrevious: true },
+        limits: undefined,
+      });
+      const walks: RangeWalk[] = [];
+      member.replica?.submit(command, {
+        done: () => assert.fail('answered at once'),
+        long: (answer) => {
+          walks.push(...answer.walks.values());
+          for (const walk of walks) walk.keep();
+        },
+      });
+      member.put(name(0), 'again');
+      member.ask({ kind: 'compact', revision: member.store.revision });
+      checkEqual(cluster);
+      const [walk] = walks;
+      assert.ok(walk !== undefined && walks.length === 1);
+      const found: string[] = [];
+      while (!walk.isDone)
+        found.push(...nextSlice(walk).map(({ key, value }) => `${key}=${Buffer.from(value).toString()}`));
+      assert.deepEqual(
+        found,
+        Array.from({ length: KEYS }, (_, number) => `${name(number)}=x`),
+      );
+      walk.release();
+      for (const { store } of cluster.members) assert.equal(store.viewCount, 0);
+    });
+  }
 });

@@ -324,14 +324,15 @@ class HttpReply<Response> implements Reply<Response> {
   }
 
   list(list: List): void {
-    const { header, walks, succeeded, ended } = list;
+    const { header, walks, response, ended } = list;
     if (this.#isOver) {
+      for (const each of walks.values()) each.release();
       ended();
       return;
     }
-    const [walk] = walks;
+    const walk = response.kind === 'range' ? walks.get(response) : undefined;
     let kvs: KeyValue[] = [];
-    if (walk !== undefined && succeeded === undefined) {
+    if (walk !== undefined) {
       kvs = nextSlice(walk, slicedWork.mayBegin() ? SLICE_STEPS : FEW_STEPS).map(keyValueMessage);
       if (walk.isDone) {
         ended();
@@ -339,7 +340,7 @@ class HttpReply<Response> implements Reply<Response> {
         return;
       }
     }
-    for (const each of walks) each.keep();
+    for (const each of walks.values()) each.keep();
     writeHead(this.#outgoing, 200, undefined, this.#options.isLast());
     const sender = new JsonSender(this.#outgoing, this.#options.unread, true);
     sendJsonList(list, kvs, this.#outgoing, sender, (isWhole) => {

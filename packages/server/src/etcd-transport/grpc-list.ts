@@ -1,5 +1,5 @@
 /**
- * Sends range results over gRPC. The response may not fit in memory, so it is encoded in slices as the client reads.
+ * Sends an answer with many key-values over gRPC. The response may not fit in memory, so it is encoded in slices as the client reads.
  *
  * A gRPC message starts with its length, so encoding takes two passes: the first computes the size and the second writes the results. A
  * response that fits in one slice needs only one pass.
@@ -7,18 +7,11 @@
  * A response of any length uses about 64 KiB of memory. Sorting adds 30 bytes per key (etcd/sorted-lists.ts).
  */
 import { GrpcStatus, type UnaryCall } from '@quorate/grpc';
-import { MessageTooLargeError, RangeResponse, TxnResponse } from '@quorate/proto';
-import {
-  FEW_STEPS,
-  nodePlatform,
-  type RangeWalk,
-  SLICE_STEPS,
-  slicedWork,
-  varintBytes,
-  writeVarint,
-} from '@quorate/replica/internal';
+import { MessageTooLargeError, RangeResponse } from '@quorate/proto';
+import { FEW_STEPS, nodePlatform, type RangeWalk, SLICE_STEPS, slicedWork } from '@quorate/replica/internal';
 import { encodingFailed } from '../etcd/errors.js';
 import { type List, TOO_SLOW } from '../etcd/service.js';
+import { lengthOf, type Piece, piecesOf } from './grpc-pieces.js';
 import { keyValueBytes, keyValueBytesMax, writeKeyValue } from './key-value-writer.js';
 
 const PART_BYTES = 64 * 1024;
@@ -31,15 +24,13 @@ const shared = nodePlatform.allocate(SHORT_BYTES_MAX);
 /** Maximum size of a protobuf message. */
 const MESSAGE_BYTES_MAX = 2 ** 31 - 1;
 
-/** One piece of a response: either fields that are already encoded, or an iterator over a range's results. */
-type Piece = Uint8Array | RangeWalk;
-
 export class GrpcList {
   readonly #call: UnaryCall;
   readonly #list: List;
   readonly #ended: (code: GrpcStatus) => void;
   /** Encoded size of each range's results, in bytes. The first of the two encoding passes computes these sizes. */
-  readonly #resultBytes: number[];
+  readonly #resultBytes = new Map<RangeWalk, number>();
+  readonly #walks: readonly RangeWalk[];
   /** Pieces of the response that have not been sent yet. */
   #pieces: Piece[] = [];
   #part: Uint8Array = shared;
@@ -50,15 +41,14 @@ export class GrpcList {
     this.#call = call;
     this.#list = list;
     this.#ended = ended;
-    this.#resultBytes = list.walks.map(() => 0);
+    this.#walks = [...list.walks.values()];
   }
 
   begin(): void {
-    const { header, walks, succeeded } = this.#list;
-    const [walk] = walks;
-    if (walk !== undefined && succeeded === undefined && this.#replyAtOnce(RangeResponse.encode({ header }), walk))
-      return;
-    for (const each of walks) each.keep(true);
+    const { header, walks, response } = this.#list;
+    const walk = response.kind === 'range' ? walks.get(response) : undefined;
+    if (walk !== undefined && this.#replyAtOnce(RangeResponse.encode({ header }), walk)) return;
+    for (const each of this.#walks) each.keep(true);
     slicedWork.add(this.#measure, this.#call.peer);
   }
 
@@ -70,12 +60,12 @@ export class GrpcList {
     for (const end = walk.work + stepsMax; walk.work < end && !walk.isDone; ) {
       if (!walk.step()) continue;
       if (at + keyValueBytesMax(walk) > SHORT_BYTES_MAX) {
-        this.#resultBytes[0] = at - head.length + keyValueBytes(walk);
+        this.#resultBytes.set(walk, at - head.length + keyValueBytes(walk));
         return false;
       }
       at = writeKeyValue(shared, at, walk);
     }
-    this.#resultBytes[0] = at - head.length;
+    this.#resultBytes.set(walk, at - head.length);
     if (!walk.isDone) return false;
     const tail = RangeResponse.encode({ more: walk.more, count: walk.count });
     if (at + tail.length > SHORT_BYTES_MAX) return false;
@@ -87,27 +77,22 @@ export class GrpcList {
   }
 
   readonly #measure = (): boolean => {
-    const { walks } = this.#list;
     if (this.#hasEnded()) return false;
-    const index = walks.findIndex(({ isDone }) => !isDone);
-    const walk = walks[index];
+    const walk = this.#walks.find(({ isDone }) => !isDone);
     if (walk !== undefined) {
       let bytes = 0;
       const end = walk.work + SLICE_STEPS;
       while (walk.work < end && !walk.isDone) if (walk.step()) bytes += keyValueBytes(walk);
-      this.#resultBytes[index] = (this.#resultBytes[index] ?? 0) + bytes;
+      this.#resultBytes.set(walk, (this.#resultBytes.get(walk) ?? 0) + bytes);
       return true;
     }
     this.#pieces = piecesOf(this.#list, this.#resultBytes);
-    const length = this.#pieces.reduce(
-      (sum, piece) => sum + (piece instanceof Uint8Array ? piece.length : 0),
-      this.#resultBytes.reduce((sum, bytes) => sum + bytes, 0),
-    );
+    const length = lengthOf(this.#pieces);
     if (length > MESSAGE_BYTES_MAX) {
       this.#refuse(new MessageTooLargeError(length, MESSAGE_BYTES_MAX));
       return false;
     }
-    for (const each of walks) each.rewind();
+    for (const each of this.#walks) each.rewind();
     this.#part = nodePlatform.allocate(PART_BYTES);
     this.#call.replyBegin(length);
     slicedWork.add(this.#write, this.#call.peer);
@@ -116,7 +101,7 @@ export class GrpcList {
 
   readonly #write = (): boolean => {
     if (this.#hasEnded()) return false;
-    if (this.#list.walks.some(({ isGivenUp }) => isGivenUp)) {
+    if (this.#walks.some(({ isGivenUp }) => isGivenUp)) {
       this.#release();
       this.#ended(GrpcStatus.unavailable);
       this.#call.fail(GrpcStatus.unavailable, TOO_SLOW.message);
@@ -135,31 +120,39 @@ export class GrpcList {
       return false;
     }
     if (piece instanceof Uint8Array) {
-      this.#makeRoom(piece.length);
-      this.#part.set(piece, this.#partBytes);
-      this.#partBytes += piece.length;
+      this.#addEncoded(piece);
       this.#pieces.shift();
     } else {
+      const { walk, tag } = piece;
       let bytes = 0;
-      for (const end = piece.work + SLICE_STEPS; piece.work < end && bytes < PART_BYTES && !piece.isDone; ) {
-        if (piece.step()) bytes += this.#add(piece);
+      for (const end = walk.work + SLICE_STEPS; walk.work < end && bytes < PART_BYTES && !walk.isDone; ) {
+        if (walk.step()) bytes += this.#add(walk, tag);
       }
-      if (piece.isDone) this.#pieces.shift();
+      if (walk.isDone) this.#pieces.shift();
     }
     return true;
   };
 
+  #addEncoded(bytes: Uint8Array): void {
+    this.#makeRoom(bytes.length);
+    if (bytes.length > PART_BYTES) {
+      this.#call.replyPart(bytes);
+    } else {
+      this.#part.set(bytes, this.#partBytes);
+      this.#partBytes += bytes.length;
+    }
+  }
+
   /** Appends the iterator's current key-value pair and returns its encoded size. */
-  #add(walk: RangeWalk): number {
+  #add(walk: RangeWalk, tag: number): number {
     const bytes = keyValueBytes(walk);
     if (bytes > PART_BYTES) {
       const whole = nodePlatform.allocate(bytes);
-      writeKeyValue(whole, 0, walk);
-      this.#flush();
-      this.#call.replyPart(whole);
+      writeKeyValue(whole, 0, walk, tag);
+      this.#addEncoded(whole);
     } else {
       this.#makeRoom(bytes);
-      this.#partBytes = writeKeyValue(this.#part, this.#partBytes, walk);
+      this.#partBytes = writeKeyValue(this.#part, this.#partBytes, walk, tag);
     }
     return bytes;
   }
@@ -195,41 +188,7 @@ export class GrpcList {
   }
 
   #release(): void {
-    for (const walk of this.#list.walks) walk.release();
+    for (const walk of this.#walks) walk.release();
     this.#list.ended();
   }
-}
-
-const RESPONSES = 0x1a;
-const RESPONSE_RANGE = 0x0a;
-
-/**
- * Splits the response into pieces, in sending order. Each piece is either encoded bytes, or a range iterator that stands in for results to
- * be encoded later.
- */
-function piecesOf({ header, walks, succeeded }: List, resultBytes: readonly number[]): Piece[] {
-  if (succeeded === undefined)
-    return [RangeResponse.encode({ header }), ...walks.flatMap((walk) => [walk, tailOf(walk)])];
-  // As in etcd, the headers of a transaction's nested responses contain only the revision [E13].
-  const head = RangeResponse.encode({ header: { revision: header.revision } });
-  const responses = walks.flatMap((walk, index): Piece[] => {
-    const tail = tailOf(walk);
-    const length = head.length + (resultBytes[index] ?? 0) + tail.length;
-    const range = opened(RESPONSE_RANGE, length);
-    return [opened(RESPONSES, range.length + length), range, head, walk, tail];
-  });
-  return [TxnResponse.encode({ header, succeeded }), ...responses];
-}
-
-/** Encodes the response fields that follow the key-value pairs. */
-function tailOf({ more, count }: RangeWalk): Uint8Array {
-  return RangeResponse.encode({ more, count });
-}
-
-/** Encodes the tag and length prefix for a nested message of `length` bytes. */
-function opened(tag: number, length: number): Uint8Array {
-  const bytes = new Uint8Array(1 + varintBytes(length));
-  bytes[0] = tag;
-  writeVarint(bytes, 1, length);
-  return bytes;
 }

@@ -1,53 +1,64 @@
 /**
- * Sends large range results as JSON. The results are encoded slice by slice, at the pace of the client. Two example responses:
+ * Sends an answer with many key-values as JSON. The key-values are encoded slice by slice, at the pace of the client. Two example responses:
  *
  *     {"header":{...},"kvs":[{...},{...}],"more":true,"count":"2"}
  *     {"header":{...},"succeeded":true,"responses":[{"response_range":{"header":{...},"kvs":[...],"count":"2"}}]}
  */
 import type { ServerResponse } from 'node:http';
-import { type JsonPart, type MessageInit, RangeResponse, TxnResponse } from '@quorate/proto';
-import { nextSlice, type RangeWalk, slicedWork } from '@quorate/replica/internal';
+import {
+  DeleteRangeResponse,
+  type JsonPart,
+  type MessageInit,
+  RangeResponse,
+  type ResponseHeader,
+  TxnResponse,
+} from '@quorate/proto';
+import { isUnread, nextSlice, type RangeWalk, type Response, slicedWork } from '@quorate/replica/internal';
 import type { List } from '../etcd/service.js';
-import { keyValueMessage } from '../etcd/translate.js';
+import { keyValueMessage, responseOp } from '../etcd/translate.js';
 import type { JsonSender } from './json-sender.js';
 
 type KeyValues = RangeResponse['kvs'];
 
+/** Key-values that are still to be read, and the field that they go into. */
+interface Results {
+  readonly walk: RangeWalk;
+  readonly field: 'kvs' | 'prev_kvs';
+}
+
+type Piece = readonly JsonPart[] | Results;
+
+const NESTED_FIELDS = { range: 'response_range', delete: 'response_delete_range', txn: 'response_txn' } as const;
+type Nested = Extract<Response, { readonly kind: keyof typeof NESTED_FIELDS }>;
+
 /**
- * Streams a range response. `first` holds the first slice of results. The `ended` callback runs once, when the whole response is queued or
+ * Streams a response. For a Range call, `first` holds the first slice of results. The `ended` callback runs once, when the whole response is queued or
  * the client disconnects.
  */
 export function sendJsonList(
-  { header, walks, succeeded, ended: releaseMemory }: List,
+  list: List,
   first: KeyValues,
   outgoing: ServerResponse,
   sender: JsonSender,
   ended: (isWhole: boolean) => void,
 ): void {
-  const isTransaction = succeeded !== undefined;
-  let index = 0;
+  const walks = [...list.walks.values()];
+  const pieces = piecesOf(list.response, list.header, list);
   let hasResults = false;
-  const sendResults = (kvs: KeyValues): void => {
+  const sendResults = (kvs: KeyValues, field: Results['field']): void => {
     if (kvs.length === 0) return;
     // Omit the closing bracket, so that the next slice can append to the array.
-    sender.send([text(hasResults ? ',' : ',"kvs":['), ...cut(fieldsOf({ kvs }), '"kvs":['.length, 1)]);
+    sender.send([text(hasResults ? ',' : `,"${field}":[`), ...cut(fieldsOf({ kvs }), '"kvs":['.length, 1)]);
     hasResults = true;
   };
-  const beginRange = (): void => {
-    if (!isTransaction) return;
-    // As in etcd, the headers of a transaction's nested responses contain only the revision [E13].
-    const own = fieldsOf({ header: { revision: header.revision } });
-    sender.send([text(`${index > 0 ? ',' : ''}{"response_range":{`), ...own]);
-  };
-  const endRange = ({ more, count }: RangeWalk): void => {
-    const last = fieldsOf({ more, count });
+  const endResults = ({ walk: { more, count }, field }: Results): void => {
+    const last = field === 'kvs' ? fieldsOf({ more, count }) : [];
     sender.send([text(`${hasResults ? ']' : ''}${last.length > 0 ? ',' : ''}`), ...last]);
-    if (isTransaction) sender.send([text('}}')]);
     hasResults = false;
   };
   const end = (isWhole: boolean): false => {
     for (const walk of walks) walk.release();
-    releaseMemory();
+    list.ended();
     ended(isWhole);
     return false;
   };
@@ -60,18 +71,19 @@ export function sendJsonList(
       isPaused = true;
       return false;
     }
-    const walk = walks[index];
-    if (walk === undefined) {
-      sender.send([text(isTransaction ? ']}' : '}')]);
+    const [piece] = pieces;
+    if (piece === undefined) {
       sender.end();
       return end(true);
     }
-    sendResults(nextSlice(walk).map(keyValueMessage));
-    if (walk.isDone) {
-      endRange(walk);
-      index += 1;
-      if (index < walks.length) beginRange();
+    if ('walk' in piece) {
+      sendResults(nextSlice(piece.walk).map(keyValueMessage), piece.field);
+      if (!piece.walk.isDone) return true;
+      endResults(piece);
+    } else {
+      sender.send(piece);
     }
+    pieces.shift();
     return true;
   };
   const goOn = (): void => {
@@ -81,12 +93,31 @@ export function sendJsonList(
   };
   sender.onDrain(goOn);
   outgoing.once('close', goOn);
-  if (isTransaction)
-    sender.send([text('{'), ...cut(TxnResponse.toJsonParts({ header, succeeded }), 1, 1), text(',"responses":[')]);
-  else sender.send([text('{'), ...fieldsOf({ header })]);
-  beginRange();
-  sendResults(first);
+  sender.send(pieces.shift() as readonly JsonPart[]);
+  sendResults(first, 'kvs');
   slicedWork.add(next, connection);
+}
+
+/** Splits a response that lacks key-values into pieces, in sending order. The first piece is text. */
+function piecesOf(response: Response, header: MessageInit<ResponseHeader>, list: List): Piece[] {
+  const walk = list.walks.get(response) as RangeWalk;
+  if (response.kind === 'delete') {
+    const head = DeleteRangeResponse.toJsonParts({ header, deleted: response.deleted });
+    return [cut(head, 0, 1), { walk, field: 'prev_kvs' }, [text('}')]];
+  }
+  if (response.kind !== 'txn') return [[text('{'), ...fieldsOf({ header })], { walk, field: 'kvs' }, [text('}')]];
+  const nested = response.responses.flatMap((one, index): Piece[] => {
+    const comma = index > 0 ? ',' : '';
+    if (!isUnread(one, list.walks)) {
+      const whole = cut(TxnResponse.toJsonParts({ responses: [responseOp(one)] }), '{"responses":['.length, 2);
+      return [index > 0 ? [text(comma), ...whole] : whole];
+    }
+    const { kind, revision } = one as Nested;
+    // As in etcd, the headers of a transaction's nested responses contain only the revision [E13].
+    return [[text(`${comma}{"${NESTED_FIELDS[kind]}":`)], ...piecesOf(one, { revision }, list), [text('}')]];
+  });
+  const head = cut(TxnResponse.toJsonParts({ header, succeeded: response.succeeded }), 0, 1);
+  return [[...head, text(',"responses":[')], ...nested, [text(']}')]];
 }
 
 /** Encodes the message as JSON without the enclosing braces. */

@@ -1,10 +1,12 @@
 /**
- * Encodes the results of a range as the `kvs` field of a RangeResponse, directly from the store's memory. This bypasses the generic
+ * Encodes the results of a range as a repeated field of key-values, directly from the store's memory. This bypasses the generic
  * protobuf codec, which would account for half of the time and most of the memory of a large range request.
  */
 import { type RangeWalk, varintBytes, writeVarint } from '@quorate/replica/internal';
 
-const KVS = 0x12;
+/** Tags of RangeResponse.kvs and DeleteRangeResponse.prev_kvs. */
+export const KVS = 0x12;
+export const PREV_KVS = 0x1a;
 const KEY = 0x0a;
 const CREATE_REVISION = 0x10;
 const MOD_REVISION = 0x18;
@@ -35,10 +37,10 @@ function bodyBytes({ keyBytes, record, operation }: RangeWalk): number {
 }
 
 /** Writes the range iterator's current key-value pair and returns the next offset. `into` must have room for keyValueBytes() bytes. */
-export function writeKeyValue(into: Uint8Array, offset: number, walk: RangeWalk): number {
+export function writeKeyValue(into: Uint8Array, offset: number, walk: RangeWalk, tag: number = KVS): number {
   const { record, operation } = walk;
   let at = offset;
-  into[at++] = KVS;
+  into[at++] = tag;
   at = writeVarint(into, at, bodyBytes(walk));
   into[at++] = KEY;
   at = writeVarint(into, at, walk.keyBytes);

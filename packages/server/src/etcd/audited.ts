@@ -5,6 +5,7 @@ import type { Callers } from '../auth/callers.js';
 import { THROTTLED } from './login-failures.js';
 import type { CallContext, Duplex, RpcFailure, Served } from './service.js';
 import { authorizationOf } from './services-by-caller.js';
+import { txnMessage } from './translate.js';
 
 /** Read-only methods, which are audited only when access is denied. */
 const READS: ReadonlySet<string> = new Set([
@@ -82,7 +83,12 @@ export function audited(served: readonly Served[], callers: Callers, audit: Audi
             if (!isRead) record('ok', about, resultOf(name, message));
             reply.ok(message);
           },
-          list: (list) => reply.list(list),
+          list: (list) => {
+            const { response, header } = list;
+            if (!isRead)
+              record('ok', about, resultOf(name, response.kind === 'txn' ? txnMessage(response, header) : list));
+            reply.list(list);
+          },
           fail: (failure) => {
             if (!isRead || isDenial(failure)) record(failure.message, hidesName ? undefined : about);
             reply.fail(failure);

@@ -16,16 +16,18 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from '@quorate/proto';
-import type { ServedStore } from '@quorate/replica';
+import type { Result, ServedStore } from '@quorate/replica';
 import {
   type Command,
+  type LongAnswer,
   type Operation,
   type RangeOperation,
   type Response,
   type TxnOperation,
+  tooManyResults,
+  unreadRange,
 } from '@quorate/replica/internal';
 import { etcdFailure, memberFailure, storeFailure, writeFailure } from './errors.js';
-import { longTransaction } from './long-transaction.js';
 import type { EtcdOwner } from './owner.js';
 import { answerPlainGet, plainGet } from './plain-get.js';
 import { PlainPut, plainPutCommand } from './plain-put.js';
@@ -137,7 +139,9 @@ export class KvService {
       ended();
       reply.fail(storeFailure(walk.code));
     } else {
-      reply.list({ header: this.#owner.headers.now(), walks: [walk], ended });
+      const header = this.#owner.headers.now();
+      const response = unreadRange(header.revision);
+      reply.list({ header, response, walks: new Map([[response, walk]]), ended });
     }
   }
 
@@ -180,12 +184,11 @@ export class KvService {
   }
 
   #query(operation: TxnOperation, reply: Reply<TxnResponse>, ended: () => void): void {
-    const long = longTransaction(this.#store, operation);
-    if (long !== undefined) {
-      reply.list({ header: this.#owner.headers.now(), ...long, ended });
+    const response = this.#store.longQuery(operation);
+    if ('walks' in response) {
+      reply.list({ header: this.#owner.headers.now(), ...response, ended });
       return;
     }
-    const response = this.#store.query(operation);
     ended();
     if (response.kind === 'error') reply.fail(storeFailure(response.code));
     else if (response.kind === 'txn') reply.ok(txnMessage(response, this.#owner.headers.now()));
@@ -250,14 +253,26 @@ export class KvService {
     translate: (response: Answer, header: ResponseHeader) => Body,
   ): void {
     if (call.requestBytes > this.#owner.settings.requestBytesMax) throw new Refused(etcdFailure('RequestTooLarge'));
-    this.#owner.door.execute(command, (result) => {
+    const done = (result: Result<Response>): void => {
       if (!result.ok) reply.fail(writeFailure(result));
       else if (result.value.kind === 'error') reply.fail(storeFailure(result.value.code));
       else if (result.value.kind === kind) {
         const response = result.value as Answer;
         reply.ok(translate(response, this.#owner.headers.now(response.revision)));
       }
-    });
+    };
+    this.#owner.door.execute(command, done, (answer) => this.#listWritten(answer, reply));
+  }
+
+  /** Sends a write's large answer. The write is already applied, so only the answer can wait for memory to sort its results. */
+  #listWritten(answer: LongAnswer, reply: Reply<never>): void {
+    const header = this.#owner.headers.now();
+    const walks = [...answer.walks.values()];
+    const keys = walks.reduce((sum, walk) => sum + walk.keysToSort, 0);
+    for (const walk of walks) walk.keep(true);
+    if (this.#sortedLists.whenRoomFor(keys, (ended) => reply.list({ header, ...answer, ended }))) return;
+    for (const walk of walks) walk.release();
+    reply.fail(writeFailure(tooManyResults(this.#sortedLists.keysMax)));
   }
 }
 

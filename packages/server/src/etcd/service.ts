@@ -5,7 +5,7 @@
  * The interfaces use callbacks instead of promises, so that a put request takes no additional turns of the event loop.
  */
 import { GRPC_CODES, type Method, type ResponseHeader } from '@quorate/proto';
-import type { RangeWalk } from '@quorate/replica/internal';
+import type { LongAnswer } from '@quorate/replica/internal';
 
 /** A gRPC status code and its message. The message must match etcd's exactly, because clients recognize errors by their text. */
 export interface RpcFailure {
@@ -44,13 +44,12 @@ export interface CallContext {
   onCancel(listener: () => void): void;
 }
 
-/** The data for a response that consists of range results: a RangeResponse, or the TxnResponse of a transaction that only reads ranges. */
-export interface List {
+/**
+ * The answer to a Range, DeleteRange or Txn call, with key-values that are still to be read. The walks must be kept already, or have been
+ * created in the current event loop turn.
+ */
+export interface List extends LongAnswer {
   readonly header: ResponseHeader;
-  /** One iterator per range; only a transaction has more than one. The iterators must have been created in the current event loop turn. */
-  readonly walks: readonly RangeWalk[];
-  /** Whether the transaction's conditions were true. Undefined for a plain range. */
-  readonly succeeded?: boolean | undefined;
   /** Called when the results are no longer needed. May be called more than once. */
   readonly ended: () => void;
 }
@@ -59,7 +58,7 @@ export interface List {
 export interface Reply<Response> {
   ok(message: Response): void;
   fail(failure: RpcFailure): void;
-  /** Responds with range results. They are encoded one slice at a time, at the pace at which the client reads them. */
+  /** Responds with many key-values. They are encoded one slice at a time, at the pace at which the client reads them. */
   list(list: List): void;
   /**
    * Provides backpressure for large responses. The callback runs when the client has read enough of its earlier responses, which is

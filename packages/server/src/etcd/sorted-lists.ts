@@ -44,6 +44,11 @@ export class SortedLists {
    */
   whenRoom(store: ServedStore, operations: readonly Operation[], then: (ended: () => void) => void): boolean {
     const keys = operations.reduce((sum, operation) => sum + keysToSort(store, operation), 0);
+    return this.whenRoomFor(keys, then);
+  }
+
+  /** Like whenRoom(), for a known number of results. */
+  whenRoomFor(keys: number, then: (ended: () => void) => void): boolean {
     if (keys <= SHORT_KEYS_MAX) {
       then(() => {});
       return true;

@@ -242,7 +242,7 @@ export function txnMessage(response: StoreTxnResponse, header?: ResponseHeader):
 }
 
 /** Converts one of a transaction's nested responses. As in etcd, its header contains only the revision [E13]. */
-function responseOp(response: Response): ResponseOp {
+export function responseOp(response: Response): ResponseOp {
   const { kind } = response;
   if (kind !== 'range' && kind !== 'put' && kind !== 'delete' && kind !== 'txn') {
     throw new Error(`a transaction cannot hold a response of kind ${kind}`);

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import type { UnaryCall } from '@quorate/grpc';
 import { RangeResponse } from '@quorate/proto';
 import { directDoor } from '@quorate/replica';
-import { rangeOf, type Store } from '@quorate/replica/internal';
+import { rangeOf, type Store, unreadRange } from '@quorate/replica/internal';
 import { GrpcList } from '../../src/etcd-transport/grpc-list.js';
 import { runEtcd, text } from './support.js';
 
@@ -21,7 +21,12 @@ test('a list that begins because another one ends does not overwrite that one’
     const reply = (message: Uint8Array): void => {
       answers[key] = RangeResponse.decode(message).kvs.map(({ value }) => text(value));
     };
-    new GrpcList({ reply } as UnaryCall, { header, walks: [walk], ended }, () => {}).begin();
+    const response = unreadRange(store.revision);
+    new GrpcList(
+      { reply } as UnaryCall,
+      { header, response, walks: new Map([[response, walk]]), ended },
+      () => {},
+    ).begin();
   };
   list('a', () => list('b', () => {}));
   assert.deepEqual(answers, { a: ['first'], b: ['other'] });

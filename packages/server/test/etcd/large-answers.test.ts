@@ -19,6 +19,7 @@ import {
   type RunningEtcd,
   runEtcd,
   until,
+  WRITES_AT_ONCE,
 } from './support.js';
 
 const KV = SERVICES['etcdserverpb.KV'];
@@ -101,12 +102,11 @@ test('as JSON, a stream whose client has read everything has no time limit', asy
 });
 
 test('as JSON, where too much text waits, others wait until the client has lost its answer that does not read', async (t) => {
-  const server = await runEtcd(t, { waitingBytesMax: 1_000_000 });
+  const server = await runEtcd(t, { ...WRITES_AT_ONCE, waitingBytesMax: 1_000_000 });
   const value = Buffer.alloc(2000);
   for (let count = 0; count < 8000; count += 1) await server.member.kv.put(`all/${count}`, value);
   const range = { key: base64('all/'), range_end: base64('all0') };
-  // Include a put, so that the server has to buffer the whole response. A transaction that writes builds its response up front, whereas a
-  // plain range response is generated only as the client reads.
+  // Include a put, so that the server has to buffer the whole response. A plain range response is generated only as the client reads.
   const writing = { success: [{ request_range: range }, { request_put: { key: FOO } }] };
   const first = await askWithoutReading(server, '/v3/kv/txn', JSON.stringify(writing));
   await until(() => first.bytesRead > 0);

@@ -116,6 +116,11 @@ export function doorWith<Door extends MemberDoor>(door: Door, changes: Partial<M
   return Object.create(door, Object.getOwnPropertyDescriptors(changes)) as Door;
 }
 
+/** Makes the member build the whole answer of a write at once, as a follower does while it asks the leader about lost replies. */
+export const WRITES_AT_ONCE: EtcdOptions = {
+  door: (door) => doorWith(door, { execute: (command, done) => door.execute(command, done) }),
+};
+
 const LIMITS = { keyBytesMax: 100, valueBytesMax: 200, keysMax: 1000 };
 
 // ---- gRPC ------------------------------------------------------------------------------------------------------------

@@ -13,7 +13,7 @@
  * out. The member then answers "outcome unknown" and never proposes the request again.
  */
 import type { MemberId } from '@quorate/raft';
-import type { Response } from '../../store/index.js';
+import type { LongAnswer, Response } from '../../store/index.js';
 import { assertionFailed } from '../common/assert.js';
 import { type Failure, failure, noLeader, outcomeUnknown, type Result, success } from '../common/failure.js';
 import { WAITING_REQUESTS_MAX } from '../common/limits.js';
@@ -27,8 +27,13 @@ interface RequestBase {
   readonly isForwarded?: boolean;
 }
 
+/** Receives an answer whose large reads are postponed. `resultsMax` is the number of key-values that the heap can hold as objects. */
+export type LongListener = (answer: LongAnswer, resultsMax: number) => void;
+
 export interface CommandWaiter {
   done(result: Result<Response>): void;
+  /** If this listener is given, a large answer may go to the listener instead of to done(). */
+  readonly long?: LongListener | undefined;
   /**
    * Called once the command is in the log. If this method returns a listener, the log entry's outcome goes to that listener instead of to
    * done().
@@ -104,6 +109,18 @@ export class CommandRequest implements RequestBase, Proposed {
   done(result: Result<Response>): void {
     try {
       this.#waiter.done(result);
+    } catch (error) {
+      this.#owner.faulted(error);
+    }
+  }
+
+  get takesLong(): boolean {
+    return this.#waiter.long !== undefined;
+  }
+
+  appliedLong(answer: LongAnswer, resultsMax: number): void {
+    try {
+      this.#waiter.long?.(answer, resultsMax);
     } catch (error) {
       this.#owner.faulted(error);
     }
@@ -236,11 +253,18 @@ export class Requests {
     return this.#takeDisplaced((at) => at === index);
   }
 
-  /** True if a pending request may need the response to the entry at `index`. */
-  mayAwait(index: number): boolean {
+  /** Which response to an entry the pending requests may need: none, the whole one, or one whose large reads may be postponed. */
+  needOf(index: number, term: number): 'nothing' | 'whole' | 'long' {
+    if (this.#displaced.length > 0) return 'whole';
     const proposed = this.#proposed.get(index);
-    if (proposed !== undefined && proposed.ignoresResponse !== true) return true;
-    return this.#forwarded.size > 0 || this.#displaced.length > 0;
+    if (proposed === undefined) return this.#outcomes === undefined ? 'nothing' : 'whole';
+    if (proposed.ignoresResponse === true || proposed.term !== term) return 'nothing';
+    return proposed instanceof CommandRequest && proposed.takesLong ? 'long' : 'whole';
+  }
+
+  /** Like applied(), for an entry whose need is `long`. */
+  appliedLong(index: number, answer: LongAnswer, resultsMax: number): void {
+    (this.#proposed.take(index) as CommandRequest).appliedLong(answer, resultsMax);
   }
 
   /** Like applied(), for an entry whose response could not be built. Its request fails with `reason`. */

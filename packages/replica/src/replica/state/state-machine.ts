@@ -84,7 +84,7 @@ export class StateMachine {
   }
 
   /**
-   * Applies a normal (not configuration) entry. `resultsMax` limits the number of key-values in the response.
+   * Applies a normal (not configuration) entry. `resultsMax` and `mayPostpone` are those of Store.apply().
    *
    * Returns undefined if the entry is not a store command: a new leader's empty entry, a member's name or address update, or a version
    * upgrade.
@@ -93,6 +93,7 @@ export class StateMachine {
     { index, term, data }: Entry,
     work?: WorkMeter,
     resultsMax: number = Number.POSITIVE_INFINITY,
+    mayPostpone = false,
   ): AppliedCommand | undefined {
     this.#advance(index, term, this.#config);
     // Fast path for the most common command, a `put` without options. Such commands are not decoded, and are timed per batch.
@@ -107,15 +108,16 @@ export class StateMachine {
         deferred: undefined,
         hasTooManyResults: undefined,
         hasTooManyEvents: undefined,
+        walks: undefined,
       };
     }
     work?.beginCommand();
-    const applied = this.#applyDecoded(data, resultsMax);
+    const applied = this.#applyDecoded(data, resultsMax, mayPostpone);
     if (applied !== undefined) work?.endCommand(applied.kind, applied.response.kind !== 'error');
     return applied;
   }
 
-  #applyDecoded(data: Uint8Array, resultsMax: number): AppliedCommand | undefined {
+  #applyDecoded(data: Uint8Array, resultsMax: number, mayPostpone: boolean): AppliedCommand | undefined {
     if (data.length === 0) return undefined;
     if (data[0] === PUBLICATION_TAG) {
       const publication = decodePublication(data);
@@ -129,9 +131,18 @@ export class StateMachine {
     }
     const command = commandIn(this.#platform, data);
     if (command === undefined) return NO_COMMAND;
-    const applied = this.store.apply(command, resultsMax);
-    const { response, events, isPartial, deferred, hasTooManyResults, hasTooManyEvents } = applied;
-    return { kind: command.operation.kind, response, events, isPartial, deferred, hasTooManyResults, hasTooManyEvents };
+    const applied = this.store.apply(command, resultsMax, mayPostpone);
+    const { response, events, isPartial, deferred, hasTooManyResults, hasTooManyEvents, walks } = applied;
+    return {
+      kind: command.operation.kind,
+      response,
+      events,
+      isPartial,
+      deferred,
+      hasTooManyResults,
+      hasTooManyEvents,
+      walks,
+    };
   }
 
   /** Applies a configuration entry. The `config` argument is the resulting configuration, as computed by Raft. */

@@ -1,0 +1,73 @@
+/** The large answer of a write is sent in slices, and equals the answer that is built at once. */
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { DeleteRangeRequest, type MessageInit, SERVICES, TxnRequest } from '@quorate/proto';
+import type { Store } from '@quorate/replica/internal';
+import { bytes, call, type EtcdOptions, postJson, type RunningEtcd, runEtcd, WRITES_AT_ONCE } from './support.js';
+
+const KV = SERVICES['etcdserverpb.KV'];
+const KEYS = 3_000;
+const ALL = { key: bytes('k'), rangeEnd: bytes('l') };
+const DELETION = { ...ALL, prevKv: true };
+const TRANSACTION: MessageInit<TxnRequest> = {
+  success: [
+    { requestPut: { key: bytes('large'), value: bytes('small'), prevKv: true } },
+    { requestRange: { ...ALL, limit: KEYS - 1 } },
+    { requestRange: { key: bytes('none'), rangeEnd: bytes('nonf') } },
+    { requestTxn: {} },
+    {
+      requestTxn: {
+        compare: [{ key: bytes('none'), target: 'VERSION', result: 'GREATER', version: 0 }],
+        failure: [
+          { requestRange: { ...ALL, sortTarget: 'MOD', sortOrder: 'DESCEND', keysOnly: true } },
+          { requestDeleteRange: { key: bytes('k01000'), rangeEnd: bytes('l'), prevKv: true } },
+          { requestDeleteRange: { key: bytes('none'), rangeEnd: bytes('nonf'), prevKv: true } },
+        ],
+      },
+    },
+    { requestRange: ALL },
+    { requestRange: { ...ALL, revision: 2_000 } },
+  ],
+};
+
+async function filled(t: TestContext, options: EtcdOptions = {}): Promise<RunningEtcd> {
+  const server = await runEtcd(t, options);
+  const { kv } = server.member;
+  await Promise.all(Array.from({ length: KEYS }, (_, at) => kv.put(`k${String(at).padStart(5, '0')}`, `${at}`)));
+  await kv.put('k02000', Buffer.alloc(100_000, 'x'));
+  await kv.put('large', Buffer.alloc(100_000, 'y'));
+  return server;
+}
+
+const CALLS: Readonly<Record<string, (server: RunningEtcd) => Promise<unknown>>> = {
+  'a deletion over gRPC': (server) => call(server, KV.DeleteRange, DELETION),
+  'a transaction over gRPC': (server) => call(server, KV.Txn, TRANSACTION),
+  'a deletion as JSON': (server) => json(server, '/v3/kv/deleterange', DeleteRangeRequest.toJson(DELETION)),
+  'a transaction as JSON': (server) => json(server, '/v3/kv/txn', TxnRequest.toJson(TRANSACTION)),
+};
+
+async function json(server: RunningEtcd, path: string, request: unknown): Promise<string> {
+  const { status, body } = await postJson(server, path, request);
+  assert.equal(status, 200);
+  return JSON.stringify(body);
+}
+
+function audited({ entries }: RunningEtcd): unknown[] {
+  return entries.map((entry) => ({ ...entry, address: '' }));
+}
+
+for (const [name, send] of Object.entries(CALLS)) {
+  test(`${name} gives the same answer and audit entry in slices as at once`, async (t) => {
+    const [server, reference] = [
+      await filled(t, { isAudited: true }),
+      await filled(t, { ...WRITES_AT_ONCE, isAudited: true }),
+    ];
+    const store = server.member.door.store() as Store;
+    const freeze = t.mock.method(store, 'freeze');
+    assert.deepEqual(await send(server), await send(reference));
+    assert.ok(freeze.mock.callCount() > 0, 'the answer came from a frozen view');
+    assert.equal(store.viewCount, 0);
+    assert.equal(server.entries.length, 1);
+    assert.deepEqual(audited(server), audited(reference));
+  });
+}
