@@ -143,7 +143,7 @@ export class Replica implements NetworkInput {
     this.#leaderless = new Leaderless(options);
     this.#rest = new Rest(options);
     const hasMet = (id: MemberId): boolean => this.#peers.met.has(id);
-    this.#firstElection = new FirstElection(options, hasMet, recovered.initial.hardState);
+    this.#firstElection = new FirstElection(options, hasMet, recovered.initial);
     this.#snapshots = this.#makeSnapshots(recovered.snapshot);
     this.time = new ClusterTime(seams.clock, this.#state.store.timeMs);
     const resultsMax = resultsMaxOf(options);

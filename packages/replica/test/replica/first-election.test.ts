@@ -13,11 +13,14 @@ function applied(voters: readonly number[], appliedIndex = founding.commit): App
   return { appliedIndex, config: { ...EMPTY_CONFIG, voters } };
 }
 
-function electionOf(self: number, met: ReadonlySet<number>, vote = NO_MEMBER): FirstElection {
-  return new FirstElection({ memberId: self, heartbeatTicks: HEARTBEAT_TICKS }, (id) => met.has(id), {
-    term: restarted.term,
-    vote,
-  });
+function electionOf(
+  self: number,
+  met: ReadonlySet<number>,
+  vote = NO_MEMBER,
+  lastTerm = restarted.term,
+): FirstElection {
+  const stored = { hardState: { ...restarted, vote }, compacted: { index: 3, term: lastTerm }, entries: [] };
+  return new FirstElection({ memberId: self, heartbeatTicks: HEARTBEAT_TICKS }, (id) => met.has(id), stored);
 }
 
 /**
@@ -62,6 +65,10 @@ test('the last leader does not wait, unless it has learned of a later term', () 
   assert.equal(dueTick(electionOf(3, new Set(), 3), restarted, [1, 2, 3]), undefined);
   assert.equal(dueTick(electionOf(3, new Set([2]), 2), restarted, [1, 2, 3]), 1 + 4 * HEARTBEAT_TICKS);
   assert.equal(dueTick(electionOf(3, new Set([2]), 3), { ...restarted, term: 8 }, [1, 2, 3]), 1 + 4 * HEARTBEAT_TICKS);
+});
+
+test('a candidate of a term that had no leader waits for its turn', () => {
+  assert.equal(dueTick(electionOf(3, new Set([2]), 3, 6), restarted, [1, 2, 3]), 1 + 4 * HEARTBEAT_TICKS);
 });
 
 test('a sole voter waits for nobody', () => {

@@ -6,7 +6,7 @@
  * Members become candidates one after the other, so that votes are not split. If one cannot win because its log is too short, the next one
  * tries. After a restart, the last leader goes first: it has the longest log, and need not wait for another leader's heartbeat.
  */
-import { type ConfigState, type HardState, type MemberId, majorityOf, NO_MEMBER } from '@quorate/raft';
+import { type ConfigState, type InitialState, type MemberId, majorityOf, NO_MEMBER } from '@quorate/raft';
 
 /** Term of the bootstrap entries. This term never has a leader. */
 const FOUNDING_TERM = 1;
@@ -31,13 +31,16 @@ interface ElectionOptions {
   readonly heartbeatTicks: number;
 }
 
-type StoredVote = Pick<HardState, 'term' | 'vote'>;
+type Stored = Pick<InitialState, 'hardState' | 'compacted' | 'entries'>;
 
 export class FirstElection {
   readonly #self: MemberId;
   readonly #heartbeatTicks: number;
   readonly #hasMet: (id: MemberId) => boolean;
-  /** The term at startup if this member voted for itself in that term, as every leader has; otherwise undefined. */
+  /**
+   * The term at startup if this member seems to have led in that term: it voted for itself, and has an entry of the term. A candidate that
+   * lost and then followed the winner looks the same, which at worst costs a split vote.
+   */
   readonly #ownTerm: number | undefined;
   /** Tick at which to campaign; undefined until a quorum has connected. */
   #dueTick: number | undefined;
@@ -46,15 +49,13 @@ export class FirstElection {
   #isOver = false;
 
   /** `hasMet` returns whether a peer has completed a handshake with this member. `stored` is the state found on the disk. */
-  constructor(
-    { memberId: self, heartbeatTicks }: ElectionOptions,
-    hasMet: (id: MemberId) => boolean,
-    stored: StoredVote,
-  ) {
+  constructor({ memberId: self, heartbeatTicks }: ElectionOptions, hasMet: (id: MemberId) => boolean, stored: Stored) {
     this.#self = self;
     this.#heartbeatTicks = heartbeatTicks;
     this.#hasMet = hasMet;
-    this.#ownTerm = stored.vote === self ? stored.term : undefined;
+    const { term, vote } = stored.hardState;
+    const last = stored.entries.at(-1) ?? stored.compacted;
+    this.#ownTerm = vote === self && last.term === term ? term : undefined;
   }
 
   /** Whether this member should start an election now. Call it at each tick. */
