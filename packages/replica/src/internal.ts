@@ -27,7 +27,7 @@ export {
 export { type FoundingMember, recordOf } from './replica/boot/bootstrap.js';
 export type { RecoveredState } from './replica/boot/recovery.js';
 export { writeRestoredFolder } from './replica/boot/restored-folder.js';
-export { type Failure, type FailureOutcome, type Result, tooManyResults } from './replica/common/failure.js';
+export type { Failure, FailureOutcome, Result } from './replica/common/failure.js';
 export { REPLICA_LIMITS, type ReplicaLimits } from './replica/common/limits.js';
 export type { ReplicaOptions } from './replica/common/options.js';
 export { Driver, EscapedError, type HaltReason } from './replica/driver.js';

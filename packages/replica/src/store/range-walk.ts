@@ -105,10 +105,9 @@ export class RangeWalk {
     return this.#keys.copy(this.#key, into, offset);
   }
 
-  /** About how many results the walk holds in memory to sort them. */
-  get keysToSort(): number {
-    if (this.#selection === undefined) return 0;
-    return Math.min(this.#limit, countLatest(this.#view.root, this.record.versions, this.operation));
+  /** Number of results that the walk holds in memory so far, to sort them. */
+  get sortedKeys(): number {
+    return this.#selection?.size ?? 0;
   }
 
   get isDone(): boolean {

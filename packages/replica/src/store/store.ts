@@ -279,7 +279,7 @@ export class Store {
       case 'put':
       case 'delete':
       case 'txn':
-        return this.#write(operation, this.#writer(limits, resultsMax, mayPostpone));
+        return this.#write(operation, this.#writer(limits, resultsMax, mayPostpone ? this.#walkInCommand : undefined));
       case 'auth': {
         const denied = this.#control.rights.change(operation, this.#revision);
         if (denied !== undefined) return refused(denied);
@@ -346,8 +346,7 @@ export class Store {
     return { response, events, isPartial, deferred, hasTooManyResults, hasTooManyEvents, walks };
   }
 
-  #writer(limits: WriteLimits | undefined, resultsMax = Number.POSITIVE_INFINITY, mayPostpone = false): Writer {
-    const walkNow = mayPostpone ? this.#walkNow : undefined;
+  #writer(limits: WriteLimits | undefined, resultsMax = Number.POSITIVE_INFINITY, walkNow?: WalkNow): Writer {
     const watchedWithin = this.collectEvents ? this.watchedWithin : undefined;
     return new Writer(
       this.keyspace,
@@ -477,17 +476,18 @@ export class Store {
     if (operation.key === '') return refusal('key-empty');
     const refusedRevision = checkRevision(operation.revision, this.#revision, this.#compactRevision);
     if (refusedRevision !== undefined) return refusedRevision;
-    return this.#walks.open(this.#view(), operation);
+    return this.#walks.open(this.#view(), operation, true);
   }
 
   /** Earlier counts are derived from whole commands, so they are of no use once the current command has changed a key. */
-  readonly #walkNow: WalkNow = (operation, revision) => {
+  #walkNow(operation: RangeOperation, revision: number, isRepeatable: boolean): RangeWalk {
     const { countAt, ...view } = { ...this.#view(), root: this.keyspace.tree.freeze(), revision };
-    return this.#walks.open(
-      revision === this.#revision && countAt !== undefined ? { ...view, countAt } : view,
-      operation,
-    );
-  };
+    const hasCounts = revision === this.#revision && countAt !== undefined;
+    return this.#walks.open(hasCounts ? { ...view, countAt } : view, operation, isRepeatable);
+  }
+
+  readonly #walkInCommand: WalkNow = (operation, revision) => this.#walkNow(operation, revision, false);
+  readonly #walkInQuery: WalkNow = (operation, revision) => this.#walkNow(operation, revision, true);
 
   /** Like range(), but reads incrementally from a frozen view, so later commands do not affect the result. Call release() when done. */
   rangeInSlices(operation: RangeOperation): RangeInSlices | ErrorResponse {
@@ -519,7 +519,7 @@ export class Store {
 
   /** Like query(), but postpones large reads. */
   longQuery(operation: TxnOperation): Response | LongAnswer {
-    const writer = this.#writer(undefined, Number.POSITIVE_INFINITY, true);
+    const writer = this.#writer(undefined, Number.POSITIVE_INFINITY, this.#walkInQuery);
     const response = this.#query(operation, writer);
     return writer.walks === undefined ? response : { response, walks: writer.walks };
   }

@@ -19,7 +19,8 @@
  * **Freeing rows.** A freed row is reused, so a stale handle would refer to another version. Two callers free rows:
  *
  * - Keyspace.restore() undoes a transaction and frees the versions that the transaction created. No other code can hold their handles.
- *   During a command, no view is frozen and no sweep runs. Responses and events contain bytes rather than handles.
+ *   No sweep runs during a command, and the postponed reads of an undone transaction are dropped. Responses and events contain bytes
+ *   rather than handles.
  * - The sweep frees versions that no reader can reach. It frees a tombstone only when no frozen view refers to that tombstone.
  *
  * Code may keep a handle beyond one call only if the row cannot be freed meanwhile. That is true of the versions that a frozen view can

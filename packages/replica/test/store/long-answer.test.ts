@@ -89,3 +89,24 @@ test('a member where nobody awaits the answer reads no range', (t) => {
   assert.equal(applied.hasTooManyResults, true);
   assert.notEqual(store.get('a'), undefined);
 });
+
+test('the previous values of a deletion survive a compaction, and are given up only if the store goes on growing', () => {
+  const store = new Store(platform, { slowReadersBytesMax: 50_000 });
+  const write = (): void => {
+    for (let at = 0; at < 5000; at++) apply(store, put(`k${at}`, 'v'.repeat(100)));
+  };
+  const compact = (): void => {
+    apply(store, { kind: 'compact', revision: store.revision });
+    for (let sweeps = 0; sweeps < 200; sweeps++) store.sweep(100);
+  };
+  write();
+  const { walks } = store.apply({ operation: del('k', 'l', true), limits: undefined }, Number.POSITIVE_INFINITY, true);
+  const [walk] = walks?.values() ?? [];
+  assert.ok(walk !== undefined);
+  walk.keep();
+  compact();
+  assert.deepEqual([walk.isGivenUp, store.viewCount], [false, 1]);
+  write();
+  compact();
+  assert.deepEqual([walk.isGivenUp, store.viewCount], [true, 0]);
+});

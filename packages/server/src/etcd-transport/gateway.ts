@@ -324,10 +324,9 @@ class HttpReply<Response> implements Reply<Response> {
   }
 
   list(list: List): void {
-    const { header, walks, response, ended } = list;
+    const { header, walks, response } = list;
     if (this.#isOver) {
-      for (const each of walks.values()) each.release();
-      ended();
+      list.release();
       return;
     }
     const walk = response.kind === 'range' ? walks.get(response) : undefined;
@@ -335,7 +334,7 @@ class HttpReply<Response> implements Reply<Response> {
     if (walk !== undefined) {
       kvs = nextSlice(walk, slicedWork.mayBegin() ? SLICE_STEPS : FEW_STEPS).map(keyValueMessage);
       if (walk.isDone) {
-        ended();
+        list.release();
         this.ok({ header, kvs, more: walk.more, count: walk.count } as Response);
         return;
       }
@@ -353,7 +352,9 @@ class HttpReply<Response> implements Reply<Response> {
   fail(failure: RpcFailure): void {
     if (this.#isOver) return;
     this.#ends(failure.code);
-    answerFailure(this.#outgoing, failure, this.#options.isLast());
+    // A list has sent its status already, so only a broken connection can tell the client that the answer is incomplete.
+    if (this.#outgoing.headersSent) this.#outgoing.destroy();
+    else answerFailure(this.#outgoing, failure, this.#options.isLast());
     this.#call.over();
   }
 

@@ -10,7 +10,7 @@ import { GrpcStatus, type UnaryCall } from '@quorate/grpc';
 import { MessageTooLargeError, RangeResponse } from '@quorate/proto';
 import { FEW_STEPS, nodePlatform, type RangeWalk, SLICE_STEPS, slicedWork } from '@quorate/replica/internal';
 import { encodingFailed } from '../etcd/errors.js';
-import { type List, TOO_SLOW } from '../etcd/service.js';
+import type { List, RpcFailure } from '../etcd/service.js';
 import { lengthOf, type Piece, piecesOf } from './grpc-pieces.js';
 import { keyValueBytes, keyValueBytesMax, writeKeyValue } from './key-value-writer.js';
 
@@ -30,6 +30,8 @@ export class GrpcList {
   readonly #ended: (code: GrpcStatus) => void;
   /** Encoded size of each range's results, in bytes. The first of the two encoding passes computes these sizes. */
   readonly #resultBytes = new Map<RangeWalk, number>();
+  /** Sum of the sizes measured in slices. Measuring stops once the response is known to be too large. */
+  #measuredBytes = 0;
   readonly #walks: readonly RangeWalk[];
   /** Pieces of the response that have not been sent yet. */
   #pieces: Piece[] = [];
@@ -72,7 +74,7 @@ export class GrpcList {
     shared.set(tail, at);
     this.#ended(GrpcStatus.ok);
     this.#call.reply(shared.subarray(0, at + tail.length));
-    this.#release();
+    this.#list.release();
     return true;
   }
 
@@ -84,12 +86,15 @@ export class GrpcList {
       const end = walk.work + SLICE_STEPS;
       while (walk.work < end && !walk.isDone) if (walk.step()) bytes += keyValueBytes(walk);
       this.#resultBytes.set(walk, (this.#resultBytes.get(walk) ?? 0) + bytes);
-      return true;
+      this.#measuredBytes += bytes;
+      if (this.#measuredBytes <= MESSAGE_BYTES_MAX) return true;
+      this.#refuse(this.#measuredBytes);
+      return false;
     }
     this.#pieces = piecesOf(this.#list, this.#resultBytes);
     const length = lengthOf(this.#pieces);
     if (length > MESSAGE_BYTES_MAX) {
-      this.#refuse(new MessageTooLargeError(length, MESSAGE_BYTES_MAX));
+      this.#refuse(length);
       return false;
     }
     for (const each of this.#walks) each.rewind();
@@ -101,12 +106,6 @@ export class GrpcList {
 
   readonly #write = (): boolean => {
     if (this.#hasEnded()) return false;
-    if (this.#walks.some(({ isGivenUp }) => isGivenUp)) {
-      this.#release();
-      this.#ended(GrpcStatus.unavailable);
-      this.#call.fail(GrpcStatus.unavailable, TOO_SLOW.message);
-      return false;
-    }
     if (this.#call.isFull) {
       this.#call.onDrain(() => slicedWork.add(this.#write, this.#call.peer));
       return false;
@@ -114,7 +113,7 @@ export class GrpcList {
     const [piece] = this.#pieces;
     if (piece === undefined) {
       this.#flush();
-      this.#release();
+      this.#list.release();
       this.#ended(GrpcStatus.ok);
       this.#call.end(GrpcStatus.ok);
       return false;
@@ -169,26 +168,25 @@ export class GrpcList {
     if (this.#call.bytesQueued > 0) this.#part = nodePlatform.allocate(PART_BYTES);
   }
 
-  #refuse(error: MessageTooLargeError): void {
-    this.#release();
-    encodingFailed(error, {
-      fail: ({ code, message }) => {
-        this.#ended(code as GrpcStatus);
-        this.#call.fail(code as GrpcStatus, message);
-      },
-    });
+  #refuse(length: number): void {
+    encodingFailed(new MessageTooLargeError(length, MESSAGE_BYTES_MAX), { fail: (failure) => this.#fail(failure) });
   }
 
-  /** Whether the call was cancelled, either by the client or because the client left the response unread for too long. */
+  #fail({ code, message }: RpcFailure): void {
+    this.#list.release();
+    this.#ended(code as GrpcStatus);
+    this.#call.fail(code as GrpcStatus, message);
+  }
+
+  /** Whether the list has failed, or the call was cancelled: by the client, or because the client left the response unread for too long. */
   #hasEnded(): boolean {
-    if (!this.#call.isCancelled) return false;
-    this.#release();
-    this.#ended(GrpcStatus.cancelled);
-    return true;
-  }
-
-  #release(): void {
-    for (const walk of this.#walks) walk.release();
-    this.#list.ended();
+    if (this.#call.isCancelled) {
+      this.#list.release();
+      this.#ended(GrpcStatus.cancelled);
+      return true;
+    }
+    const failure = this.#list.failure();
+    if (failure !== undefined) this.#fail(failure);
+    return failure !== undefined;
   }
 }

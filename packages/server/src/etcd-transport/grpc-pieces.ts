@@ -1,7 +1,14 @@
 /** Lays out the protobuf encoding of an answer whose key-values are still to be read, once their encoded size is known. */
-import { DeleteRangeResponse, type MessageInit, RangeResponse, type ResponseHeader, TxnResponse } from '@quorate/proto';
+import {
+  DeleteRangeResponse,
+  type MessageInit,
+  RangeResponse,
+  type ResponseHeader,
+  TxnResponse,
+  Writer,
+} from '@quorate/proto';
 import { isUnread, type RangeWalk, type Response, varintBytes, writeVarint } from '@quorate/replica/internal';
-import type { List } from '../etcd/service.js';
+import { type List, REFERENCED_BYTES_MIN } from '../etcd/service.js';
 import { responseOp } from '../etcd/translate.js';
 import { KVS, PREV_KVS } from './key-value-writer.js';
 
@@ -29,12 +36,19 @@ export function piecesOf(list: List, resultBytes: ReadonlyMap<RangeWalk, number>
     return [RangeResponse.encode({ header }), { walk, tag: KVS, length }, tail];
   };
   const nested = (response: Response): Piece[] => {
-    if (!isUnread(response, walks)) return [TxnResponse.encode({ responses: [responseOp(response)] })];
+    if (!isUnread(response, walks)) return encoded(response);
     const { kind, revision } = response as Nested;
     // As in etcd, the headers of a transaction's nested responses contain only the revision [E13].
     return enclosed(RESPONSES, enclosed(NESTED_TAGS[kind], split(response, { revision })));
   };
   return split(list.response, list.header);
+}
+
+/** Encodes a complete nested response. Large values are not copied, because a transaction can read one value thousands of times. */
+function encoded(response: Response): Piece[] {
+  const writer = new Writer(undefined, REFERENCED_BYTES_MIN);
+  TxnResponse.encodeInto(writer, { responses: [responseOp(response)] });
+  return [...writer.takeParts()];
 }
 
 export function lengthOf(pieces: readonly Piece[]): number {

@@ -42,7 +42,6 @@ export function sendJsonList(
   sender: JsonSender,
   ended: (isWhole: boolean) => void,
 ): void {
-  const walks = [...list.walks.values()];
   const pieces = piecesOf(list.response, list.header, list);
   let hasResults = false;
   const sendResults = (kvs: KeyValues, field: Results['field']): void => {
@@ -57,15 +56,14 @@ export function sendJsonList(
     hasResults = false;
   };
   const end = (isWhole: boolean): false => {
-    for (const walk of walks) walk.release();
-    list.ended();
+    list.release();
     ended(isWhole);
     return false;
   };
   const connection = outgoing.socket;
   let isPaused = false;
   const next = (): boolean => {
-    if (walks.some(({ isGivenUp }) => isGivenUp)) outgoing.destroy();
+    if (list.failure() !== undefined) outgoing.destroy();
     if (outgoing.destroyed) return end(false);
     if (sender.isFull) {
       isPaused = true;

@@ -19,15 +19,14 @@ import {
 import type { Result, ServedStore } from '@quorate/replica';
 import {
   type Command,
-  type LongAnswer,
   type Operation,
   type RangeOperation,
   type Response,
   type TxnOperation,
-  tooManyResults,
   unreadRange,
 } from '@quorate/replica/internal';
 import { etcdFailure, memberFailure, storeFailure, writeFailure } from './errors.js';
+import { OpenList } from './list.js';
 import type { EtcdOwner } from './owner.js';
 import { answerPlainGet, plainGet } from './plain-get.js';
 import { PlainPut, plainPutCommand } from './plain-put.js';
@@ -42,7 +41,7 @@ import {
   type UnaryHandler,
   unary,
 } from './service.js';
-import { SortedLists } from './sorted-lists.js';
+import { SortedLists, type SortRoom } from './sorted-lists.js';
 import {
   deleteMessage,
   deleteOperation,
@@ -113,7 +112,7 @@ export class KvService {
   #answerRange(operation: RangeOperation, reply: Reply<RangeResponse>): void {
     reply.whenRoom(() => {
       if (operation.rangeEnd !== undefined) {
-        this.#whenSortable([operation], reply, (ended) => this.#list(operation, reply, ended));
+        this.#whenSortable([operation], reply, (room) => this.#list(operation, reply, room));
         return;
       }
       const response = this.#store.range(operation);
@@ -125,7 +124,7 @@ export class KvService {
   #whenSortable(
     operations: readonly Operation[],
     reply: Pick<Reply<never>, 'fail'>,
-    then: (ended: () => void) => void,
+    then: (room: SortRoom) => void,
   ): void {
     const lists = this.#sortedLists;
     if (lists.whenRoom(this.#store, operations, then)) return;
@@ -133,15 +132,15 @@ export class KvService {
     reply.fail({ code: GRPC_CODES.INVALID_ARGUMENT, message });
   }
 
-  #list(operation: RangeOperation, reply: Reply<RangeResponse>, ended: () => void): void {
+  #list(operation: RangeOperation, reply: Reply<RangeResponse>, room: SortRoom): void {
     const walk = this.#store.walkRange(operation);
     if ('kind' in walk) {
-      ended();
+      room.release();
       reply.fail(storeFailure(walk.code));
     } else {
       const header = this.#owner.headers.now();
       const response = unreadRange(header.revision);
-      reply.list({ header, response, walks: new Map([[response, walk]]), ended });
+      reply.list(new OpenList(header, { response, walks: new Map([[response, walk]]) }, room));
     }
   }
 
@@ -179,17 +178,17 @@ export class KvService {
     const kept = withOwnOperands(operation);
     this.#readInTurn(isSerializable, reply, () => {
       const operations = [...kept.success, ...kept.failure];
-      this.#whenSortable(operations, reply, (ended) => this.#query(kept, reply, ended));
+      this.#whenSortable(operations, reply, (room) => this.#query(kept, reply, room));
     });
   }
 
-  #query(operation: TxnOperation, reply: Reply<TxnResponse>, ended: () => void): void {
+  #query(operation: TxnOperation, reply: Reply<TxnResponse>, room: SortRoom): void {
     const response = this.#store.longQuery(operation);
     if ('walks' in response) {
-      reply.list({ header: this.#owner.headers.now(), ...response, ended });
+      reply.list(new OpenList(this.#owner.headers.now(), response, room));
       return;
     }
-    ended();
+    room.release();
     if (response.kind === 'error') reply.fail(storeFailure(response.code));
     else if (response.kind === 'txn') reply.ok(txnMessage(response, this.#owner.headers.now()));
   }
@@ -261,18 +260,10 @@ export class KvService {
         reply.ok(translate(response, this.#owner.headers.now(response.revision)));
       }
     };
-    this.#owner.door.execute(command, done, (answer) => this.#listWritten(answer, reply));
-  }
-
-  /** Sends a write's large answer. The write is already applied, so only the answer can wait for memory to sort its results. */
-  #listWritten(answer: LongAnswer, reply: Reply<never>): void {
-    const header = this.#owner.headers.now();
-    const walks = [...answer.walks.values()];
-    const keys = walks.reduce((sum, walk) => sum + walk.keysToSort, 0);
-    for (const walk of walks) walk.keep(true);
-    if (this.#sortedLists.whenRoomFor(keys, (ended) => reply.list({ header, ...answer, ended }))) return;
-    for (const walk of walks) walk.release();
-    reply.fail(writeFailure(tooManyResults(this.#sortedLists.keysMax)));
+    this.#owner.door.execute(command, done, (answer) => {
+      const header = this.#owner.headers.now((answer.response as Answer).revision);
+      reply.list(new OpenList(header, answer, this.#sortedLists.reserve(0), true));
+    });
   }
 }
 

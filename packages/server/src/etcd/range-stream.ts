@@ -4,7 +4,8 @@
  */
 import type { RangeRequest, RangeStreamResponse, ResponseHeader } from '@quorate/proto';
 import { nextSlice, type RangeWalk, slicedWork } from '@quorate/replica/internal';
-import { type CallContext, type Duplex, TOO_SLOW } from './service.js';
+import { TOO_SLOW } from './list.js';
+import type { CallContext, Duplex } from './service.js';
 import { keyValueMessage } from './translate.js';
 
 /** Streams the results of the range iterator `walk`. Call this in the same event loop turn that created the iterator. */

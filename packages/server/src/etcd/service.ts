@@ -4,7 +4,7 @@
  *
  * The interfaces use callbacks instead of promises, so that a put request takes no additional turns of the event loop.
  */
-import { GRPC_CODES, type Method, type ResponseHeader } from '@quorate/proto';
+import type { Method, ResponseHeader } from '@quorate/proto';
 import type { LongAnswer } from '@quorate/replica/internal';
 
 /** A gRPC status code and its message. The message must match etcd's exactly, because clients recognize errors by their text. */
@@ -22,12 +22,6 @@ export function retryAfter({ retryAfterMs }: RpcFailure): readonly [name: string
   return retryAfterMs === undefined ? undefined : ['retry-after', String(Math.ceil(retryAfterMs / 1000))];
 }
 
-/** The error for a client that reads its range results too slowly. Unread results tie up the server's memory. */
-export const TOO_SLOW: RpcFailure = {
-  code: GRPC_CODES.UNAVAILABLE,
-  message: 'etcdserver: the list was read too slowly',
-};
-
 /** Properties of a call besides its message. */
 export interface CallContext {
   /** The first value of a header. `name` is in lower case. */
@@ -44,14 +38,13 @@ export interface CallContext {
   onCancel(listener: () => void): void;
 }
 
-/**
- * The answer to a Range, DeleteRange or Txn call, with key-values that are still to be read. The walks must be kept already, or have been
- * created in the current event loop turn.
- */
+/** The answer to a Range, DeleteRange or Txn call whose key-values are still to be read. A transport reads and sends them in slices. */
 export interface List extends LongAnswer {
   readonly header: ResponseHeader;
-  /** Called when the results are no longer needed. May be called more than once. */
-  readonly ended: () => void;
+  /** Call this before each slice. Returns the reason if the answer cannot be completed. */
+  failure(): RpcFailure | undefined;
+  /** Call this when the results are no longer needed. A second call does nothing. */
+  release(): void;
 }
 
 /** Answers a unary call. Exactly one of ok(), list() and fail() is called, now or later. */

@@ -2,6 +2,9 @@
  * Limits the memory used for sorting range results. Each sorted key occupies about 30 bytes until the client has read the response. A
  * request waits if the total number of sorted keys in memory would exceed KEYS_MAX. Requests for ascending key order need no sorting and
  * never wait.
+ *
+ * A reservation is only an estimate: a range at an earlier revision may have more keys than now. The answer of a write reserves nothing,
+ * because an applied write must not wait. So every request also reports what it has really sorted, and fails if the memory runs out.
  */
 
 import type { ServedStore } from '@quorate/replica';
@@ -21,6 +24,17 @@ const KEYS_MAX = 4_000_000;
  */
 const HEAP_BYTES_PER_KEY = 64;
 
+/** Requests that sort more than they have reserved may raise the total to this multiple of the limit for one request. */
+const OVERDRAFT = 1.5;
+
+/** One request's share of the memory. */
+export interface SortRoom {
+  /** Raises the share to `keys` results if it is smaller. Returns false if there is no memory for them. */
+  holds(keys: number): boolean;
+  /** May be called more than once. */
+  release(): void;
+}
+
 interface Waiting {
   readonly keys: number;
   readonly begin: () => void;
@@ -37,38 +51,44 @@ export class SortedLists {
   }
 
   /**
-   * Runs the callback as soon as there is enough memory to sort the results, which is usually at once. The callback receives a function
-   * that it must call to release the memory.
-   *
-   * If the results could never fit into the heap, returns false without running the callback.
+   * Runs the callback as soon as there is enough memory to sort the results, which is usually at once. If the results could never fit into
+   * the heap, returns false without running the callback.
    */
-  whenRoom(store: ServedStore, operations: readonly Operation[], then: (ended: () => void) => void): boolean {
+  whenRoom(store: ServedStore, operations: readonly Operation[], then: (room: SortRoom) => void): boolean {
     const keys = operations.reduce((sum, operation) => sum + keysToSort(store, operation), 0);
-    return this.whenRoomFor(keys, then);
-  }
-
-  /** Like whenRoom(), for a known number of results. */
-  whenRoomFor(keys: number, then: (ended: () => void) => void): boolean {
     if (keys <= SHORT_KEYS_MAX) {
-      then(() => {});
+      then(this.reserve(0));
       return true;
     }
     if (keys > this.keysMax) return false;
-    const begin = (): void => {
-      let hasEnded = false;
-      this.#keys += keys;
-      then(() => {
-        if (hasEnded) return;
-        hasEnded = true;
-        this.#keys -= keys;
-        // Start the next request later, not from this callback. The request that has just ended may still be using the shared encoding
-        // buffers.
-        if (this.#waiting.length > 0) slicedWork.add(this.#beginNext, this);
-      });
-    };
+    const begin = (): void => then(this.reserve(keys));
     if (this.#waiting.length === 0 && this.#hasRoom(keys)) begin();
     else this.#waiting.push({ keys, begin });
     return true;
+  }
+
+  /** Reserves memory for this many results without waiting. */
+  reserve(keys: number): SortRoom {
+    let reserved = keys;
+    this.#keys += keys;
+    return {
+      holds: (sorted) => {
+        if (sorted <= Math.max(reserved, SHORT_KEYS_MAX)) return true;
+        const total = this.#keys - reserved + sorted;
+        if (sorted > this.keysMax || total > OVERDRAFT * this.keysMax) return false;
+        this.#keys = total;
+        reserved = sorted;
+        return true;
+      },
+      release: () => {
+        if (reserved === 0) return;
+        this.#keys -= reserved;
+        reserved = 0;
+        // Start the next request later, not from this callback. The request that has just ended may still be using the shared encoding
+        // buffers.
+        if (this.#waiting.length > 0) slicedWork.add(this.#beginNext, this);
+      },
+    };
   }
 
   /** Starts the first waiting request if there is enough memory to sort its results. Returns whether a request was started. */

@@ -5,6 +5,7 @@ import type { UnaryCall } from '@quorate/grpc';
 import { RangeResponse } from '@quorate/proto';
 import { directDoor } from '@quorate/replica';
 import { rangeOf, type Store, unreadRange } from '@quorate/replica/internal';
+import { OpenList } from '../../src/etcd/list.js';
 import { GrpcList } from '../../src/etcd-transport/grpc-list.js';
 import { runEtcd, text } from './support.js';
 
@@ -24,7 +25,7 @@ test('a list that begins because another one ends does not overwrite that one’
     const response = unreadRange(store.revision);
     new GrpcList(
       { reply } as UnaryCall,
-      { header, response, walks: new Map([[response, walk]]), ended },
+      new OpenList(header, { response, walks: new Map([[response, walk]]) }, { holds: () => true, release: ended }),
       () => {},
     ).begin();
   };

@@ -55,12 +55,12 @@ test('as JSON, an answer may be longer than all that may wait', async (t) => {
 });
 
 /** Sends a request and never reads the response. Use it for responses that are too large for the connection's buffers. */
-async function askWithoutReading({ address }: RunningEtcd, path: string, body: string): Promise<Socket> {
+async function askWithoutReading({ address }: RunningEtcd, path: string, body: string, headers = ''): Promise<Socket> {
   const socket = connect(Number(address.split(':').at(-1)), 'localhost');
   socket.on('error', () => {});
   await once(socket, 'connect');
   socket.pause();
-  socket.write(`POST ${path} HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
+  socket.write(`POST ${path} HTTP/1.1\r\nHost: x\r\n${headers}Content-Length: ${body.length}\r\n\r\n${body}`);
   return socket;
 }
 
@@ -86,6 +86,20 @@ test('as JSON, clients that do not read delay nobody, and lose their answers in 
   for (const socket of unread) assert.ok(socket.bytesRead < 20_000_000);
   await until(() => watch.bytesRead > 26_000_000);
   watch.destroy();
+});
+
+test('as JSON, a timeout in the middle of a list closes its connection', async (t) => {
+  const server = await runEtcd(t);
+  for (let count = 0; count < 20; count += 1) await server.member.kv.put(`all/${count}`, Buffer.alloc(1_000_000));
+  const store = server.member.door.store() as Store;
+  const all = JSON.stringify({ key: base64('all/'), range_end: base64('all0') });
+  const frozen = t.mock.method(store, 'freeze').mock;
+  const socket = await askWithoutReading(server, '/v3/kv/range', all, 'Grpc-Timeout: 1S\r\n');
+  await until(() => frozen.callCount() > 0 && store.viewCount === 0);
+  const closed = once(socket, 'close');
+  socket.resume();
+  await closed;
+  assert.ok(socket.bytesRead < 20_000_000);
 });
 
 test('as JSON, a stream whose client has read everything has no time limit', async (t) => {

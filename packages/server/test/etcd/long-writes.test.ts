@@ -1,8 +1,11 @@
 /** The large answer of a write is sent in slices, and equals the answer that is built at once. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { DeleteRangeRequest, type MessageInit, SERVICES, TxnRequest } from '@quorate/proto';
-import type { Store } from '@quorate/replica/internal';
+import { DeleteRangeRequest, GRPC_CODES, type MessageInit, SERVICES, TxnRequest } from '@quorate/proto';
+import { type RangeWalk, rangeOf, type Store, unreadRange } from '@quorate/replica/internal';
+import { OpenList } from '../../src/etcd/list.js';
+import { SortedLists } from '../../src/etcd/sorted-lists.js';
+import { piecesOf } from '../../src/etcd-transport/grpc-pieces.js';
 import { bytes, call, type EtcdOptions, postJson, type RunningEtcd, runEtcd, WRITES_AT_ONCE } from './support.js';
 
 const KV = SERVICES['etcdserverpb.KV'];
@@ -71,3 +74,39 @@ for (const [name, send] of Object.entries(CALLS)) {
     assert.deepEqual(audited(server), audited(reference));
   });
 }
+
+test('an answer that cannot be completed says whether a write was applied', () => {
+  const response = unreadRange(1);
+  const header = { clusterId: 0n, memberId: 0n, raftTerm: 0, revision: 1 };
+  const failureOf = (walk: Partial<RangeWalk>, isWrite: boolean): unknown[] => {
+    const walks = new Map([[response, walk as RangeWalk]]);
+    const failure = new OpenList(
+      header,
+      { response, walks },
+      new SortedLists(64 * 20_000).reserve(0),
+      isWrite,
+    ).failure();
+    return [failure?.code, failure?.message.startsWith('etcdserver: applied, but its answer has ')];
+  };
+  assert.deepEqual(failureOf({ sortedKeys: 20_000 }, true), [undefined, undefined]);
+  assert.deepEqual(failureOf({ sortedKeys: 20_001 }, true), [GRPC_CODES.RESOURCE_EXHAUSTED, true]);
+  assert.deepEqual(failureOf({ sortedKeys: 20_001 }, false), [GRPC_CODES.RESOURCE_EXHAUSTED, false]);
+  assert.deepEqual(failureOf({ isGivenUp: true }, true), [GRPC_CODES.RESOURCE_EXHAUSTED, true]);
+  assert.deepEqual(failureOf({ isGivenUp: true }, false), [GRPC_CODES.UNAVAILABLE, false]);
+});
+
+test('large values beside a long range are sent from the store’s memory', async (t) => {
+  const server = await filled(t);
+  const store = server.member.door.store() as Store;
+  const answer = store.longQuery({
+    kind: 'txn',
+    compares: [],
+    success: [rangeOf('k', 'l'), rangeOf('large', undefined)],
+    failure: [],
+  });
+  assert.ok('walks' in answer);
+  const header = { clusterId: 0n, memberId: 0n, raftTerm: 0, revision: 1 };
+  const pieces = piecesOf(new OpenList(header, answer, new SortedLists().reserve(0)), new Map());
+  const large = pieces.find(({ length }) => length >= 100_000);
+  assert.equal((large as Uint8Array).buffer, store.get('large')?.value.buffer);
+});

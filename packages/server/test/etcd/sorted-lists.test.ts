@@ -19,9 +19,9 @@ test('long sorted lists wait for memory in their order, and others do not wait',
   const begun: string[] = [];
   const ends: (() => void)[] = [];
   const list = (name: string, keys: number, options: Parameters<typeof rangeOf>[2] = { sortTarget: 'mod' }): void => {
-    lists.whenRoom(storeWith(keys), [rangeOf('a', 'b', options)], (ended) => {
+    lists.whenRoom(storeWith(keys), [rangeOf('a', 'b', options)], (room) => {
       begun.push(name);
-      ends.push(ended);
+      ends.push(() => room.release());
     });
   };
   list('larger than all memory', 9 * MILLION);
@@ -52,4 +52,19 @@ test('a transaction whose sorted ranges would not fit into the heap is refused',
   };
   assert.deepEqual([isAccepted(3, 0), isAccepted(101, 10_000), begun], [false, false, 0]);
   assert.deepEqual([isAccepted(2, 0), begun], [true, 1]);
+});
+
+test('a list may sort more than it has reserved, as far as the memory goes', async () => {
+  const lists = new SortedLists(64 * MILLION);
+  const [first, second] = [lists.reserve(MILLION), lists.reserve(0)];
+  assert.deepEqual([first.holds(MILLION), first.holds(MILLION + 1)], [true, false]);
+  assert.deepEqual([second.holds(MILLION / 2), second.holds(MILLION / 2 + 1)], [true, false]);
+  let begun = 0;
+  lists.whenRoom(storeWith(MILLION), [rangeOf('a', 'b', { sortTarget: 'mod' })], () => void begun++);
+  first.release();
+  await slicesDone();
+  assert.equal(begun, 0);
+  second.release();
+  await slicesDone();
+  assert.equal(begun, 1);
 });
