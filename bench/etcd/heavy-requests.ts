@@ -2,7 +2,10 @@
  * Measures the worst latency of small requests while another client sends a heavy request: a range scan, a backup or a mass deletion.
  * Both clients connect to the leader of three members. They run in separate processes, so that neither delays the other.
  *
- *     PATH=<folder of etcd>:$PATH node bench/dist/etcd/heavy-requests.js [--system quorate] [--keys 1000000] [--rounds 3] [--rows pages]
+ *     PATH=<folder of etcd>:$PATH node bench/dist/etcd/heavy-requests.js [--system etcd,quorate] [--keys 10000,1000000] [--rounds 3] [--rows pages]
+ *
+ * Prints a table of medians: the longest wait in milliseconds, and in brackets the duration of the heavy request. A cell also says if any
+ * round had refusals or an election. The systems take turns, each round with new clusters.
  */
 import { fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -16,11 +19,13 @@ import {
   TxnRequest,
   WatchRequest,
 } from '@quorate/proto';
+import { bulkFill } from './bulk-fill.js';
 import { callOnce, leaderMember, machine, statusOf } from './cluster.js';
 import { framed } from './h2load.js';
 import { headerBlock, LoadConnection } from './load-connection.js';
-import { fillStore, spreadKey } from './rows.js';
-import { System } from './systems.js';
+import { median } from './report.js';
+import { spreadKey } from './rows.js';
+import { System, type SystemName } from './systems.js';
 
 const RANGE = '/etcdserverpb.KV/Range';
 const PUT = '/etcdserverpb.KV/Put';
@@ -51,7 +56,8 @@ type Ask = (rpc: string, message: Uint8Array) => Promise<boolean>;
 
 interface Heavy {
   readonly name: string;
-  /** Creates the keys that the request will delete. Undefined for read-only requests. */
+  readonly deletesAll?: boolean;
+  /** Attaches keys to the lease that the request will revoke. */
   readonly prepare?: (origin: string, keys: number) => Promise<void>;
   /** Whether the heavy client also watches the deleted keys. The request then lasts until their events have arrived. */
   readonly isWatched?: boolean;
@@ -73,14 +79,14 @@ function revocation(name: string, step: number, stride = 1): Heavy {
   const prepare = async (origin: string, keys: number): Promise<void> => {
     await callOnce(origin, GRANT, LeaseGrantRequest.encode({ ID: LEASE, TTL: 3_600 }));
     const leased = keys / 10;
-    await fillStore(origin, leased, (at) => ({ key: spreadKey(((at * stride) % leased) * step), lease: LEASE }));
+    await bulkFill(origin, leased, (at) => ({ key: spreadKey(((at * stride) % leased) * step), lease: LEASE }));
   };
   return { ...one(name, REVOKE, LeaseRevokeRequest.encode({ ID: LEASE })), prepare };
 }
 
 const DELETION: Heavy = {
   ...one('delete everything', DELETE, DeleteRangeRequest.encode(EVERY_KEY)),
-  prepare: fillStore,
+  deletesAll: true,
 };
 
 const HEAVY: readonly Heavy[] = [
@@ -135,7 +141,7 @@ const HEAVY: readonly Heavy[] = [
       DELETE,
       DeleteRangeRequest.encode({ ...EVERY_KEY, prevKv: true }),
     ),
-    prepare: fillStore,
+    deletesAll: true,
   },
 ];
 
@@ -177,6 +183,7 @@ async function runHeavy({ origin, heavy, keys }: Order): Promise<Outcome> {
   const nextResponse = request.isWatched === true ? watchKeys(connection, origin) : undefined;
   await nextResponse?.();
   const events = nextResponse?.();
+  const isRepeated = request.prepare === undefined && request.deletesAll !== true;
   const begunMs = performance.now();
   let runs = 0;
   let refused = 0;
@@ -184,34 +191,91 @@ async function runHeavy({ origin, heavy, keys }: Order): Promise<Outcome> {
     const { header } = (await statusOf(origin)) ?? {};
     refused += await request.run(ask, keys, header?.revision ?? 0);
     runs += 1;
-  } while (request.prepare === undefined && performance.now() - begunMs < HEAVY_MS_MIN);
-  await events;
+  } while (performance.now() - begunMs < (isRepeated ? HEAVY_MS_MIN : 0));
+  // A deletion that has timed out may never send its events.
+  if (refused === 0) await events;
   const seconds = (performance.now() - begunMs) / 1000 / runs;
-  if (request.prepare !== undefined) await new Promise((resolve) => setTimeout(resolve, HEAVY_MS_MIN));
+  if (!isRepeated) await new Promise((resolve) => setTimeout(resolve, HEAVY_MS_MIN));
   connection.close();
   return { seconds, refused };
 }
 
-/** Sends put requests and linearizable reads alternately until `isOver` returns true. Resolves with their latencies in milliseconds. */
-async function smallRequests(origin: string, isOver: () => boolean): Promise<number[]> {
+/** Sends put requests and linearizable reads alternately until `isOver` returns true. */
+async function smallRequests(origin: string, isOver: () => boolean): Promise<Pick<Measured, 'longestMs' | 'refused'>> {
   const connection = await LoadConnection.open(origin);
   const key = Buffer.from('small');
   const put = framed(PutRequest.encode({ key, value: new Uint8Array(16) }));
   const read = framed(RangeRequest.encode({ key }));
   const [putBlock, readBlock] = [headerBlock(origin, PUT), headerBlock(origin, RANGE)];
-  const waits: number[] = [];
-  while (!isOver()) {
+  let longestMs = 0;
+  let refused = 0;
+  for (let isPut = true; !isOver(); isPut = !isPut) {
     const begunMs = performance.now();
-    const isPut = waits.length % 2 === 0;
     const isAnswered = await new Promise<boolean>((resolve) => {
       connection.call(isPut ? putBlock : readBlock, isPut ? put : read, resolve);
     });
-    if (!isAnswered) console.log('a small request was refused');
-    waits.push(performance.now() - begunMs);
+    if (!isAnswered) refused += 1;
+    longestMs = Math.max(longestMs, performance.now() - begunMs);
     await new Promise((resolve) => setTimeout(resolve, SMALL_PAUSE_MS));
   }
   connection.close();
-  return waits;
+  return { longestMs, refused };
+}
+
+interface Measured {
+  readonly longestMs: number;
+  readonly seconds: number;
+  /** Number of small and heavy requests that were refused. */
+  readonly refused: number;
+  readonly hasNewTerm: boolean;
+}
+
+async function measure(system: System, { name, prepare }: Heavy, keys: number): Promise<Measured> {
+  await prepare?.((await leaderMember(system)).origin, keys);
+  const { origin } = await leaderMember(system);
+  const term = (await statusOf(origin))?.raftTerm;
+  const outcome = new Promise<Outcome>((resolve, reject) => {
+    const order: Order = { origin, heavy: name, keys };
+    const client = fork(fileURLToPath(import.meta.url), ['--order', JSON.stringify(order)]);
+    client.once('message', (found) => resolve(found as Outcome));
+    client.once('exit', (code) => reject(new Error(`the heavy client ended with ${code}`)));
+  });
+  let isOver = false;
+  const ended = outcome.finally(() => {
+    isOver = true;
+  });
+  const [small, heavy] = await Promise.all([smallRequests(origin, () => isOver), ended]);
+  const hasNewTerm = (await statusOf((await leaderMember(system)).origin))?.raftTerm !== term;
+  return { ...small, seconds: heavy.seconds, refused: small.refused + heavy.refused, hasNewTerm };
+}
+
+/** Measures each request once. A request that deletes all keys is followed by a new cluster. */
+async function measureRound(name: SystemName, rows: readonly Heavy[], keys: number): Promise<Measured[]> {
+  const results: Measured[] = [];
+  while (results.length < rows.length) {
+    const system = await System.create(name);
+    try {
+      system.start();
+      await bulkFill((await leaderMember(system)).origin, keys);
+      for (const row of rows.slice(results.length)) {
+        const measured = await measure(system, row, keys);
+        console.error(`${name}, ${keys} keys, ${row.name}: ${cell([measured])}`);
+        results.push(measured);
+        if (row.deletesAll === true) break;
+      }
+    } finally {
+      await system.destroy();
+    }
+  }
+  return results;
+}
+
+function cell(rounds: readonly Measured[]): string {
+  const waitMs = Math.round(median(rounds.map(({ longestMs }) => longestMs)));
+  const seconds = Number(median(rounds.map((one) => one.seconds)).toPrecision(2));
+  const refusals = rounds.some(({ refused }) => refused > 0) ? ', refusals' : '';
+  const election = rounds.some(({ hasNewTerm }) => hasNewTerm) ? ', election' : '';
+  return `${waitMs.toLocaleString('en')} (${seconds} s${refusals}${election})`;
 }
 
 async function main(): Promise<void> {
@@ -230,46 +294,23 @@ async function main(): Promise<void> {
     process.disconnect();
     return;
   }
-  if (values.system !== 'quorate' && values.system !== 'etcd') throw new Error('--system is quorate or etcd');
-  const keys = Number(values.keys);
   const rows = HEAVY.filter(({ name }) => new RegExp(values.rows).test(name));
-  const system = await System.create(values.system);
-  try {
-    system.start();
-    const { origin } = await leaderMember(system);
-    await fillStore(origin, keys);
-    console.log(`${values.system}, ${keys} keys, ${machine()}`);
-    for (const { name, prepare } of rows) {
-      const longest: number[] = [];
-      for (let round = 0; round < Number(values.rounds); round++) {
-        await prepare?.(origin, keys);
-        const before = system.usage();
-        const outcome = new Promise<Outcome>((resolve, reject) => {
-          const order: Order = { origin, heavy: name, keys };
-          const client = fork(fileURLToPath(import.meta.url), ['--order', JSON.stringify(order)]);
-          client.once('message', (found) => resolve(found as Outcome));
-          client.once('exit', (code) => reject(new Error(`the heavy client ended with ${code}`)));
-        });
-        let isOver = false;
-        const ended = outcome.finally(() => {
-          isOver = true;
-        });
-        const [waits, { seconds, refused }] = await Promise.all([smallRequests(origin, () => isOver), ended]);
-        const sorted = waits.toSorted((a, b) => a - b);
-        const at = (part: number): string => (sorted[Math.floor((sorted.length - 1) * part)] ?? 0).toFixed(1);
-        longest.push(sorted.at(-1) ?? 0);
-        const after = system.usage();
-        console.log(
-          `${name}: small requests: longest ${at(1)} ms, p99 ${at(0.99)} ms, median ${at(0.5)} ms; heavy: ${seconds.toFixed(2)} s, ` +
-            `${refused} refused; members: ${(after.cpuSeconds - before.cpuSeconds).toFixed(1)} processor seconds, ` +
-            `${Math.round(after.residentBytes / 1e6)} MB`,
-        );
-      }
-      const median = longest.toSorted((a, b) => a - b)[Math.floor(longest.length / 2)] ?? 0;
-      console.log(`${name}: median of the longest waits: ${median.toFixed(1)} ms`);
-    }
-  } finally {
-    await system.destroy();
+  const columns = values.keys.split(',').flatMap((count) =>
+    values.system.split(',').map((name) => {
+      const keys = Number(count);
+      if (name !== 'quorate' && name !== 'etcd') throw new Error('--system is quorate, etcd or etcd,quorate');
+      if (!(keys > 0 && keys % 10 === 0)) throw new Error('--keys takes multiples of 10, separated by commas');
+      return { name, keys, rounds: [] as Measured[][] } as const;
+    }),
+  );
+  for (let round = 0; round < Number(values.rounds); round++) {
+    for (const { name, keys, rounds } of columns) rounds.push(await measureRound(name, rows, keys));
+  }
+  const heads = columns.map(({ name, keys }) => `${name}, ${keys.toLocaleString('en')} keys`);
+  console.log(`${machine()}\n\n| the other client | ${heads.join(' | ')} |\n|---|${'---|'.repeat(heads.length)}`);
+  for (const [at, { name }] of rows.entries()) {
+    const cells = columns.map(({ rounds }) => cell(rounds.map((round) => round[at] as Measured)));
+    console.log(`| ${name} | ${cells.join(' | ')} |`);
   }
 }
 

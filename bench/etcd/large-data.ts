@@ -10,42 +10,18 @@
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { parseArgs, promisify } from 'node:util';
-import { MemberAddRequest, MemberRemoveRequest, RangeRequest, TxnRequest } from '@quorate/proto';
+import { MemberAddRequest, MemberRemoveRequest, RangeRequest } from '@quorate/proto';
+import { bulkFill } from './bulk-fill.js';
 import { leaderMember, machine, POLL_MS, serves, statusOf, untilDone } from './cluster.js';
-import { framed } from './h2load.js';
-import { headerBlock, LoadConnection } from './load-connection.js';
 import { KEY_BYTES, spreadKey, VALUE } from './rows.js';
 import { System, type SystemMember } from './systems.js';
 
 const QUORATE = fileURLToPath(new URL('../../../packages/server/dist/programs/quorate.js', import.meta.url));
-/** Transactions fill the store several times faster than single puts. A transaction must fit into one HTTP/2 frame. */
-const PUTS_PER_TRANSACTION = 50;
-const TRANSACTIONS_AT_ONCE = 16;
 
 const { values } = parseArgs({ options: { gigabytes: { type: 'string', default: '1' } } });
 const gigabytes = Number(values.gigabytes);
 if (!(gigabytes > 0)) throw new Error('--gigabytes needs a positive number');
-const keys = PUTS_PER_TRANSACTION * Math.ceil((gigabytes * 1e9) / (KEY_BYTES + VALUE.length) / PUTS_PER_TRANSACTION);
-
-async function fill(origin: string): Promise<void> {
-  const block = headerBlock(origin, '/etcdserverpb.KV/Txn');
-  const connection = await LoadConnection.open(origin);
-  let next = 0;
-  const send = async (): Promise<void> => {
-    while (next < keys) {
-      const first = next;
-      next += PUTS_PER_TRANSACTION;
-      const success = Array.from({ length: PUTS_PER_TRANSACTION }, (_, at) => ({
-        requestPut: { key: spreadKey(first + at), value: VALUE },
-      }));
-      const message = framed(TxnRequest.encode({ success }));
-      const isAnswered = await new Promise<boolean>((resolve) => connection.call(block, message, resolve));
-      if (!isAnswered) throw new Error(`a transaction was refused after ${next} keys`);
-    }
-  };
-  await Promise.all(Array.from({ length: TRANSACTIONS_AT_ONCE }, send));
-  connection.close();
-}
+const keys = Math.ceil((gigabytes * 1e9) / (KEY_BYTES + VALUE.length));
 
 /** Starts the member, and waits until it serves the last key. */
 async function startUp(member: SystemMember, state?: 'existing'): Promise<void> {
@@ -87,7 +63,7 @@ try {
   const second = system.members.find((other) => other !== member) as SystemMember;
   const backup = `${member.folder}.backup`;
   await remove(second, member);
-  await printTime('fill', () => fill(member.origin));
+  await printTime('fill', () => bulkFill(member.origin, keys));
   printMemory('when filled', member);
   await member.stop('SIGKILL');
   await printTime('restart after kill -9', () => startUp(member));

@@ -209,11 +209,7 @@ export async function putFixedKey(origin: string): Promise<void> {
 }
 
 /** Writes every key once, so that the read benchmarks find data. */
-export async function fillStore(
-  origin: string,
-  keys: number,
-  keyAt: (at: number) => { readonly key: Uint8Array; readonly lease?: bigint } = (at) => ({ key: spreadKey(at) }),
-): Promise<void> {
+export async function fillStore(origin: string, keys: number): Promise<void> {
   const block = headerBlock(origin, PUT);
   let next = 0;
   const connections = await Promise.all(Array.from({ length: 16 }, () => LoadConnection.open(origin)));
@@ -221,7 +217,7 @@ export async function fillStore(
     connections.flatMap((connection) =>
       Array.from({ length: 16 }, async () => {
         while (next < keys) {
-          const message = framed(PutRequest.encode({ value: VALUE, ...keyAt(next++) }));
+          const message = framed(PutRequest.encode({ key: spreadKey(next++), value: VALUE }));
           const answered = await new Promise<boolean>((resolve) => connection.call(block, message, resolve));
           if (!answered) throw new Error('a put was refused while the store was filled');
         }
