@@ -5,7 +5,7 @@
  *     PATH=<folder of etcd>:$PATH node bench/dist/etcd/heavy-requests.js [--system etcd,quorate] [--keys 10000,1000000] [--rounds 3] [--rows pages]
  *
  * Prints a table of medians: the longest wait in milliseconds, and in brackets the duration of the heavy request. A cell also says if any
- * round had refusals or an election. The systems take turns, each round with new clusters.
+ * round had refusals or an election. The systems take turns, each round with new clusters. A measurement begins when the members are idle.
  */
 import { fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -44,6 +44,10 @@ const LEASE = 7n;
 const HEAVY_MS_MIN = 2_000;
 /** Pause between two small requests. */
 const SMALL_PAUSE_MS = 1;
+const SETTLE_STEP_MS = 500;
+const SETTLE_MS_MAX = 20_000;
+/** Members that together use less than this share of a processor count as idle. */
+const SETTLED_SHARE = 0.15;
 const EVERY_KEY = { key: new Uint8Array(1), rangeEnd: new Uint8Array(1) };
 const LIST_KEYS = 10_000;
 const LISTS = 100;
@@ -230,8 +234,18 @@ interface Measured {
   readonly hasNewTerm: boolean;
 }
 
+/** Waits until the members have finished the snapshots and compactions that earlier writes caused, or for at most SETTLE_MS_MAX. */
+async function settle(system: System): Promise<void> {
+  for (let waitedMs = 0; waitedMs < SETTLE_MS_MAX; waitedMs += SETTLE_STEP_MS) {
+    const before = system.usage().cpuSeconds;
+    await new Promise((resolve) => setTimeout(resolve, SETTLE_STEP_MS));
+    if (1000 * (system.usage().cpuSeconds - before) < SETTLED_SHARE * SETTLE_STEP_MS) return;
+  }
+}
+
 async function measure(system: System, { name, prepare }: Heavy, keys: number): Promise<Measured> {
   await prepare?.((await leaderMember(system)).origin, keys);
+  await settle(system);
   const { origin } = await leaderMember(system);
   const term = (await statusOf(origin))?.raftTerm;
   const outcome = new Promise<Outcome>((resolve, reject) => {
