@@ -8,7 +8,7 @@
 import { nextSlice, SLICE_BYTES, SLICE_STEPS } from './range.js';
 import { RangeWalk } from './range-walk.js';
 import type { ReadView } from './read-view.js';
-import type { RangeOperation, RangeResponse, Response } from './types.js';
+import type { Operation, RangeOperation, RangeResponse, Response } from './types.js';
 
 /** A response in which some lists of key-values have yet to be read. */
 export interface LongAnswer {
@@ -25,6 +25,27 @@ export type WalkNow = (operation: RangeOperation, revision: number) => RangeWalk
 
 /** Reading this many bytes counts as one step. */
 const STEP_BYTES: number = SLICE_BYTES / SLICE_STEPS;
+
+/**
+ * A command with more operations than this postpones nothing. Its responses and walks would stay on the heap for as long as its client
+ * takes to read them, and nested transactions allow tens of thousands.
+ */
+export const POSTPONING_OPERATIONS_MAX = 1024;
+
+/** Whether the command has few enough operations to postpone reads. */
+export function isFewEnough(operation: Operation): boolean {
+  return countOperations(operation) <= POSTPONING_OPERATIONS_MAX;
+}
+
+/** The most operations that can run: for each transaction, those of its larger branch. */
+function countOperations(operation: Operation): number {
+  if (operation.kind !== 'txn') return 1;
+  return 1 + Math.max(countBranch(operation.success), countBranch(operation.failure));
+}
+
+function countBranch(branch: readonly Operation[]): number {
+  return branch.reduce((sum, operation) => sum + countOperations(operation), 0);
+}
 
 /** The range reads of one command. Together they may take one slice of work; all further reads are postponed. */
 export class CommandReads {

@@ -29,7 +29,17 @@ export class OpenWalks {
   readonly aheadMemory: AheadMemory = { bytes: 0 };
   readonly #store: WalkedStore;
   readonly #bytesMax: number;
+  /** Oldest first. */
   readonly #kept: Map<RangeWalk, Kept> = new Map();
+  /** Number of kept walks that cannot be repeated. */
+  #unrepeatable = 0;
+  /**
+   * The store's size from which the growth during those walks is counted. Overlapping walks share this size. Otherwise each would count the
+   * history that earlier walks have tied up as normal, and a series of stalled clients could raise the limit without end.
+   */
+  #baseBytes = 0;
+  /** True from the abort of such a walk until its history has been freed. */
+  #hasLeftHistory = false;
 
   constructor(store: WalkedStore, bytesMax: number = SLOW_READERS_BYTES_MAX) {
     this.#store = store;
@@ -39,8 +49,14 @@ export class OpenWalks {
   open(view: ReadView, operation: RangeOperation, isRepeatable: boolean): RangeWalk {
     const walk = new RangeWalk(view, operation, () => {
       const frozen = this.#store.freeze();
+      if (!isRepeatable) {
+        const isAlone = this.#unrepeatable === 0 && !this.#hasLeftHistory;
+        this.#baseBytes = isAlone ? frozen.bytes : Math.min(this.#baseBytes, frozen.bytes);
+        this.#unrepeatable++;
+      }
       this.#kept.set(walk, { frozen, keys: view.root.live, isRepeatable });
       return () => {
+        if (!isRepeatable) this.#unrepeatable--;
         this.#kept.delete(walk);
         frozen.release();
       };
@@ -49,28 +65,41 @@ export class OpenWalks {
   }
 
   /**
-   * A walk that began before the last compaction keeps the compacted history in memory. This method buffers about `keysMax` of such a
-   * walk's results, so that the history can be freed, and returns true if it did.
+   * A walk that began before the last compaction keeps the compacted history in memory. This method buffers about `keysMax` results of such
+   * walks, so that the history can be freed, and returns true if it did.
    *
-   * Buffering stops once the buffers exceed their memory limit. If the walk ties up more than that limit too, it is aborted.
+   * Buffering stops once the buffers exceed their memory limit. If the oldest walk ties up more than that limit too, it is aborted.
+   * Aborting a later walk would free nothing, and neither would an abort while an older view, such as a snapshot's, is open. `trimRevision`
+   * is the lowest compacted revision of all views.
    */
-  readAhead(keysMax: number): boolean {
+  readAhead(keysMax: number, trimRevision: number): boolean {
+    let keysLeft = keysMax;
     for (const [walk, kept] of this.#kept) {
-      if (kept.frozen.compactRevision >= this.#store.compactRevision) continue;
-      const hasMemory = this.aheadMemory.bytes <= this.#bytesMax;
-      if (hasMemory && walk.readAhead(keysMax)) return true;
-      if (!hasMemory && this.#tiedBytes(kept) > this.#bytesMax) walk.giveUp();
+      if (keysLeft <= 0 || kept.frozen.compactRevision >= this.#store.compactRevision) break;
+      if (this.aheadMemory.bytes <= this.#bytesMax) {
+        const { work } = walk;
+        if (walk.readAhead(keysLeft)) keysLeft -= Math.max(1, walk.work - work);
+        continue;
+      }
+      if (kept.frozen.compactRevision === trimRevision && this.#tiedBytes(kept) > this.#bytesMax) walk.giveUp();
+      if (!walk.isGivenUp) break;
+      this.#hasLeftHistory ||= !kept.isRepeatable;
     }
-    return false;
+    return keysLeft < keysMax;
+  }
+
+  /** Tells that the sweep has freed all that it can. */
+  swept(): void {
+    if (this.#kept.size === 0) this.#hasLeftHistory = false;
   }
 
   /**
    * A read that cannot be repeated is charged only for the store's growth since its command. The values that a deletion returns are
    * history too, and the deletion's tombstones are written after the command.
    */
-  #tiedBytes({ frozen, keys, isRepeatable }: Kept): number {
+  #tiedBytes({ keys, isRepeatable }: Kept): number {
     const { bytes, historyBytes } = this.#store;
     if (isRepeatable) return historyBytes;
-    return Math.min(historyBytes, bytes - frozen.bytes - VERSION_OVERHEAD_BYTES * keys);
+    return Math.min(historyBytes, bytes - this.#baseBytes - VERSION_OVERHEAD_BYTES * keys);
   }
 }

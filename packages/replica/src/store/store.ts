@@ -30,7 +30,7 @@ import { changesOf, type KeyChange } from './key-changes.js';
 import { Keyspace } from './keyspace.js';
 import { compareByDeadline } from './leases.js';
 import { type LoadedState, StoreLoader } from './loader.js';
-import type { LongAnswer, WalkNow } from './long-answer.js';
+import { isFewEnough, type LongAnswer, type WalkNow } from './long-answer.js';
 import { OpenWalks } from './open-walks.js';
 import type { StoreOptions } from './options.js';
 import { PendingDeletions } from './pending-deletions.js';
@@ -279,7 +279,10 @@ export class Store {
       case 'put':
       case 'delete':
       case 'txn':
-        return this.#write(operation, this.#writer(limits, resultsMax, mayPostpone ? this.#walkInCommand : undefined));
+        return this.#write(
+          operation,
+          this.#writer(limits, resultsMax, mayPostpone && isFewEnough(operation) ? this.#walkInCommand : undefined),
+        );
       case 'auth': {
         const denied = this.#control.rights.change(operation, this.#revision);
         if (denied !== undefined) return refused(denied);
@@ -577,16 +580,18 @@ export class Store {
    */
   sweep(keysMax: number): boolean {
     this.#deletions.expand(keysMax);
-    if (this.#walks.readAhead(keysMax)) return true;
     let trimRevision = this.#compactRevision;
     let oldestView = Number.POSITIVE_INFINITY;
     for (const frozen of this.#frozen) {
       trimRevision = Math.min(trimRevision, frozen.compactRevision);
       oldestView = Math.min(oldestView, frozen.freezes);
     }
+    if (this.#walks.readAhead(keysMax, trimRevision)) return true;
     // A freed row must not get a tombstone of the same revision, or the index of changes could mistake the two (revision-index.ts).
     if (this.#deletions.isPendingAt(trimRevision)) trimRevision--;
-    return this.#sweeper.sweep(keysMax, trimRevision, oldestView) || this.#deletions.size > 0;
+    const hasMore = this.#sweeper.sweep(keysMax, trimRevision, oldestView) || this.#deletions.size > 0;
+    if (!hasMore) this.#walks.swept();
+    return hasMore;
   }
 
   /**

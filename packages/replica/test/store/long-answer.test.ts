@@ -2,7 +2,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
-import { type LongAnswer, nextSlice, putOf, type Response, Store } from '../../src/store/index.js';
+import {
+  type Command,
+  type LongAnswer,
+  nextSlice,
+  putOf,
+  type RangeWalk,
+  type Response,
+  Store,
+} from '../../src/store/index.js';
+import { POSTPONING_OPERATIONS_MAX } from '../../src/store/long-answer.js';
 import { anyCommand, anyDelete, anyKey, anyPut, anyRangeOperation, anyTxn } from './arbitraries.js';
 import { ALL, apply, del, platform, put, range, sweepAll, txn } from './support.js';
 
@@ -109,4 +118,68 @@ test('the previous values of a deletion survive a compaction, and are given up o
   write();
   compact();
   assert.deepEqual([walk.isGivenUp, store.viewCount], [true, 0]);
+});
+
+test('a transaction of very many operations postpones nothing', () => {
+  const store = filled(3000);
+  const walksOf = (gets: number): number | undefined => {
+    const nested = txn(
+      [],
+      Array.from({ length: gets }, () => range('k00000')),
+    );
+    return store.apply({ operation: txn([], [ALL, nested]), limits: undefined }, 10_000, true).walks?.size;
+  };
+  assert.deepEqual([walksOf(POSTPONING_OPERATIONS_MAX - 3), walksOf(POSTPONING_OPERATIONS_MAX)], [1, undefined]);
+});
+
+/** Runs a command with a large answer, and leaves the answer unread. */
+function stall(store: Store, operation: Command['operation']): RangeWalk {
+  const [walk] = store.apply({ operation, limits: undefined }, Number.POSITIVE_INFINITY, true).walks?.values() ?? [];
+  assert.ok(walk !== undefined);
+  walk.keep();
+  return walk;
+}
+
+function overwrite(store: Store, prefix: string, from: number, keys: number): void {
+  for (let at = from; at < from + keys; at++) apply(store, put(`${prefix}${at % 5000}`, 'v'.repeat(100)));
+  apply(store, { kind: 'compact', revision: store.revision });
+  for (let sweeps = 0; sweeps < 20; sweeps++) store.sweep(1000);
+}
+
+test('a list is not given up for the memory that the unread answer of an earlier write ties up', () => {
+  const store = new Store(platform, { slowReadersBytesMax: 100_000 });
+  for (const prefix of ['a', 'b']) overwrite(store, prefix, 0, 5000);
+  const stalled = stall(store, del('a', 'b', true));
+  overwrite(store, 'b', 0, 1);
+  const list = store.walkRange(range('b', 'c'));
+  assert.ok(!('kind' in list));
+  list.keep();
+  overwrite(store, 'b', 0, 1);
+  assert.deepEqual([stalled.isGivenUp, list.isGivenUp], [false, false]);
+});
+
+test('a series of unread answers of writes ties up no more history than one', () => {
+  const store = new Store(platform, { slowReadersBytesMax: 100_000 });
+  overwrite(store, 'k', 0, 5000);
+  const { bytes } = store;
+  let peakBytes = 0;
+  for (let step = 0; step < 300; step++) {
+    if (step % 3 === 0) stall(store, txn([], [ALL, put('written', '')]));
+    overwrite(store, 'k', 100 * step, 100);
+    peakBytes = Math.max(peakBytes, store.bytes - bytes);
+  }
+  assert.ok(peakBytes < 400_000, `${peakBytes} bytes`);
+});
+
+test('a list is not given up for the history that a snapshot ties up', () => {
+  const store = new Store(platform, { slowReadersBytesMax: 100_000 });
+  overwrite(store, 'k', 0, 5000);
+  const snapshot = store.freeze();
+  overwrite(store, 'k', 0, 5000);
+  const list = store.walkRange(ALL);
+  assert.ok(!('kind' in list));
+  list.keep();
+  overwrite(store, 'k', 0, 1);
+  assert.equal(list.isGivenUp, false);
+  snapshot.release();
 });

@@ -7,9 +7,8 @@
  * A response of any length uses about 64 KiB of memory. Sorting adds 30 bytes per key (etcd/sorted-lists.ts).
  */
 import { GrpcStatus, type UnaryCall } from '@quorate/grpc';
-import { MessageTooLargeError, RangeResponse } from '@quorate/proto';
+import { RangeResponse } from '@quorate/proto';
 import { FEW_STEPS, nodePlatform, type RangeWalk, SLICE_STEPS, slicedWork } from '@quorate/replica/internal';
-import { encodingFailed } from '../etcd/errors.js';
 import type { List, RpcFailure } from '../etcd/service.js';
 import { lengthOf, type Piece, piecesOf } from './grpc-pieces.js';
 import { keyValueBytes, keyValueBytesMax, writeKeyValue } from './key-value-writer.js';
@@ -169,7 +168,7 @@ export class GrpcList {
   }
 
   #refuse(length: number): void {
-    encodingFailed(new MessageTooLargeError(length, MESSAGE_BYTES_MAX), { fail: (failure) => this.#fail(failure) });
+    this.#fail(this.#list.tooLarge(length, MESSAGE_BYTES_MAX));
   }
 
   #fail({ code, message }: RpcFailure): void {

@@ -130,6 +130,10 @@ export function encodingFailed(error: unknown, call: Pick<Reply<never>, 'fail'>)
     call.fail({ code: GRPC_CODES.INTERNAL, message: 'internal error' });
     throw error;
   }
-  const message = `grpc: trying to send message larger than max (${error.length} vs. ${error.lengthMax})`;
-  call.fail({ code: GRPC_CODES.RESOURCE_EXHAUSTED, message });
+  call.fail(messageTooLarge(error.length, error.lengthMax));
+}
+
+export function messageTooLarge(bytes: number, bytesMax: number): RpcFailure {
+  const message = `grpc: trying to send message larger than max (${bytes} vs. ${bytesMax})`;
+  return { code: GRPC_CODES.RESOURCE_EXHAUSTED, message };
 }

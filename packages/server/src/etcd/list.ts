@@ -1,6 +1,7 @@
 /** Holds the memory of an answer that is sent in slices, and ends the answer if it takes too much. */
 import { GRPC_CODES, type ResponseHeader } from '@quorate/proto';
 import type { LongAnswer, RangeWalk, Response } from '@quorate/replica/internal';
+import { messageTooLarge } from './errors.js';
 import type { List, RpcFailure } from './service.js';
 import type { SortRoom } from './sorted-lists.js';
 
@@ -47,6 +48,10 @@ export class OpenList implements List {
     }
     if (this.#room.holds(sortedKeys)) return undefined;
     return this.#isWrite ? WRITE_NO_SORT_ROOM : NO_SORT_ROOM;
+  }
+
+  tooLarge(bytes: number, bytesMax: number): RpcFailure {
+    return this.#isWrite ? appliedBut(`more than ${bytesMax} bytes: ask for less`) : messageTooLarge(bytes, bytesMax);
   }
 
   release(): void {

@@ -43,6 +43,8 @@ export interface List extends LongAnswer {
   readonly header: ResponseHeader;
   /** Call this before each slice. Returns the reason if the answer cannot be completed. */
   failure(): RpcFailure | undefined;
+  /** The error for an answer that exceeds the transport's limit. */
+  tooLarge(bytes: number, bytesMax: number): RpcFailure;
   /** Call this when the results are no longer needed. A second call does nothing. */
   release(): void;
 }
