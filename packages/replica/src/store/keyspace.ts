@@ -49,6 +49,8 @@ export class Keyspace {
    */
   chargedBytes = 0;
   chargedHistoryBytes = 0;
+  /** Estimated bytes of all puts so far. This count only grows. */
+  writtenBytes = 0;
 
   constructor(platform: Platform, slabBytes: number) {
     this.slabs = new Slabs(platform, slabBytes);
@@ -82,6 +84,7 @@ export class Keyspace {
     const end = writeRecord(slab.bytes, offset, revision - createRevision, version, lease, order, value);
     slabs.commit(slab, end);
     this.bytes += VERSION_OVERHEAD_BYTES + end - offset;
+    this.writtenBytes += VERSION_OVERHEAD_BYTES + end - offset + key.length;
     const next = versions.add(handle, revision, slab, offset, head);
     if (head === NO_VERSION) {
       this.bytes += KEY_OVERHEAD_BYTES + key.length;

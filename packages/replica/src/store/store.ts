@@ -281,7 +281,7 @@ export class Store {
       case 'txn':
         return this.#write(
           operation,
-          this.#writer(limits, resultsMax, mayPostpone && isFewEnough(operation) ? this.#walkInCommand : undefined),
+          this.#writer(limits, resultsMax, mayPostpone && isFewEnough(operation) ? this.#walkNow : undefined),
         );
       case 'auth': {
         const denied = this.#control.rights.change(operation, this.#revision);
@@ -479,18 +479,15 @@ export class Store {
     if (operation.key === '') return refusal('key-empty');
     const refusedRevision = checkRevision(operation.revision, this.#revision, this.#compactRevision);
     if (refusedRevision !== undefined) return refusedRevision;
-    return this.#walks.open(this.#view(), operation, true);
+    return this.#walks.open(this.#view(), operation);
   }
 
   /** Earlier counts are derived from whole commands, so they are of no use once the current command has changed a key. */
-  #walkNow(operation: RangeOperation, revision: number, isRepeatable: boolean): RangeWalk {
+  readonly #walkNow: WalkNow = (operation, revision) => {
     const { countAt, ...view } = { ...this.#view(), root: this.keyspace.tree.freeze(), revision };
     const hasCounts = revision === this.#revision && countAt !== undefined;
-    return this.#walks.open(hasCounts ? { ...view, countAt } : view, operation, isRepeatable);
-  }
-
-  readonly #walkInCommand: WalkNow = (operation, revision) => this.#walkNow(operation, revision, false);
-  readonly #walkInQuery: WalkNow = (operation, revision) => this.#walkNow(operation, revision, true);
+    return this.#walks.open(hasCounts ? { ...view, countAt } : view, operation);
+  };
 
   /** Like range(), but reads incrementally from a frozen view, so later commands do not affect the result. Call release() when done. */
   rangeInSlices(operation: RangeOperation): RangeInSlices | ErrorResponse {
@@ -522,7 +519,7 @@ export class Store {
 
   /** Like query(), but postpones large reads. */
   longQuery(operation: TxnOperation): Response | LongAnswer {
-    const writer = this.#writer(undefined, Number.POSITIVE_INFINITY, this.#walkInQuery);
+    const writer = this.#writer(undefined, Number.POSITIVE_INFINITY, this.#walkNow);
     const response = this.#query(operation, writer);
     return writer.walks === undefined ? response : { response, walks: writer.walks };
   }
@@ -580,18 +577,17 @@ export class Store {
    */
   sweep(keysMax: number): boolean {
     this.#deletions.expand(keysMax);
+    const isBuffering = this.#walks.readAhead(keysMax);
     let trimRevision = this.#compactRevision;
     let oldestView = Number.POSITIVE_INFINITY;
     for (const frozen of this.#frozen) {
       trimRevision = Math.min(trimRevision, frozen.compactRevision);
       oldestView = Math.min(oldestView, frozen.freezes);
     }
-    if (this.#walks.readAhead(keysMax, trimRevision)) return true;
     // A freed row must not get a tombstone of the same revision, or the index of changes could mistake the two (revision-index.ts).
     if (this.#deletions.isPendingAt(trimRevision)) trimRevision--;
-    const hasMore = this.#sweeper.sweep(keysMax, trimRevision, oldestView) || this.#deletions.size > 0;
-    if (!hasMore) this.#walks.swept();
-    return hasMore;
+    // Sweep while buffering too, or a steady series of slow lists would keep all history in memory.
+    return this.#sweeper.sweep(keysMax, trimRevision, oldestView) || isBuffering || this.#deletions.size > 0;
   }
 
   /**

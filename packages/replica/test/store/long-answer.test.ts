@@ -183,3 +183,29 @@ test('a list is not given up for the history that a snapshot ties up', () => {
   assert.equal(list.isGivenUp, false);
   snapshot.release();
 });
+
+test('the answer of a deletion is not charged for what was written before, while another answer lay unread', () => {
+  const store = new Store(platform, { slowReadersBytesMax: 100_000 });
+  overwrite(store, 'a', 0, 5000);
+  const earlier = stall(store, txn([], [ALL, put('written', '')]));
+  for (let at = 0; at < 5000; at++) apply(store, put(`b${at}`, 'v'.repeat(100)));
+  const deletion = stall(store, del('b', 'c', true));
+  earlier.release();
+  overwrite(store, 'a', 0, 1);
+  assert.equal(deletion.isGivenUp, false);
+});
+
+test('history is freed while a series of slow lists is buffered', () => {
+  const store = filled(3000);
+  const lists: RangeWalk[] = [];
+  for (let step = 0; step < 50; step++) {
+    const list = store.walkRange(ALL);
+    assert.ok(!('kind' in list));
+    list.keep();
+    if (lists.push(list) > 3) lists.shift()?.release();
+    apply(store, put('hot', 'value'));
+    apply(store, { kind: 'compact', revision: store.revision });
+    store.sweep(1000);
+  }
+  assert.ok(store.freedVersions > 30, `${store.freedVersions} versions were freed`);
+});
