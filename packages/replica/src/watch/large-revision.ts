@@ -57,19 +57,13 @@ export function* deliverLargeRevision(owner: LargeRevisionOwner, history: HeldHi
   set.position = revision + 1;
 }
 
-/** Reading a lazy deletion also writes its tombstones, which takes about five times as long as reading ordinary changes. */
-function changesPerSlice({ changesPerReadMax }: WatchLimits): number {
-  return Math.ceil(changesPerReadMax / 5);
-}
-
 /** Reads the events of the `served` groups, by default of all groups. Returns undefined if the events exceed `eventsPerRevisionMax`. */
 function* readMatches(
-  limits: WatchLimits,
+  { changesPerReadMax, eventsPerRevisionMax, sliceSteps }: WatchLimits,
   history: HeldHistory,
   set: WatcherSet,
   served: ReadonlySet<WatchGroup> | undefined,
 ): Sliced<Match[] | undefined> {
-  const { eventsPerRevisionMax, sliceSteps } = limits;
   const all: WatchEvent[] = [];
   const matched = new Map<WatchGroup, WatchEvent[]>();
   const isServed = (group: WatchGroup): boolean => served?.has(group) ?? true;
@@ -81,7 +75,7 @@ function* readMatches(
     return isWatched;
   };
   const options = { previous: set.wantsPrevious, isWanted };
-  for (const events of revisionInSlices(history, set.range, set.position, changesPerSlice(limits), options)) {
+  for (const events of revisionInSlices(history, set.range, set.position, changesPerReadMax, options)) {
     for (const event of events) {
       all.push(event);
       set.visitGroups(event.keyValue.key, (group) => {
@@ -101,7 +95,7 @@ function* readMatches(
 
 /** Returns the groups whose events fit into memory together, and closes the watchers of the other groups. */
 function* chooseServed(owner: LargeRevisionOwner, history: HeldHistory, set: WatcherSet): Sliced<Set<WatchGroup>> {
-  const { eventsPerRevisionMax, sliceSteps } = owner.limits;
+  const { changesPerReadMax, eventsPerRevisionMax, sliceSteps } = owner.limits;
   const revision = set.position;
   const counts = new Map<WatchGroup, number>();
   const count = (group: WatchGroup): void => void counts.set(group, 1 + (counts.get(group) ?? 0));
@@ -109,8 +103,7 @@ function* chooseServed(owner: LargeRevisionOwner, history: HeldHistory, set: Wat
     set.visitGroups(key, count);
     return false;
   };
-  for (const _ of revisionInSlices(history, set.range, revision, changesPerSlice(owner.limits), { isWanted }))
-    yield sliceSteps;
+  for (const _ of revisionInSlices(history, set.range, revision, changesPerReadMax, { isWanted })) yield sliceSteps;
   const served = new Set<WatchGroup>();
   const ended: HubWatcher[] = [];
   let eventsLeft = eventsPerRevisionMax;
