@@ -7,9 +7,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -38,9 +38,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 spec:
   maxUnavailable: 1
   selector:
@@ -58,9 +58,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 automountServiceAccountToken: false
 ---
 # Source: quorate/templates/scripts.yaml
@@ -71,9 +71,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 data:
   leave.mjs: |
     // Runs in a pod before it stops. If the StatefulSet is to have fewer pods than before, the member of this one leaves the cluster first:
@@ -167,9 +167,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 rules:
   # To see how many pods there are to be.
   - apiGroups: [apps]
@@ -185,9 +185,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -207,9 +207,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
     app.kubernetes.io/component: client
 spec:
   type: ClusterIP
@@ -231,9 +231,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -256,9 +256,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.2.0
+    helm.sh/chart: quorate-0.4.0
 spec:
   replicas: 3
   serviceName: quorate-headless
@@ -276,9 +276,9 @@ spec:
       labels:
         app.kubernetes.io/name: quorate
         app.kubernetes.io/instance: quorate
-        app.kubernetes.io/version: "0.2.0"
+        app.kubernetes.io/version: "0.4.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: quorate-0.2.0
+        helm.sh/chart: quorate-0.4.0
         app.kubernetes.io/component: member
     spec:
       serviceAccountName: quorate
@@ -311,7 +311,7 @@ spec:
               app.kubernetes.io/component: member
       containers:
         - name: quorate
-          image: quorate:0.2.0
+          image: quorate:0.4.0
           imagePullPolicy: IfNotPresent
           args:
             - serve

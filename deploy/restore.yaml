@@ -30,7 +30,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: restore
-      image: quorate:0.2.0
+      image: quorate:0.4.0
       args:
         - snapshot
         - restore
