@@ -69,16 +69,27 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- end }}
 {{- end -}}
 
-{{/* Members that found the cluster together: three, or all where there are fewer. More pods join them, so that scaling changes no setting. */}}
+{{/*
+Members that bootstrap the cluster together: three, or all where there are fewer. More pods join them, so that scaling changes no setting.
+A release without replicas counts as three, because it may be scaled up with kubectl.
+*/}}
 {{- define "quorate.founders" -}}
-{{- max 1 (min 3 (int .Values.replicaCount)) -}}
+{{- min 3 (int .Values.replicaCount | default 3) -}}
 {{- end -}}
 
-{{- define "quorate.founderAddresses" -}}
+{{/*
+The first pods, and then the client Service: it leads to the cluster when only later pods belong to it. A single replica has no later pods,
+and would wait for ever in a network that does not refuse connections to an empty Service.
+The pods have their long names, because Node.js matches no certificate's wildcard against a name of two labels.
+*/}}
+{{- define "quorate.joinAddresses" -}}
 {{- $name := include "quorate.fullname" . -}}
 {{- $addresses := list -}}
 {{- range $ordinal := until (int (include "quorate.founders" .)) -}}
-{{- $addresses = append $addresses (printf "%s-%d.%s-headless:2379" $name $ordinal $name) -}}
+{{- $addresses = append $addresses (printf "%s-%d.%s-headless.$(POD_NAMESPACE).svc:2379" $name $ordinal $name) -}}
+{{- end -}}
+{{- if gt (len $addresses) 1 -}}
+{{- $addresses = append $addresses (printf "%s:%d" $name (int .Values.service.port)) -}}
 {{- end -}}
 {{- join "," $addresses -}}
 {{- end -}}

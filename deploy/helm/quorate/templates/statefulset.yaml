@@ -89,7 +89,7 @@ spec:
             - name: QUORATE_EXPECT
               value: {{ include "quorate.founders" . | quote }}
             - name: SERVICE_RAFT_JOIN_ADDR
-              value: {{ include "quorate.founderAddresses" . }}
+              value: {{ include "quorate.joinAddresses" . }}
             # A pod that was scaled away and comes back finds its old volume.
             - name: QUORATE_REJOIN
               value: "true"
