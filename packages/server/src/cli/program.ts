@@ -10,6 +10,7 @@ import * as commands from './commands.js';
 import { takeEndpointsInFront } from './endpoint-option.js';
 import { neighbours } from './endpoints.js';
 import { CliFailure, type CliIo, EXIT } from './io.js';
+import { chooseLoginFirst } from './login.js';
 import type { ServeModules } from './serve.js';
 import { status } from './status.js';
 import { addStoreCommands } from './store-program.js';
@@ -81,6 +82,7 @@ function buildProgram(io: CliIo, loadServe: () => Promise<ServeModules>): Comman
   program.hook('preAction', (_program, command) => {
     if (!TAKES_BYTES.has(command.name())) requireText(command);
   });
+  chooseLoginFirst(program, io);
   addDev(program, io, loadServe);
   addServe(program, io, loadServe);
   addKeys(program, io);

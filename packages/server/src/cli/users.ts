@@ -1,8 +1,10 @@
 /** `quorate auth`, `user` and `role`. */
 import { type Access, Client, ClientError, type KeySelection, type Permission } from '@quorate/client';
 import { printable } from '../common/printable.js';
+import { withoutFileMarks } from '../config/readings.js';
 import { type ClientOptions, reachOf } from './client-command.js';
 import { splitUser } from './credentials.js';
+import { secretOfInput } from './input.js';
 import { CliFailure, type CliIo, EXIT, table } from './io.js';
 import { clientFailure } from './snapshot.js';
 import { clientOptions } from './tls-options.js';
@@ -80,7 +82,8 @@ export async function addUser(
   given: string,
   options: ClientOptions & { readonly password: boolean },
 ): Promise<void> {
-  const { user } = splitUser(given);
+  // A name without a password is not split, as in etcdctl: names in certificates have colons, such as system:node:a.
+  const user = options.password ? splitUser(given).user : given;
   const password = options.password ? await passwordOf(io, given) : undefined;
   await run(io, options, ({ auth }) => auth.addUser(user, password));
   print(io, options, { user }, `added ${printable(user)}\n`);
@@ -95,17 +98,16 @@ export async function changePassword(io: CliIo, given: string, options: ClientOp
 
 async function passwordOf(io: CliIo, given: string): Promise<string> {
   const { password } = splitUser(given);
-  if (password !== undefined) return password;
+  if (password !== undefined) {
+    const line = withoutFileMarks(password);
+    if (line !== password) io.err('quorate: the password is stored without its line end or byte order mark\n');
+    return line;
+  }
   const input = io.input?.();
   if (input === undefined) {
     throw new CliFailure(EXIT.usage, 'no password: give name:password, or the password on standard input');
   }
-  const pieces: Uint8Array[] = [];
-  for await (const piece of input) pieces.push(piece);
-  // Strip the trailing newline that `echo` or a file adds.
-  return Buffer.concat(pieces)
-    .toString()
-    .replace(/\r?\n$/, '');
+  return await secretOfInput(input);
 }
 
 export async function deleteUser(io: CliIo, user: string, options: ClientOptions): Promise<void> {

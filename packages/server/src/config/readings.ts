@@ -20,6 +20,17 @@ export function readingsOfVariable(text: string): readonly string[] {
   return distinct([text, meaningOf(text)]);
 }
 
+/** Strips the byte order mark and the line ends that a text keeps when a shell or a secret store takes it from a file. */
+export function withoutFileMarks(text: string): string {
+  return text.replace(/^\ufeff|[\r\n]+$/g, '');
+}
+
+/** Possible interpretations of a password in a variable or an argument. Any of them may be the one that was stored. */
+export function readingsOfPassword(text: string): readonly string[] {
+  const line = withoutFileMarks(text);
+  return distinct([line, text, line.trim().replace(/^(["'])(.*)\1$/, '$2')]);
+}
+
 /** Possible interpretations of an unquoted value in an env file. Some parsers start a comment at any `#`, others only after a space. */
 export function readingsOfPlain(text: string): readonly string[] {
   return distinct([text.replace(/#.*/, '').trim(), text.replace(COMMENT, '').trim()]);

@@ -1,16 +1,51 @@
-/** Decodes UTF-8 and UTF-16 text files, with or without a byte order mark. Windows programs often save text as UTF-16. */
+/**
+ * Decodes the text files that people make: settings, secrets and lists of keys.
+ *
+ * UTF-8 and UTF-16, which Windows programs often write, are read with or without a byte order mark. A legacy code page is never guessed,
+ * because its bytes do not say which one it is.
+ */
+import { isUtf8 } from 'node:buffer';
 
-const UTF8_MARK = [0xef, 0xbb, 0xbf];
-const UTF16_LE_MARK = [0xff, 0xfe];
-const UTF16_BE_MARK = [0xfe, 0xff];
+type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be';
 
-/** Decodes a file's contents. Invalid bytes become U+FFFD, which isDecoded() detects. */
+/** A file that cannot be read as text. The message continues a sentence that begins with the file's name, and never quotes the file. */
+export class TextFileError extends Error {
+  constructor(message: string, options?: ErrorOptions) {
+    super(message, options);
+    this.name = 'TextFileError';
+  }
+}
+
+const LINE_FEED = 0x0a;
+/** Bytes at the start of a file that reveal its encoding. */
+const HEAD_BYTES = 4;
+const SAVE_AS_UTF8 = 'save the file as UTF-8';
+
+/** Files that people mistake for text, by their first bytes in hexadecimal. */
+const NOT_TEXT: readonly (readonly [head: RegExp, problem: string])[] = [
+  [/^(?:fffe0000|0000feff|..000000|000000..)/, `is UTF-32: ${SAVE_AS_UTF8}`],
+  [/^1f8b/, 'is compressed with gzip: unpack it first'],
+  [/^28b52ffd/, 'is compressed with zstd: unpack it first'],
+  [/^504b0304/, 'is a zip archive or an office document: unpack it, or save it as text'],
+];
+
+function encodingOf(head: Buffer): Encoding {
+  const [first, second] = head;
+  // Without a byte order mark, a zero among the first two bytes reveals UTF-16. This assumes that the first character is ASCII.
+  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le';
+  if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0)) return 'utf-16be';
+  return 'utf-8';
+}
+
+function refuseNotText(head: Buffer): void {
+  const hex = head.toString('hex', 0, HEAD_BYTES);
+  const [, problem] = NOT_TEXT.find(([pattern]) => pattern.test(hex)) ?? [];
+  if (problem !== undefined) throw new TextFileError(problem);
+}
+
+/** Decodes a file's contents. Invalid bytes become U+FFFD, which isDecoded() detects, so that they may stand in a comment. */
 export function decodeTextFile(bytes: Buffer): string {
-  if (begins(bytes, UTF8_MARK)) return bytes.toString('utf8', UTF8_MARK.length);
-  // Without a byte order mark, detect UTF-16 by a zero among the first two bytes. This assumes that the first character is ASCII.
-  if (begins(bytes, UTF16_LE_MARK) || (bytes[0] !== 0 && bytes[1] === 0)) return decode('utf-16le', bytes);
-  if (begins(bytes, UTF16_BE_MARK) || (bytes[0] === 0 && bytes[1] !== 0)) return decode('utf-16be', bytes);
-  return bytes.toString();
+  return new TextDecoder(encodingOf(bytes)).decode(bytes);
 }
 
 /** Whether the text decoded cleanly. False if the file had invalid UTF-8, for example from a legacy code page. */
@@ -18,11 +53,77 @@ export function isDecoded(text: string): boolean {
   return !text.includes('\ufffd');
 }
 
-function begins(bytes: Buffer, mark: readonly number[]): boolean {
-  return mark.every((byte, index) => bytes[index] === byte);
+/**
+ * Returns the password or token in a file, without the white space around it. Throws a TextFileError unless the file is one line of text,
+ * because nobody could type any other secret again.
+ */
+export function decodeSecret(bytes: Buffer): string {
+  refuseNotText(bytes);
+  const secret = decodeTextFile(bytes).trim();
+  if (!isDecoded(secret)) throw new TextFileError(`is not UTF-8: ${SAVE_AS_UTF8}`);
+  if (secret === '') throw new TextFileError('is empty');
+  if (/[\r\n]/.test(secret)) throw new TextFileError('has several lines: it must hold the secret alone');
+  if (/(?!\t)\p{Cc}/u.test(secret)) throw new TextFileError('has control characters: it must be plain text');
+  return secret;
 }
 
-/** Decodes with TextDecoder, which also strips the byte order mark. */
-function decode(encoding: string, bytes: Buffer): string {
-  return new TextDecoder(encoding).decode(bytes);
+/**
+ * Yields the lines of a file of any size, and throws a TextFileError at the first line that is not text. Only a line feed ends a line:
+ * node:readline also breaks at U+2028 and U+2029, which JSON allows in strings.
+ */
+export async function* decodeLines(source: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
+  let begun: Buffer[] = [];
+  let number = 0;
+  const lineOf = (end: Buffer): string => {
+    const bytes = begun.length === 0 ? end : Buffer.concat([...begun, end]);
+    begun = [];
+    number += 1;
+    if (!isUtf8(bytes)) throw new TextFileError(`is not UTF-8 in line ${number}: ${SAVE_AS_UTF8}`);
+    // Any line may begin with a byte order mark, because people concatenate files.
+    return bytes.toString().replace(/^\ufeff|\r$/g, '');
+  };
+  for await (const piece of asUtf8(source)) {
+    let from = 0;
+    for (let end = piece.indexOf(LINE_FEED); end !== -1; end = piece.indexOf(LINE_FEED, from)) {
+      yield lineOf(piece.subarray(from, end));
+      from = end + 1;
+    }
+    if (from < piece.length) begun.push(piece.subarray(from));
+  }
+  if (begun.length > 0) yield lineOf(Buffer.alloc(0));
+}
+
+/** Converts UTF-16 to UTF-8, and passes other bytes on unchanged. */
+async function* asUtf8(source: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
+  let head = Buffer.alloc(0);
+  let convert: Converter | undefined;
+  for await (const piece of source) {
+    if (convert !== undefined) {
+      yield convert(Buffer.from(piece.buffer, piece.byteOffset, piece.length), true);
+      continue;
+    }
+    head = Buffer.concat([head, piece]);
+    if (head.length < HEAD_BYTES) continue;
+    convert = converterFor(head);
+    yield convert(head, true);
+  }
+  yield convert === undefined ? converterFor(head)(head, false) : convert(Buffer.alloc(0), false);
+}
+
+type Converter = (piece: Buffer, hasMore: boolean) => Buffer;
+
+function converterFor(head: Buffer): Converter {
+  refuseNotText(head);
+  const encoding = encodingOf(head);
+  if (encoding === 'utf-8') return (piece) => piece;
+  const decoder = new TextDecoder(encoding, { fatal: true });
+  return (piece, hasMore) => {
+    try {
+      return Buffer.from(decoder.decode(piece, { stream: hasMore }));
+    } catch (cause) {
+      throw new TextFileError(`begins as UTF-16, but is cut off or goes on in another encoding: ${SAVE_AS_UTF8}`, {
+        cause,
+      });
+    }
+  };
 }

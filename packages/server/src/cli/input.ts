@@ -1,0 +1,40 @@
+/** Reads the files and the standard input of commands. Every failure names the source. */
+import { readFileSync } from 'node:fs';
+import { decodeSecret, TextFileError } from '../config/text-file.js';
+import { CliFailure, EXIT } from './io.js';
+
+/** Stops a command whose input never ends. */
+const SECRET_BYTES_MAX = 64 * 1024;
+
+/** Returns the secret in the file that the variable `origin` names. */
+export function secretOfFile(file: string, origin: string): string {
+  const source = `${file} (${origin})`;
+  let bytes: Buffer;
+  try {
+    bytes = readFileSync(file);
+  } catch (cause) {
+    throw new CliFailure(EXIT.usage, `${source} cannot be read: ${(cause as Error).message}`, { cause });
+  }
+  return secretOf(bytes, source);
+}
+
+export async function secretOfInput(input: AsyncIterable<Uint8Array>): Promise<string> {
+  const source = 'the password on standard input';
+  let bytes = Buffer.alloc(0);
+  for await (const piece of input) {
+    bytes = Buffer.concat([bytes, piece]);
+    if (bytes.length > SECRET_BYTES_MAX) {
+      throw new CliFailure(EXIT.usage, `${source} has more than ${SECRET_BYTES_MAX} bytes`);
+    }
+  }
+  return secretOf(bytes, source);
+}
+
+function secretOf(bytes: Buffer, source: string): string {
+  try {
+    return decodeSecret(bytes);
+  } catch (cause) {
+    if (!(cause instanceof TextFileError)) throw cause;
+    throw new CliFailure(EXIT.usage, `${source} ${cause.message}`, { cause });
+  }
+}
