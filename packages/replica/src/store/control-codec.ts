@@ -64,6 +64,11 @@ export function carriesTime(data: Uint8Array): boolean {
   return isTimed && (isPlain || isAuthored) && data.length >= TIME_OFFSET + INT64_BYTES;
 }
 
+/** Whether an encoded command renews a lease. */
+export function isRenewal(data: Uint8Array): boolean {
+  return data[TIME_OFFSET - 1] === KIND_LEASE_RENEW && !isFlagged(data) && carriesTime(data);
+}
+
 export function isTime(timeMs: number): boolean {
   return Number.isSafeInteger(timeMs) && timeMs >= 0 && timeMs <= TIME_MS_MAX;
 }

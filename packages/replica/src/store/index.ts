@@ -13,7 +13,8 @@ export {
   withAuthor,
 } from './command-codec.js';
 export { mayPut, RENEWAL_SLACK_MS_MAX, renewalSlackMs } from './control.js';
-export { carriesTime, stampTime, TIME_MS_MAX } from './control-codec.js';
+export { carriesTime, isRenewal, stampTime, TIME_MS_MAX } from './control-codec.js';
+export { Cost, costOf } from './cost.js';
 export { EVERY_KEY_FROM, isInRange } from './cursor.js';
 export type { HeldHistory } from './held-history.js';
 export { type HistoryOptions, type HistoryScan, historyScan, revisionInSlices } from './history-scan.js';

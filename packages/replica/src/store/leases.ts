@@ -20,7 +20,7 @@ export const LEASE_TTL_SECONDS_MAX = 9_000_000_000;
 export const LEASES_MAX = 1_000_000;
 
 /** Estimated memory per lease and per attached key, in bytes. */
-const LEASE_OVERHEAD_BYTES = 384;
+export const LEASE_OVERHEAD_BYTES = 384;
 const ATTACHMENT_OVERHEAD_BYTES = 24;
 
 /** A read-only view of a lease's keys. */

@@ -44,9 +44,8 @@ export class PlainPutReader {
    * Parses a put command that has no options. Returns false for other commands and malformed bytes; the caller then uses decodeCommand().
    */
   read(bytes: Uint8Array, start: number, end: number): boolean {
-    const hasAuthor = bytes[start] === THIRD_VERSION && bytes[start + 1] === AUTHOR;
-    const isKnown = hasAuthor || (bytes[start] === COMMAND_FORMAT_VERSION && bytes[start + 1] === 0);
-    if (!isKnown || bytes[start + 2] !== KIND_PUT || bytes[start + 3] !== 0) return false;
+    if (!hasPlainHead(bytes, start)) return false;
+    const hasAuthor = bytes[start + 1] === AUTHOR;
     const keyLength = readVarint(bytes, start + HEAD_BYTES, end);
     const keyStart = start + HEAD_BYTES + varintBytes(keyLength);
     const keyEnd = keyStart + keyLength;
@@ -76,6 +75,17 @@ export class PlainPutReader {
     if (last?.revision === revision && last.user.length === length && isAt(bytes, userStart, last.user)) return last;
     return { user: this.#platform.latin1(bytes, userStart, userEnd), revision };
   }
+}
+
+/** Returns the length of the key in a put command that has no options, or a negative number for any other command. */
+export function plainPutKeyBytes(data: Uint8Array): number {
+  return hasPlainHead(data, 0) ? readVarint(data, HEAD_BYTES, data.length) : -1;
+}
+
+function hasPlainHead(bytes: Uint8Array, start: number): boolean {
+  const hasAuthor = bytes[start] === THIRD_VERSION && bytes[start + 1] === AUTHOR;
+  const isKnown = hasAuthor || (bytes[start] === COMMAND_FORMAT_VERSION && bytes[start + 1] === 0);
+  return isKnown && bytes[start + 2] === KIND_PUT && bytes[start + 3] === 0;
 }
 
 function isAt(bytes: Uint8Array, start: number, text: string): boolean {

@@ -8,7 +8,7 @@ import { nodePlatform } from '../../src/adapters/platform.js';
 import { historyBytesWithin, type Memory, quotaOptions } from '../../src/arguments/memory-quota.js';
 import { type QuotaOptions } from '../../src/replica/common/options.js';
 import { Quota, type QuotaVerdict } from '../../src/replica/upkeep/quota.js';
-import { encodeCommand, putOf, Store } from '../../src/store/index.js';
+import { Cost, costOf, encodeCommand, putOf, Store } from '../../src/store/index.js';
 import { VirtualCluster, type VirtualMember } from './virtual-cluster.js';
 
 const KiB = 1024;
@@ -27,9 +27,13 @@ function filled(keys: number, isLongKeyed: boolean): Store {
   return store;
 }
 
+function costOfPut(valueBytes: number): Cost {
+  const data = encodeCommand(nodePlatform, { operation: putOf('a', Buffer.alloc(valueBytes)), limits: undefined });
+  return costOf(nodePlatform, data, () => 0);
+}
+
 function verdict(options: QuotaOptions, store: Store): QuotaVerdict {
-  const data = encodeCommand(nodePlatform, { operation: putOf('a', Buffer.alloc(1)), limits: undefined });
-  return new Quota(nodePlatform, options, store).check(store, data);
+  return new Quota(options, store).check(store, costOfPut(1), new Cost());
 }
 
 describe('the quota', () => {
@@ -44,7 +48,7 @@ describe('the quota', () => {
   it('grows for a store that was already larger, up to a limit', () => {
     const store = filled(1_000, false);
     const grown = (quotaGrownBytes: number): number =>
-      new Quota(nodePlatform, { quotaBytes: 100 * KiB, quotaGrownBytes }, store).bytesMax;
+      new Quota({ quotaBytes: 100 * KiB, quotaGrownBytes }, store).bytesMax;
     assert.equal(verdict({ quotaBytes: 100 * KiB }, store), 'full');
     assert.equal(verdict({ quotaBytes: 100 * KiB, quotaGrownBytes: 10 * MiB }, store), 'fits');
     assert.ok(grown(10 * MiB) > store.bytes && grown(10 * MiB) < 1.2 * store.bytes);
@@ -62,10 +66,9 @@ describe('the quota', () => {
   it('ends the alarm that one large write raised, once there is room for that write', () => {
     const store = filled(870, false);
     const options = { quotaBytes: Math.round(store.bytes / 0.87) };
-    const quota = new Quota(nodePlatform, options, store);
+    const quota = new Quota(options, store);
     quota.review(store, true);
-    const large = encodeCommand(nodePlatform, { operation: putOf('a', Buffer.alloc(200_000)), limits: undefined });
-    assert.equal(quota.check(store, large), 'full');
+    assert.equal(quota.check(store, costOfPut(200_000), new Cost()), 'full');
     assert.equal(quota.review(store, false), undefined);
     const alarm = { member: 1, alarm: 'no-space' } as const;
     store.apply({ operation: { kind: 'alarm', action: 'activate', ...alarm }, limits: undefined });

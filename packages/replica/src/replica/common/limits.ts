@@ -59,8 +59,8 @@ export const EXPIRED_AT_ONCE_MAX = 250;
  * clock resumes from the last checkpoint. A lease can then expire up to about one interval late.
  */
 export const TIME_MARK_MS = 5_000;
-/** Overhead in bytes charged to the quota for each put, on top of its key and value [E38]. */
-export const QUOTA_PUT_OVERHEAD_BYTES = 256;
+/** Maximum bytes of work (store/cost.ts) in the leader's unapplied entries: about a second. Further commands wait outside the log. */
+export const PENDING_WORK_BYTES_MAX: number = 64 * MiB;
 /** The no-space alarm clears automatically once usage falls below this fraction of the quota. */
 export const QUOTA_CLEAR = 0.9;
 /** If the store is already too large for its quota, the quota is raised to this multiple of the store's size. */

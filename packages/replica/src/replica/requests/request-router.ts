@@ -1,5 +1,6 @@
 /**
- * Decides where a request goes: into this member's log, to the leader, or into a queue until there is a leader.
+ * Decides where a request goes: into this member's log, to the leader, or into a queue until there is a leader or room in
+ * the quota.
  *
  * A request is forwarded once, over the connection to the leader. The leader's reply depends on the kind of request:
  * - For a store command, the reply is the command's log position. The forwarding member applies that entry, then answers its client
@@ -19,6 +20,7 @@ import {
   decodeResponse,
   type ErrorResponse,
   encodeResponse,
+  isRenewal,
   type Response,
   StoreCodecError,
   stampTime,
@@ -60,6 +62,7 @@ import {
 import { NEVER, PENDING, TakenRequests } from './taken-requests.js';
 
 const notLeader: Failure = failure(REPLY_REASONS.notLeader, 'rejected', 'this member is no longer the leader');
+const tooMuchPending: Failure = failure('busy', 'rejected', 'too much is waiting to be committed');
 const NO_BYTES = new Uint8Array(0);
 /**
  * Election timeouts to wait for the reply to a forwarded command. After this time, the member asks the leader for the command's status,
@@ -99,8 +102,8 @@ export interface RequestRouterOwner {
    * term (see cluster-time.ts).
    */
   stampMs(): number | undefined;
-  /** Leader only. Returns an error response if the storage quota forbids the command. */
-  checkQuota(data: Uint8Array): ErrorResponse | undefined;
+  /** Leader only. Returns an error response if the storage quota forbids the command, or `wait` if pending writes decide that. */
+  checkQuota(data: Uint8Array): ErrorResponse | 'wait' | undefined;
   requestTurn(): void;
   faulted(error: unknown): void;
 }
@@ -112,6 +115,9 @@ export class RequestRouter {
   /** Listeners that the leader notifies when it applies a forwarded command. All commands from one follower share one listener. */
   readonly #followers = new Map<MemberId, Proposed>();
   #isAsking = false;
+  /** True while a command waits for pending writes. Later commands then wait too, so that they keep their order. */
+  #isHolding = false;
+  #isReleaseDue = false;
 
   constructor(owner: RequestRouterOwner) {
     this.#owner = owner;
@@ -147,6 +153,7 @@ export class RequestRouter {
   }
 
   submitWaiting(): void {
+    this.#isHolding = false;
     for (const request of this.#owner.requests.takeWaiting()) this.submit(request);
   }
 
@@ -382,7 +389,12 @@ export class RequestRouter {
       this.#owner.requestTurn();
       return;
     }
-    const refusal = this.#owner.checkQuota(request.data);
+    // A renewal never waits, because the leader's own proposal to expire the lease would overtake it.
+    const refusal = this.#isHolding && !isRenewal(request.data) ? 'wait' : this.#owner.checkQuota(request.data);
+    if (refusal === 'wait') {
+      this.#hold(request);
+      return;
+    }
     if (refusal !== undefined) {
       request.done(success(refusal));
       return;
@@ -401,10 +413,27 @@ export class RequestRouter {
       requests.propose(result.index, request.logged(result));
       this.#owner.requestTurn();
     } else if (result.reason === 'full') {
-      requests.end(request, failure('busy', 'rejected', 'too much is waiting to be committed'));
+      requests.end(request, tooMuchPending);
     } else {
       requests.wait(request);
     }
+  }
+
+  /** Submits the command again when the entries that are now in the log have been applied. */
+  #hold(request: CommandRequest): void {
+    const { raft, requests } = this.#owner;
+    if (request.deadlineTick <= this.#owner.nowTick()) {
+      requests.end(request, tooMuchPending);
+      return;
+    }
+    this.#isHolding = true;
+    requests.wait(request);
+    if (this.#isReleaseDue) return;
+    this.#isReleaseDue = true;
+    requests.delay(raft.lastIndex, request.deadlineTick, () => {
+      this.#isReleaseDue = false;
+      this.submitWaiting();
+    });
   }
 
   readonly #commandOwner: CommandOwner = {

@@ -1,7 +1,7 @@
 /**
  * Tracks pending write requests. Each is in one of these states:
  *
- *   waiting     not proposed: no leader is known, or the leader is handing leadership over
+ *   waiting     not proposed: no leader is known, the leader is handing leadership over, or pending writes have reserved the quota
  *   forwarded   sent to the leader, which answers with its log position or its outcome
  *   proposed    in the log at an index and a term; the outcome depends on which entry is applied at that index
  *   delayed     answered, but this member has not yet applied the entry that the answer depends on
@@ -216,7 +216,7 @@ export class Requests {
 
   wait(request: Request): void {
     if (this.#waiting.length >= WAITING_REQUESTS_MAX) {
-      this.end(request, failure('busy', 'rejected', `more than ${WAITING_REQUESTS_MAX} requests wait for a leader`));
+      this.end(request, failure('busy', 'rejected', `more than ${WAITING_REQUESTS_MAX} requests wait to be proposed`));
       return;
     }
     this.#waiting.push(request);

@@ -8,7 +8,9 @@
  * The first write that exceeds the quota raises the alarm. The leader proposes the alarm and then the write, so that the alarm is already
  * visible when the client gets the error. The state machine rejects that write, unless it is a lease grant.
  *
- * Writes that are still in progress can take the store beyond the quota. uncommittedBytesMax in limits.ts bounds their size.
+ * A write is charged the most that it can store (store/cost.ts). The leader reserves that cost until the write is applied, so pending writes
+ * cannot take the store beyond the quota. A write that does not fit beside the reservations waits for them to end, because they are only
+ * upper bounds. Concurrent writes thus raise the alarm no sooner than the same writes would in sequence.
  *
  * The quota has two limits: one for all memory, and one for the part on the JavaScript heap. A store with long keys reaches the heap limit
  * first.
@@ -19,18 +21,21 @@
  * The alarm is cleared automatically when usage falls below a fraction of the quota (QUOTA_CLEAR) and the rejected write would fit. Without
  * this margin, the next put would raise the alarm again. If an operator raised the alarm while the store had room, the alarm stays active.
  */
-import type { Platform } from '../../seams/index.js';
-import { type Alarm, type Command, decodeCommand, type ErrorResponse, mayPut, type Store } from '../../store/index.js';
-import { QUOTA_CLEAR, QUOTA_GROWTH, QUOTA_PUT_OVERHEAD_BYTES } from '../common/limits.js';
+import { type Alarm, type Cost, type ErrorResponse, type Store } from '../../store/index.js';
+import { PENDING_WORK_BYTES_MAX, QUOTA_CLEAR, QUOTA_GROWTH } from '../common/limits.js';
 import type { QuotaOptions } from '../common/options.js';
 
-/** `full` means that the command would exceed the quota but the no-space alarm has not been raised yet. */
-export type QuotaVerdict = 'fits' | 'refused' | 'full';
+/**
+ * `full` means that the command would exceed the quota but the no-space alarm has not been raised yet. `wait` means that the verdict depends
+ * on pending writes.
+ */
+export type QuotaVerdict = 'fits' | 'wait' | 'refused' | 'full';
+
+type Amounts = Readonly<Pick<Cost, 'bytes' | 'heapBytes' | 'workBytes'>>;
 
 export const NO_SPACE: ErrorResponse = { kind: 'error', code: 'no-space' };
 
 export class Quota {
-  readonly #platform: Platform;
   readonly #options: QuotaOptions;
   #bytesMax = 0;
   #heapBytesMax = 0;
@@ -42,8 +47,7 @@ export class Quota {
   /** Size in bytes of the write that triggered the no-space alarm; 0 if this leader has not raised the alarm. */
   #lackedBytes = 0;
 
-  constructor(platform: Platform, options: QuotaOptions, store: Store) {
-    this.#platform = platform;
+  constructor(options: QuotaOptions, store: Store) {
     this.#options = options;
     this.#makeWay(store);
   }
@@ -57,19 +61,20 @@ export class Quota {
     return this.#heapBytesMax;
   }
 
-  /** Checks whether an encoded command fits within the quota. */
-  check(store: Store, data: Uint8Array): QuotaVerdict {
+  /** Checks whether a command of this cost fits within the quota, beside the `reserved` cost of pending writes. */
+  check(store: Store, cost: Amounts, reserved: Amounts): QuotaVerdict {
+    if (cost.bytes === 0) return 'fits';
+    if (this.#bytesMax >= 0 && noSpaceAlarms(store).length > 0) return 'refused';
+    if (cost.workBytes > 0 && reserved.workBytes > PENDING_WORK_BYTES_MAX) return 'wait';
     if (this.#bytesMax < 0) return 'fits';
-    const addedBytes = data.length + QUOTA_PUT_OVERHEAD_BYTES;
     const isFull =
-      store.bytes + addedBytes > this.#bytesMax || store.heapBytes + QUOTA_PUT_OVERHEAD_BYTES > this.#heapBytesMax;
-    const isAlarmed = noSpaceAlarms(store).length > 0;
-    if (!isFull && !isAlarmed) return 'fits';
-    if (!adds(decodeCommand(this.#platform, data).operation)) return 'fits';
-    if (isAlarmed) return 'refused';
+      store.bytes + reserved.bytes + cost.bytes > this.#bytesMax ||
+      store.heapBytes + reserved.heapBytes + cost.heapBytes > this.#heapBytesMax;
+    if (!isFull) return 'fits';
+    if (reserved.bytes > 0) return 'wait';
     // Remember the write's size, capped at half the quota. The no-space alarm is cleared only once that many bytes are free. Without the
     // cap, a huge write could keep the alarm active forever.
-    this.#lackedBytes = Math.min(addedBytes, this.#bytesMax / 2);
+    this.#lackedBytes = Math.min(cost.bytes, this.#bytesMax / 2);
     return 'full';
   }
 
@@ -123,10 +128,4 @@ function noSpaceAlarms(store: Store): readonly Alarm[] {
   const alarms = store.alarms();
   // This runs on every write, so avoid allocating when there are no alarms.
   return alarms.length === 0 ? alarms : alarms.filter(({ alarm }) => alarm === 'no-space');
-}
-
-/** True if the command can add data, which means that it grants a lease or has a put in any branch. */
-function adds(operation: Command['operation']): boolean {
-  const { kind } = operation;
-  return kind === 'lease-grant' || ((kind === 'put' || kind === 'txn') && mayPut(operation));
 }

@@ -26,6 +26,7 @@ import { ClusterVersion, type ClusterVersionOptions } from './cluster-version.js
 import { HistoryKeeper } from './history.js';
 import { Lessor, type LessorOptions } from './lessor.js';
 import { NO_SPACE, Quota } from './quota.js';
+import { Reservations } from './reservations.js';
 
 export interface StoreDutiesOptions extends ClusterVersionOptions, HistoryOptions, LessorOptions, QuotaOptions {
   readonly requestTimeoutTicks: number;
@@ -64,6 +65,7 @@ export class StoreDuties {
   readonly #history: HistoryKeeper;
   readonly #lessor: Lessor;
   readonly #quota: Quota;
+  readonly #reservations: Reservations;
   readonly #authLimits: AuthLimits;
   readonly #version: ClusterVersion;
   /** Each peer's latest report of the revisions that its watchers need. */
@@ -80,7 +82,8 @@ export class StoreDuties {
     this.#options = options;
     this.#owner = owner;
     this.#history = new HistoryKeeper(options);
-    this.#quota = new Quota(owner.platform, options, owner.store());
+    this.#quota = new Quota(options, owner.store());
+    this.#reservations = new Reservations(owner.platform, () => owner.store());
     this.#authLimits = new AuthLimits(options);
     this.#version = new ClusterVersion(options, owner);
     this.#lessor = new Lessor(options, {
@@ -132,22 +135,28 @@ export class StoreDuties {
   }
 
   /**
-   * Checks a command against the quota, on the leader. Rejects a command that adds data while the no-space alarm is active, and a change to
-   * users or roles that exceeds their own memory limit.
+   * Checks a command against the quota and reserves its cost, on the leader. Rejects a command that adds data while the no-space alarm is
+   * active, and a change to users or roles that exceeds their own memory limit.
    *
    * The first command to exceed the quota is not rejected here. Instead, this method proposes the alarm, which the state machine applies
    * before that command (see quota.ts).
    */
-  checkQuota(data: Uint8Array): ErrorResponse | undefined {
+  checkQuota(data: Uint8Array): ErrorResponse | 'wait' | undefined {
+    const { raft } = this.#owner;
     const store = this.#owner.store();
     const change = authChangeIn(this.#owner.platform, data);
     if (change !== undefined) {
-      const { lastIndex, applied } = this.#owner.raft.core.log;
+      const { lastIndex, applied } = raft.core.log;
       return this.#authLimits.reserve(store.auth, change, lastIndex + 1, applied) ? undefined : NO_SPACE;
     }
-    const verdict = this.#quota.check(store, data);
+    const reservations = this.#reservations;
+    reservations.follow(raft.core.log, raft.term);
+    const cost = reservations.costOf(data);
+    const verdict = this.#quota.check(store, cost, reservations);
+    if (verdict === 'wait') return verdict;
     if (verdict === 'refused') return NO_SPACE;
     if (verdict === 'full') this.#changeAlarm(store, 'activate', this.#options.memberId);
+    reservations.reserve(cost);
     return undefined;
   }
 

@@ -1,0 +1,129 @@
+/** Tests that a write is charged what it stores and does, however small its request is. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { Computation } from '@quorate/proto/updates';
+import { type Command, type Operation, putOf, type TxnOperation } from '../../src/store/index.js';
+import { VirtualCluster, type VirtualMember } from './virtual-cluster.js';
+
+const QUOTA_BYTES = 1_000_000;
+const DOCUMENT = Buffer.from(JSON.stringify({ text: 'x'.repeat(50_000) }));
+const KEEP = putOf('key', Buffer.alloc(0), { ignoreValue: true });
+
+function computed(computation: Computation, operand: string): Write {
+  return putOf('key', Buffer.from(operand), { update: { computation, ttlMs: 0 } });
+}
+
+function txn(success: readonly Operation[], failure: readonly Operation[] = [], operand = 0): TxnOperation {
+  const compare = { key: 'missing', rangeEnd: undefined, target: 'version', result: 'equal', operand } as const;
+  return { kind: 'txn', compares: [compare], success, failure };
+}
+
+type Write = Command['operation'];
+
+function times(count: number, write: Write): Write[] {
+  return Array.from({ length: count }, () => write);
+}
+
+/** Submits all writes at once. Returns the kind of each response, or the code of its error. */
+function burst(cluster: VirtualCluster, member: VirtualMember, writes: readonly Write[]): string[] {
+  const answers = writes.map((write) => member.execute(write));
+  cluster.until(() => answers.every(({ result }) => result !== undefined));
+  return answers.map(({ result }) => {
+    if (result?.ok !== true) return result?.code ?? '';
+    return result.value.kind === 'error' ? result.value.code : result.value.kind;
+  });
+}
+
+/** The writes have filled the store up to the last value, and no further. */
+function assertFull(cluster: VirtualCluster): void {
+  cluster.catchUp();
+  const { bytes } = cluster.theLeader.store;
+  assert.ok(bytes <= QUOTA_BYTES && bytes > 0.85 * QUOTA_BYTES, `${bytes} bytes`);
+}
+
+describe('concurrent writes under a quota', () => {
+  const SMALL: Readonly<Record<string, Write>> = {
+    'puts that keep the value': KEEP,
+    appends: computed('append', ' '),
+    merges: computed('merge', '{"n":1}'),
+    'puts in the failure branch of a nested transaction': txn([txn([], [KEEP], 1)]),
+  };
+
+  for (const [name, write] of Object.entries(SMALL)) {
+    it(`stop at the quota: ${name}`, () => {
+      const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
+      const [follower] = cluster.followers as [VirtualMember];
+      follower.ask(putOf('key', DOCUMENT));
+      const outcomes = burst(cluster, follower, times(100, write));
+      assert.deepEqual(outcomes, [...Array(18).fill(write.kind), ...Array(82).fill('no-space')]);
+      assertFull(cluster);
+    });
+  }
+
+  it('count a value that is itself still pending', () => {
+    const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
+    burst(cluster, cluster.theLeader, [putOf('key', DOCUMENT), ...times(100, KEEP)]);
+    assertFull(cluster);
+  });
+
+  it('count what pending appends have added', () => {
+    const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
+    burst(cluster, cluster.theLeader, times(300, computed('append', 'x'.repeat(200))));
+    assertFull(cluster);
+  });
+
+  it('count the entries that a new leader inherits', () => {
+    const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
+    const former = cluster.theLeader;
+    const { followers } = cluster;
+    former.ask(putOf('key', DOCUMENT));
+    cluster.catchUp();
+    cluster.network.setLatency(5, 5);
+    const lastIndex = (former.replica?.raft.lastIndex ?? 0) + 15;
+    for (const write of times(15, KEEP)) former.execute(write);
+    cluster.until(() => followers.every(({ replica }) => replica?.raft.lastIndex === lastIndex));
+    former.kill();
+    const leads = ({ replica }: VirtualMember): boolean => replica?.raft.role === 'leader';
+    cluster.until(() => followers.some(leads));
+    const next = followers.find(leads) as VirtualMember;
+    assert.equal(next.store.get('key')?.version, 1, 'the inherited entries are not applied yet');
+    burst(cluster, next, times(15, KEEP));
+    assertFull(cluster);
+  });
+
+  it('raise no alarm for what they could have stored and did not, and keep their order', () => {
+    const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
+    const leader = cluster.theLeader;
+    const lost = txn([putOf('key', DOCUMENT)], [], 1);
+    const remove = { kind: 'delete', key: 'key', rangeEnd: undefined, returnPrevious: false } as const;
+    const outcomes = burst(cluster, leader, [...times(100, lost), putOf('key', DOCUMENT), remove]);
+    assert.deepEqual(outcomes, [...Array(100).fill('txn'), 'put', 'delete']);
+    assert.deepEqual([leader.store.alarms(), leader.store.keyCount], [[], 0]);
+  });
+
+  it('do not hold up the renewal of a lease', () => {
+    const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
+    const leader = cluster.theLeader;
+    leader.grant(1n, 10);
+    const writes = times(100, txn([putOf('key', DOCUMENT)], [], 1)).map((write) => leader.execute(write));
+    assert.equal(leader.ask({ kind: 'lease-renew', lease: 1n, timeMs: 0 }).kind, 'lease');
+    assert.equal(writes.at(-1)?.result, undefined);
+  });
+
+  it('are followed by whatever frees space, although the store is full', () => {
+    const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
+    const leader = cluster.theLeader;
+    leader.grant(1n, 100);
+    const remove = { kind: 'delete', key: 'key', rangeEnd: undefined, returnPrevious: false } as const;
+    const frees: Write[] = [
+      txn([remove]),
+      remove,
+      { kind: 'lease-revoke', lease: 1n },
+      { kind: 'compact', revision: 20 },
+    ];
+    const outcomes = burst(cluster, leader, [putOf('key', DOCUMENT), ...times(30, KEEP), ...frees]);
+    assert.deepEqual(outcomes.slice(-5), ['no-space', 'txn', 'delete', 'lease-end', 'compact']);
+    cluster.until(() => leader.store.alarms().length === 0);
+    assert.equal(leader.put('a', 'b').kind, 'put');
+  });
+});
