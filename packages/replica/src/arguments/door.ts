@@ -17,7 +17,6 @@ import {
 import { commandTooLarge, type Failure, failure, type Result } from '../replica/common/failure.js';
 import { COMMAND_BYTES_MAX } from '../replica/common/limits.js';
 import {
-  bySystem,
   type Command,
   decodeCommand,
   type ErrorResponse,
@@ -45,7 +44,10 @@ const watchOptions = record<WatchOptions>({
 
 export class CheckedDoor implements MemberDoor {
   readonly header: DoorHeader;
+  /** The door of the member's owner, who has every permission. */
   readonly #door: MemberDoor;
+  /** The door that adds no author to a command. */
+  readonly #direct: MemberDoor;
   readonly #store: StoreReader;
   /**
    * Cache of the last batch of watch events that was copied out of the store's memory. Watchers of the same range receive the same batch
@@ -54,21 +56,21 @@ export class CheckedDoor implements MemberDoor {
   #copied: { readonly from: readonly WatchEvent[]; readonly events: readonly WatchEvent[] } | undefined;
   readonly #copies = new ConvertedEvents(copyOfEvent);
 
-  constructor(door: MemberDoor) {
+  constructor(door: MemberDoor, direct: MemberDoor) {
     this.#door = door;
+    this.#direct = direct;
     this.header = Object.freeze(door.header);
     this.#store = new CheckedStoreReader(() => door.store());
   }
 
   static direct(door: MemberDoor): MemberDoor {
-    return #door in door ? door.#door : door;
+    return #direct in door ? door.#direct : door;
   }
 
   execute(command: Command, answer: (result: Result<Response>) => void): void {
     done('done', answer);
     const checked = attempt(() => commandOf(command));
-    const { auth } = this.#door.rights();
-    if (checked.ok) this.#door.execute(bySystem(auth, checked.value), (result) => answer(own(result)));
+    if (checked.ok) this.#door.execute(checked.value, (result) => answer(own(result)));
     else answer(checked);
   }
 
@@ -81,15 +83,8 @@ export class CheckedDoor implements MemberDoor {
       waiter.done(checked);
       return;
     }
-    const { isEnabled } = this.#door.rights().auth;
-    if (isEnabled) {
-      this.execute(decodeCommand(nodePlatform, checked.value), (result) => {
-        if (result.ok && result.value.kind === 'put') waiter.put(result.value.revision);
-        else waiter.done(result);
-      });
-      return;
-    }
-    this.#door.put(checked.value, {
+    const { bytes, hasAuthor } = checked.value;
+    (hasAuthor ? this.#direct : this.#door).put(bytes, {
       put: (revision) => waiter.put(revision),
       done: (result) => waiter.done(own(result)),
     });
@@ -204,18 +199,17 @@ export function directDoor(door: MemberDoor): MemberDoor {
 }
 
 /** Validates an encoded command and returns a copy. The log keeps the bytes, so the caller must not be able to modify them. */
-function encodedCommand(given: Uint8Array): Result<Uint8Array> {
+function encodedCommand(given: Uint8Array): Result<{ readonly bytes: Uint8Array; readonly hasAuthor: boolean }> {
   const bytes = attempt(() => bytesOnly('command', given));
   if (!bytes.ok) return bytes;
   if (given.length > COMMAND_BYTES_MAX) return commandTooLarge(given.length, COMMAND_BYTES_MAX);
   return attempt(() => {
     const command = new Uint8Array(given);
     try {
-      decodeCommand(nodePlatform, command);
+      return { bytes: command, hasAuthor: decodeCommand(nodePlatform, command).author !== undefined };
     } catch (error) {
       throw invalidArgument('these are not the bytes of a command, which encodeCommand() makes', error);
     }
-    return command;
   });
 }
 

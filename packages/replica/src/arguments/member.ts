@@ -20,11 +20,12 @@ export class CheckedMember implements Member {
   readonly stopped: Promise<Error | undefined>;
   readonly #member: Member;
 
-  constructor(member: Member) {
+  /** `owner` is the member's door for the process that owns the member. */
+  constructor(member: Member, owner: MemberDoor) {
     this.#member = member;
     this.kv = member.kv;
     this.cluster = new CheckedCluster(member.cluster);
-    this.door = new CheckedDoor(member.door);
+    this.door = new CheckedDoor(owner, member.door);
     this.stopped = member.stopped;
   }
 

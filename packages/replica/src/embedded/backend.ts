@@ -21,8 +21,8 @@ import {
 } from '@quorate/recipes';
 import type { Consistency, Member, MemberDoor } from '../api/api.js';
 import { toError } from '../api/member-errors.js';
-import { directDoor } from '../arguments/door.js';
 import { inSlices, storeError } from '../member/key-value.js';
+import { ownerDoor } from '../member/owner-door.js';
 import type { ServedDoor } from '../member/user-door.js';
 import type { Result } from '../replica/common/failure.js';
 import type { Command, Response, Store } from '../store/index.js';
@@ -55,7 +55,7 @@ export class MemberBackend implements Backend {
     this.clock = clock;
     this.name = name;
     this.random = random;
-    this.#door = directDoor(member.door) as ServedDoor;
+    this.#door = ownerDoor(member.door);
     this.#newLeaseId = newLeaseId;
     this.leases = new MemberLeases(this, this.#door, newLeaseId);
     this.#door.onStop(() => this.end());
@@ -75,7 +75,7 @@ export class MemberBackend implements Backend {
     const operation = rangeOperation(request);
     await this.read(request.serializable === true ? 'serializable' : 'linearizable', call);
     return await bounded(this.clock, call, 'rejected', async () => {
-      // The cast is safe: directDoor() exposes the real Store, not a wrapper.
+      // The cast is safe: inSlices() only walks a range, which every ServedStore can.
       const read = await inSlices(this.#door.store() as Store, operation);
       return read as RangeResult;
     });

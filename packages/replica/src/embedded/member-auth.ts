@@ -8,15 +8,9 @@ import { directDoor } from '../arguments/door.js';
 import { invalidArgument, oneOf, text } from '../arguments/kinds.js';
 import { boundsOf, expected, toKey } from '../member/key-value.js';
 import { kvThrough } from '../member/kv-through.js';
+import { ownerDoor } from '../member/owner-door.js';
 import { type ServedDoor, UserDoor } from '../member/user-door.js';
-import {
-  type AuthChange,
-  type AuthState,
-  type KeyRange,
-  type PermissionType,
-  type Response,
-  SYSTEM,
-} from '../store/index.js';
+import { type AuthChange, type AuthState, type KeyRange, type PermissionType, type Response } from '../store/index.js';
 
 const TOKEN_KEY_BYTES = 32;
 
@@ -136,8 +130,8 @@ export class MemberAuth {
   }
 
   async #change(change: AuthChange): Promise<void> {
-    const door = directDoor(this.#member.door);
-    const command = { operation: { kind: 'auth', ...change }, limits: undefined, author: SYSTEM } as const;
+    const door = ownerDoor(this.#member.door);
+    const command = { operation: { kind: 'auth', ...change }, limits: undefined } as const;
     const response = await new Promise<Response>((resolve, reject) => door.execute(command, settler(resolve, reject)));
     expected(response, 'auth');
   }

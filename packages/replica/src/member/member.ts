@@ -21,6 +21,7 @@ import { start } from '../start/start.js';
 import { faultsTo } from './door.js';
 import { guardedTrace } from './guarded-trace.js';
 import { MemberTimes } from './member-times.js';
+import { ownerDoor } from './owner-door.js';
 import { peerTransport } from './peer-transport.js';
 import { DISK_GRACE_MS, RunningMember } from './running-member.js';
 
@@ -29,7 +30,8 @@ export async function open(options: OpenOptions): Promise<Member> {
   const settings = memberSettings(options);
   const folder = await OpenFolder.claim(settings.dir);
   try {
-    return new CheckedMember(await openSecured(folder, settings));
+    const member = await openSecured(folder, settings);
+    return new CheckedMember(member, ownerDoor(member.door));
   } catch (error) {
     await within(DISK_GRACE_MS, folder.leave());
     throw openError(error, settings.signal);

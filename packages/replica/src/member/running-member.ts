@@ -5,7 +5,7 @@ import { systemClock, systemRandom } from '../adapters/system.js';
 import { TcpNetwork } from '../adapters/tcp-network.js';
 import { parseAddress, type Transport } from '../adapters/tcp-sockets.js';
 import { sleep, within } from '../adapters/timeouts.js';
-import { type Consistency, type Member, type MemberMetrics, QuorateError } from '../api/api.js';
+import { type Consistency, type Member, type MemberDoor, type MemberMetrics, QuorateError } from '../api/api.js';
 import { haltError, settler } from '../api/member-errors.js';
 import type { MemberSettings } from '../arguments/options.js';
 import type { RecoveredState } from '../replica/boot/recovery.js';
@@ -13,7 +13,7 @@ import { Driver, type HaltReason } from '../replica/driver.js';
 import { encodePeerView } from '../replica/members/peer-view.js';
 import type { Network, PeerAddress, Tracer } from '../seams/index.js';
 import type { OpenFolder } from '../start/open-folder.js';
-import { bySystem, type Command, encodeCommand, type Response, type Store, StoreCodecError } from '../store/index.js';
+import { type Command, type Response, type Store, StoreCodecError } from '../store/index.js';
 import { VERSIONS } from '../wire/versions.js';
 import { ReplicaDoor } from './door.js';
 import { FairShare } from './fair-share.js';
@@ -21,6 +21,7 @@ import { StoreKv, type StoreOwner } from './key-value.js';
 import { MemberCluster } from './member-cluster.js';
 import { memberMetrics } from './member-metrics.js';
 import type { MemberTimes } from './member-times.js';
+import { ownerDoor } from './owner-door.js';
 import { PeerFinder } from './peer-finder.js';
 import { RoundTrips } from './round-trips.js';
 
@@ -62,6 +63,7 @@ export class RunningMember implements Member, StoreOwner {
   readonly door: ReplicaDoor;
   readonly stopped: Promise<Error | undefined>;
   readonly #options: RunningOptions;
+  readonly #owner: MemberDoor;
   readonly #folder: OpenFolder;
   readonly #network: TcpNetwork | undefined;
   readonly #driver: Driver;
@@ -103,6 +105,7 @@ export class RunningMember implements Member, StoreOwner {
     folder.escaped = (error) => this.#driver.escaped(error);
     const { replica } = this.#driver;
     this.door = new ReplicaDoor(replica, options);
+    this.#owner = ownerDoor(this.door);
     this.kv = new StoreKv(this);
     this.cluster = new MemberCluster(replica, options);
     this.#peerFinder = new PeerFinder(this.#driver, options);
@@ -141,17 +144,13 @@ export class RunningMember implements Member, StoreOwner {
 
   execute(command: Command): Promise<Response> {
     return new Promise((resolve, reject) => {
-      const execute = (isRepeated: boolean): void => {
-        const authored = bySystem(this.store().auth, command);
-        this.#driver.replica.execute(encoded(authored), (result) => {
-          // Retry once if the store rejected the command for having no user name. That happens if authentication was enabled while the
-          // command was in flight.
-          const isUnsigned = result.ok && result.value.kind === 'error' && result.value.code === 'user-empty';
-          if (isUnsigned && authored.author === undefined && !isRepeated) execute(true);
-          else settler(resolve, reject)(result);
-        });
-      };
-      execute(false);
+      try {
+        this.#owner.execute(command, settler(resolve, reject));
+      } catch (error) {
+        // A command cannot be encoded if, for example, its transactions are nested too deeply.
+        if (!(error instanceof StoreCodecError)) throw error;
+        throw new QuorateError('invalid-argument', 'invalid', `this is no command: ${error.message}`, { cause: error });
+      }
     });
   }
 
@@ -251,16 +250,6 @@ export class RunningMember implements Member, StoreOwner {
         replica.turns.diskMs += milliseconds;
       },
     });
-  }
-}
-
-/** Encodes a command. Throws `invalid-argument` if that is impossible, for example when transactions are nested too deeply. */
-function encoded(command: Command): Uint8Array {
-  try {
-    return encodeCommand(nodePlatform, command);
-  } catch (error) {
-    if (!(error instanceof StoreCodecError)) throw error;
-    throw new QuorateError('invalid-argument', 'invalid', `this is no command: ${error.message}`, { cause: error });
   }
 }
 

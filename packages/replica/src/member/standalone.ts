@@ -20,11 +20,12 @@ import { Directory } from '../replica/members/directory.js';
 import type { LongListener } from '../replica/requests/requests.js';
 import { count, type ReplicaCounters, zeroCounters } from '../replica/state/counters.js';
 import { FrozenState } from '../replica/state/state-machine.js';
-import { type Applied, bySystem, type Command, decodeCommand, type Response, Store } from '../store/index.js';
+import { type Applied, type Command, decodeCommand, type Response, Store, SYSTEM } from '../store/index.js';
 import { WatchHub } from '../watch/index.js';
 import { faultsTo, streamState } from './door.js';
 import { FairShare } from './fair-share.js';
 import { StoreKv, type StoreOwner } from './key-value.js';
+import { ownerDoor } from './owner-door.js';
 import type { ServedDoor } from './user-door.js';
 
 export interface StandaloneOptions {
@@ -43,7 +44,8 @@ const standaloneOptions = optionsOf<StandaloneOptions>({
 /** Opens a store in memory: a member without Raft, log and network. */
 export function openStandalone(options?: StandaloneOptions): Member {
   const { name = 'default', clientAddress = '', onFault } = standaloneOptions(options);
-  return new CheckedMember(new Standalone(name, clientAddress, faultsTo(onFault)));
+  const member = new Standalone(name, clientAddress, faultsTo(onFault));
+  return new CheckedMember(member, ownerDoor(member.door));
 }
 
 const MEMBER_ID = 1;
@@ -89,8 +91,8 @@ export class Standalone implements Member, StoreOwner {
     return this.#store;
   }
 
-  async execute(command: Command): Promise<Response> {
-    const response = this.#apply(bySystem(this.#store.auth, command));
+  async execute({ operation, limits }: Command): Promise<Response> {
+    const response = this.#apply({ operation, limits, author: SYSTEM });
     await this.#fairShare.turn();
     return response;
   }

@@ -10,15 +10,16 @@ import type { Result } from '../replica/common/failure.js';
 import type { CommandWaiter, LongListener } from '../replica/requests/requests.js';
 import {
   type AuthErrorCode,
+  type Author,
   type Command,
   type Demand,
   type ErrorResponse,
   encodeCommand,
   type Key,
-  type NamedAuthor,
   PlainPutReader,
   type Response,
   type Store,
+  SYSTEM,
   withAuthor,
 } from '../store/index.js';
 
@@ -59,13 +60,15 @@ export class UserDoor implements ServedDoor {
   readonly header: MemberDoor['header'];
   readonly #door: ServedDoor;
   readonly #caller: Caller | undefined;
+  readonly #isOwner: boolean;
   readonly #store: ServedStore;
   readonly #plainPut = new PlainPutReader(nodePlatform);
 
-  /** `caller` is undefined for an anonymous caller. */
-  constructor(door: ServedDoor, caller: Caller | undefined) {
+  /** `caller` is undefined for an anonymous caller, and SYSTEM for the process that owns the member. */
+  constructor(door: ServedDoor, caller: Caller | typeof SYSTEM | undefined) {
     this.#door = door;
-    this.#caller = caller;
+    this.#isOwner = caller === SYSTEM;
+    this.#caller = caller === SYSTEM ? undefined : caller;
     this.header = door.header;
     this.#store = judgedStore(door, (demand) => this.refusalOf(demand));
   }
@@ -89,18 +92,18 @@ export class UserDoor implements ServedDoor {
   /** Checks a watch's permission again, because users and roles may have changed since the caller authenticated. */
   stillMay(demand: Demand): boolean {
     const { auth } = this.#door.rights();
-    const author = this.#caller && { user: this.#caller.user, revision: auth.revision };
+    const author = this.#caller === undefined ? this.#author : { user: this.#caller.user, revision: auth.revision };
     return this.#door.rights().refusalOf(author, demand) === undefined && !this.#predatesPassword;
   }
 
-  get #author(): NamedAuthor | undefined {
+  get #author(): Author | undefined {
     const caller = this.#caller;
-    if (caller === undefined) return undefined;
+    if (caller === undefined) return this.#isOwner ? SYSTEM : undefined;
     return { user: caller.user, revision: caller.revision ?? this.#door.rights().auth.revision };
   }
 
   execute(command: Command, done: Done, long?: LongListener): void {
-    if (!this.#door.rights().auth.isEnabled) {
+    if (!this.#isOwner && !this.#door.rights().auth.isEnabled) {
       this.#door.execute(command, done, long);
       return;
     }
@@ -115,6 +118,10 @@ export class UserDoor implements ServedDoor {
   }
 
   put(command: Uint8Array, waiter: LongWaiter): void {
+    if (this.#isOwner) {
+      this.#propose(command, waiter, 1);
+      return;
+    }
     const author = this.#door.rights().auth.isEnabled ? this.#author : undefined;
     if (author === undefined || !this.#plainPut.read(command, 0, command.length)) {
       // Pass the command on without a user name. If authentication is enabled, the store rejects the command as anonymous.
@@ -142,14 +149,15 @@ export class UserDoor implements ServedDoor {
   }
 
   #propose(command: Uint8Array, waiter: LongWaiter, proposals: number): void {
-    const author = this.#author;
-    this.#door.put(author === undefined ? command.slice() : withAuthor(nodePlatform, command, author), {
+    const author = this.#door.rights().auth.isEnabled ? this.#author : undefined;
+    this.#door.put(author === undefined ? command : withAuthor(nodePlatform, command, author), {
       put: (revision) => waiter.put(revision),
       long: waiter.long,
       done: (result) => {
-        const isOld = result.ok && result.value.kind === 'error' && result.value.code === 'auth-old';
-        // The store answers `auth-old` if users or roles changed while the command was in flight. The command was not applied, so a retry
-        // is safe.
+        const code = result.ok && result.value.kind === 'error' ? result.value.code : undefined;
+        const isOld = code === 'auth-old' || (code === 'user-empty' && author === undefined && this.#isOwner);
+        // The store answers `auth-old` if users or roles changed while the command was in flight, and `user-empty` if authentication was
+        // enabled meanwhile. The command was not applied, so a retry is safe.
         //
         // A retry is pointless for a caller with a JSON Web Token. The token was issued before the change, so the store would reject it
         // again.

@@ -19,7 +19,7 @@
 import { INT64_BYTES, VARINT_BYTES_MAX } from '../codec/integers.js';
 import type { Platform } from '../seams/platform.js';
 import { authorBytesMax, changeBytesMax, readAuthor, readChange, writeAuthor, writeChange } from './auth/codec.js';
-import { type AuthChange, type NamedAuthor, SYSTEM } from './auth/types.js';
+import { type AuthChange, type Author, type NamedAuthor, SYSTEM } from './auth/types.js';
 import { asCodecError, ByteReader, ByteWriter, StoreCodecError, StoreVersionError } from './bytes.js';
 import {
   COMMAND_FORMAT_VERSION,
@@ -147,13 +147,13 @@ function bytesOfAuthor(platform: Platform, { user, revision }: NamedAuthor): Uin
  * Converting an older command only requires rewriting its two header bytes. The remaining bytes already match a version 3 command without
  * the TIMED flag.
  */
-export function withAuthor(platform: Platform, command: Uint8Array, author: NamedAuthor): Uint8Array {
-  const suffix = bytesOfAuthor(platform, author);
+export function withAuthor(platform: Platform, command: Uint8Array, author: Author): Uint8Array {
+  const suffix = author === SYSTEM ? [] : bytesOfAuthor(platform, author);
   const authored = platform.allocate(command.length + suffix.length);
   authored.set(command);
   authored.set(suffix, command.length);
   authored[0] = THIRD_VERSION;
-  authored[1] = ((command[1] ?? 0) & (LIMITS | TIMED)) | AUTHOR;
+  authored[1] = ((command[1] ?? 0) & (LIMITS | TIMED)) | (author === SYSTEM ? BY_SYSTEM : AUTHOR);
   return authored;
 }
 

@@ -65,17 +65,6 @@ export const SYSTEM = 'system';
 
 export type Author = NamedAuthor | typeof SYSTEM;
 
-/**
- * Returns the command with SYSTEM as its author, unless the command already has an author. While authentication is disabled, no author is
- * added, which keeps commands short.
- */
-export function bySystem<Command extends { readonly author?: Author | undefined }>(
-  { isEnabled }: AuthState,
-  command: Command,
-): Command {
-  return isEnabled && command.author === undefined ? { ...command, author: SYSTEM } : command;
-}
-
 export type AuthChange =
   | { readonly change: 'enable'; readonly tokenKey: Uint8Array }
   | { readonly change: 'disable' }
