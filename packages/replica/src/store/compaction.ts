@@ -57,7 +57,7 @@ export class Sweeper {
   readonly #keyspace: Keyspace;
   #pass: Pass | undefined;
   /** The last complete garbage collection pass removed the history up to this revision. */
-  #trimmedRevision: number;
+  trimmedRevision: number;
   /** Linked lists of old versions that have been unlinked from their keys but not yet freed. */
   readonly #detached: Version[] = [];
   /**
@@ -74,7 +74,7 @@ export class Sweeper {
 
   constructor(keyspace: Keyspace, trimmedRevision: number) {
     this.#keyspace = keyspace;
-    this.#trimmedRevision = trimmedRevision;
+    this.trimmedRevision = trimmedRevision;
   }
 
   /** Heads of the version chains that have been unlinked from their keys but not yet freed. Used by invariant checks. */
@@ -99,7 +99,7 @@ export class Sweeper {
     if (this.#pass === undefined && !this.#begin(trimRevision)) return this.#hasToFree();
     const pass = this.#pass;
     if (pass !== undefined && this.#budget > 0 && this.#walk(pass)) {
-      this.#trimmedRevision = pass.trimRevision;
+      this.trimmedRevision = pass.trimRevision;
       this.#pass = undefined;
     }
     this.#free();
@@ -107,13 +107,13 @@ export class Sweeper {
   }
 
   #isWorthPass(trimRevision: number): boolean {
-    return trimRevision > this.#trimmedRevision || this.#keyspace.slabs.worthEvacuating();
+    return trimRevision > this.trimmedRevision || this.#keyspace.slabs.worthEvacuating();
   }
 
   #begin(trimRevision: number): boolean {
     if (!this.#isWorthPass(trimRevision)) return false;
     this.#keyspace.slabs.beginEvacuation();
-    this.#pass = { trimRevision: Math.max(trimRevision, this.#trimmedRevision), position: '', resume: undefined };
+    this.#pass = { trimRevision: Math.max(trimRevision, this.trimmedRevision), position: '', resume: undefined };
     return true;
   }
 

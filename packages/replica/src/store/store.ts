@@ -566,6 +566,11 @@ export class Store {
     return this.#frozen.size;
   }
 
+  /** Whether sweep() has finished with the last compaction. */
+  get isSwept(): boolean {
+    return this.#sweeper.trimmedRevision >= this.#compactRevision;
+  }
+
   /** Total number of old versions that sweep() has freed. */
   get freedVersions(): number {
     return this.#sweeper.freedTotal;

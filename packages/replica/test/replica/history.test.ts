@@ -19,8 +19,12 @@ function keeper(options: Partial<HistoryOptions>): HistoryKeeper {
   });
 }
 
+function viewOf(revision: number, compactRevision: number, historyBytes: number): HistoryView {
+  return { revision, compactRevision, historyBytes, bytes: historyBytes, isSwept: false };
+}
+
 function weighing(historyBytes: number): HistoryView {
-  return { revision: 1_000, compactRevision: 0, historyBytes };
+  return viewOf(1_000, 0, historyBytes);
 }
 
 describe('history by budget', () => {
@@ -29,7 +33,7 @@ describe('history by budget', () => {
     let compacted: number | undefined;
     let revision = 1;
     for (; compacted === undefined && revision < 10_000; revision++) {
-      const view = { revision, compactRevision: 0, historyBytes: revision };
+      const view = viewOf(revision, 0, revision);
       history.sample(view, revision);
       compacted = history.due(view, revision, NOBODY);
     }
@@ -38,7 +42,7 @@ describe('history by budget', () => {
   });
 
   it('compacts nothing twice', () => {
-    const view = { revision: 5, compactRevision: 5, historyBytes: 100 };
+    const view = viewOf(5, 5, 100);
     const history = keeper({ historyBytesMax: 10 });
     history.sample(view, 0);
     assert.equal(history.due(view, 0, NOBODY), undefined);
@@ -52,16 +56,43 @@ describe('history by budget', () => {
       const history = keeper({ historyBytesMax: 10 });
       let compactRevision = 0;
       for (let revision = 1; revision <= 40; revision++) {
-        const view = { revision, compactRevision, historyBytes: revision };
+        const view = viewOf(revision, compactRevision, revision);
         history.sample(view, revision);
         compactRevision = history.due(view, revision, needs) ?? compactRevision;
         assert.ok(compactRevision <= 3, `compacted at ${compactRevision} of ${revision}`);
       }
       assert.equal(compactRevision, 3);
-      const forced = history.due({ revision: 50, compactRevision, historyBytes: 50 }, 50, needs);
+      const forced = history.due(viewOf(50, compactRevision, 50), 50, needs);
       assert.ok(forced !== undefined && forced > 3);
     });
   }
+
+  for (const [who, neededAt] of [
+    ['is not read', () => 3],
+    ['is read at a tenth of the rate of writes', (revision: number) => Math.ceil(revision / 10)],
+  ] as const) {
+    it(`stays well within the quota beside a watch that ${who}`, () => {
+      const history = keeper({ historyBytesMax: 250 });
+      let compactRevision = 0;
+      let peakBytes = 0;
+      for (let revision = 1; revision <= 3_000; revision++) {
+        const view = viewOf(revision, compactRevision, revision - compactRevision);
+        const hasEnded = neededAt(revision) < compactRevision;
+        history.sample(view, revision);
+        compactRevision =
+          history.due(view, revision, hasEnded ? NOBODY : pausedAt(neededAt(revision)), 1_000) ?? compactRevision;
+        peakBytes = Math.max(peakBytes, view.bytes);
+      }
+      assert.ok(peakBytes > 500 && peakBytes < 600, `${peakBytes} bytes`);
+    });
+  }
+
+  it('is compacted again in a full store, where it cannot grow', () => {
+    const history = keeper({ historyBytesMax: 250 });
+    assert.equal(history.due(weighing(1_000), 0, pausedAt(3), 1_000), 3);
+    assert.equal(history.due(viewOf(1_000, 3, 998), 0, pausedAt(3), 1_000), undefined);
+    assert.equal(history.due({ ...viewOf(1_000, 3, 998), isSwept: true }, 0, pausedAt(3), 1_000), 1_000);
+  });
 
   it('waits for the sweep to free memory before the next compaction', () => {
     const history = keeper({ historyBytesMax: 800 });
@@ -78,7 +109,7 @@ describe('history by time', () => {
     let compactRevision = 0;
     for (let nowMs = 0; nowMs <= 5_000; nowMs += 10) {
       // The revision rises by one every 100 ms, so revision r stops being the current one at 100 * r ms.
-      const view = { revision: 1 + Math.floor(nowMs / 100), compactRevision, historyBytes: 0 };
+      const view = viewOf(1 + Math.floor(nowMs / 100), compactRevision, 0);
       history.sample(view, nowMs);
       const due = history.due(view, nowMs, NOBODY);
       if (due === undefined) continue;
@@ -91,7 +122,7 @@ describe('history by time', () => {
 
   it('is compacted when there are no more writes, too', () => {
     const history = keeper({ historyMode: 'periodic', historyRetentionMs: 1_000 });
-    const view = { revision: 9, compactRevision: 0, historyBytes: 0 };
+    const view = viewOf(9, 0, 0);
     for (let nowMs = 0; nowMs < 1_000; nowMs += 10) {
       history.sample(view, nowMs);
       assert.equal(history.due(view, nowMs, NOBODY), undefined);
@@ -102,7 +133,7 @@ describe('history by time', () => {
 
   it('stays for a watch that catches up, but not for one whose client does not read', () => {
     const history = keeper({ historyMode: 'periodic', historyRetentionMs: 1_000 });
-    const view = { revision: 9, compactRevision: 0, historyBytes: 0 };
+    const view = viewOf(9, 0, 0);
     history.sample(view, 0);
     assert.equal(history.due(view, 2_000, needing(5)), 5);
     assert.equal(history.due({ ...view, compactRevision: 5 }, 2_000, needing(5)), undefined);
@@ -114,7 +145,7 @@ describe('history by count', () => {
   it('keeps the configured number of revisions, and up to a tenth more', () => {
     const history = keeper({ historyMode: 'revision', historyRetentionRevisions: 100 });
     const at = (revision: number, compactRevision: number): number | undefined =>
-      history.due({ revision, compactRevision, historyBytes: 0 }, 0, NOBODY);
+      history.due(viewOf(revision, compactRevision, 0), 0, NOBODY);
     assert.equal(at(105, 0), undefined);
     assert.equal(at(110, 0), 10);
     assert.equal(at(115, 10), undefined);

@@ -236,4 +236,17 @@ describe('a watch', () => {
       cluster.until(() => member.store.historyBytes < 200_000);
     }
   });
+
+  it('ends as compacted before its unread events fill the quota', () => {
+    const cluster = new VirtualCluster(1, { quotaBytes: QUOTA_BYTES, historyBytesMax: QUOTA_BYTES / 4 });
+    const leader = cluster.theLeader;
+    const sink = watchAll(leader, 0);
+    sink.wantsMore = false;
+    for (let n = 0; n < 200; n++) {
+      assert.equal(leader.ask(putOf('key', VALUE)).kind, 'put');
+      cluster.run(20);
+    }
+    sink.watcher?.resume();
+    cluster.until(() => sink.compactedAt !== undefined);
+  });
 });

@@ -6,6 +6,7 @@
  *
  * A memory budget also limits the history in every mode, even in `off`. The history may grow to four times that budget (WATCH_BUDGETS) to
  * keep revisions that a watch needs. Without this allowance, a burst of writes could cancel the watch of a client that pauses for a moment.
+ * The allowance ends at half of the quota that live data leaves free, so that a watch never stops writes.
  *
  * The leader finds the revision to compact at from samples. Each sample records which revision was current at a given time or history size.
  * Every member takes samples, in case it becomes the leader.
@@ -17,6 +18,10 @@ export interface HistoryView {
   readonly revision: number;
   readonly compactRevision: number;
   readonly historyBytes: number;
+  /** Memory of live data and history together, in bytes. */
+  readonly bytes: number;
+  /** Whether the sweep has finished with the last compaction. */
+  readonly isSwept: boolean;
 }
 
 interface TimeSample {
@@ -46,6 +51,8 @@ export class HistoryKeeper {
    * The smallest size of the history since the memory budget last forced a compaction, in bytes. 0 while the history is within that budget.
    */
   #forcedAtBytes = 0;
+  /** Whether the last compaction found the history beyond the allowance for watches. */
+  #wasBeyondAllowance = false;
 
   constructor(options: HistoryOptions) {
     this.#options = options;
@@ -69,28 +76,22 @@ export class HistoryKeeper {
     }
   }
 
-  /** Returns the revision to compact at, or undefined if no compaction is due. */
-  due(view: HistoryView, nowMs: number, needs: () => NeededRevisions): number | undefined {
-    const forced = this.#overBudget(view);
-    if (forced !== undefined) return this.#sparing(view, forced, needs());
-    const old = this.#outOfRetention(view, nowMs);
-    if (old <= view.compactRevision) return undefined;
-    const { revision: needed = Number.POSITIVE_INFINITY } = needs();
-    return needed > view.compactRevision ? Math.min(old, needed) : undefined;
-  }
-
-  /**
-   * Lowers the target revision of a compaction that the memory budget has forced, so that watches keep the revisions they need.
-   *
-   * If the watches would prevent the compaction entirely, they are ignored once the history exceeds four times the budget (WATCH_BUDGETS).
-   */
-  #sparing(view: HistoryView, forced: number, needs: NeededRevisions): number | undefined {
-    const { revision: needed = Number.POSITIVE_INFINITY, pausedRevision: paused = Number.POSITIVE_INFINITY } = needs;
-    const spared = Math.min(forced, needed, paused);
-    const isFar = view.historyBytes > WATCH_BUDGETS * this.#options.historyBytesMax;
-    if (spared <= view.compactRevision && !isFar) return undefined;
-    this.#forcedAtBytes = view.historyBytes;
-    return spared > view.compactRevision ? spared : forced;
+  /** Returns the revision to compact at, or undefined if no compaction is due. A negative `quotaBytes` means no quota. */
+  due(view: HistoryView, nowMs: number, needs: () => NeededRevisions, quotaBytes = -1): number | undefined {
+    const freeBytes = quotaBytes < 0 ? Number.POSITIVE_INFINITY : quotaBytes - (view.bytes - view.historyBytes);
+    const isBeyond = view.historyBytes > Math.min(WATCH_BUDGETS * this.#options.historyBytesMax, freeBytes / 2);
+    const forced = this.#overBudget(view, isBeyond);
+    const target = forced ?? this.#outOfRetention(view, nowMs);
+    if (target <= view.compactRevision) return undefined;
+    const { revision: needed = target, pausedRevision: paused = target } = needs();
+    const spared = Math.min(target, needed, forced === undefined ? target : paused);
+    // A watch that advances gets one more compaction beyond the allowance, because it may just have passed a large deletion.
+    const maySpare = !isBeyond || (spared > view.compactRevision && !this.#wasBeyondAllowance);
+    const revision = maySpare ? spared : target;
+    if (revision <= view.compactRevision) return undefined;
+    this.#wasBeyondAllowance = isBeyond;
+    if (forced !== undefined) this.#forcedAtBytes = view.historyBytes;
+    return revision;
   }
 
   #outOfRetention(view: HistoryView, nowMs: number): number {
@@ -106,16 +107,17 @@ export class HistoryKeeper {
   }
 
   /** If the history exceeds its memory budget, returns the compaction revision that shrinks it to about half the budget. */
-  #overBudget(view: HistoryView): number | undefined {
+  #overBudget(view: HistoryView, isBeyondAllowance: boolean): number | undefined {
     const { historyBytesMax } = this.#options;
     if (view.historyBytes <= historyBytesMax) {
       this.#forcedAtBytes = 0;
       return undefined;
     }
     // The history stays over its budget for a while after a compaction, because the memory is freed gradually. A second compaction during
-    // that time would remove too much. So force another one only after the history has grown again.
+    // that time would remove too much. So force another one only after the history has grown again, which a full store cannot wait for.
     this.#forcedAtBytes = Math.min(this.#forcedAtBytes, view.historyBytes);
-    if (view.historyBytes < this.#forcedAtBytes + historyBytesMax / WEIGHT_SAMPLES) return undefined;
+    const hasGrown = view.historyBytes >= this.#forcedAtBytes + historyBytesMax / WEIGHT_SAMPLES;
+    if (!hasGrown && !(isBeyondAllowance && view.isSwept)) return undefined;
     const share = 1 - historyBytesMax / 2 / view.historyBytes;
     const sample = this.#weights[Math.floor(this.#weights.length * share)];
     const revision = sample?.revision ?? view.revision;

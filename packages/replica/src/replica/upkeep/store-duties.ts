@@ -207,7 +207,7 @@ export class StoreDuties {
 
   #compact(store: Store): void {
     if (this.#isCompacting) return;
-    const revision = this.#history.due(store, this.#owner.clock.nowMs(), () => this.#needed());
+    const revision = this.#history.due(store, this.#owner.clock.nowMs(), () => this.#needed(), this.quotaBytes);
     if (revision === undefined) return;
     const over = (): void => {
       this.#isCompacting = false;
