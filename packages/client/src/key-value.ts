@@ -5,11 +5,14 @@ import type { KeyValue } from '@quorate/recipes';
 
 /**
  * Converts a slice of a response to a Buffer. A slice of at most half the response is copied, because a view would keep the whole response
- * in memory.
+ * in memory. The copy is not from the buffer pool, whose slabs (64 KiB on Node.js 24) it would keep likewise.
  */
 export function bufferOf(bytes: Uint8Array): Buffer {
   const isMostOfIt = bytes.byteLength * 2 > bytes.buffer.byteLength;
-  return isMostOfIt ? Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength) : Buffer.from(bytes);
+  if (isMostOfIt) return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  const copy = Buffer.allocUnsafeSlow(bytes.byteLength);
+  copy.set(bytes);
+  return copy;
 }
 
 export function keyValueOf(wire: WireKeyValue): KeyValue {

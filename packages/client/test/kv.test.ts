@@ -33,6 +33,14 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       assert.equal(await client.kv.get('nothing'), undefined);
     });
 
+    test('a result that the program keeps holds no more memory than twice its size', async () => {
+      await client.kv.put('kept/1', 'x'.repeat(100));
+      await client.kv.put('kept/2', 'y'.repeat(100));
+      const { keyValues } = await client.kv.range({ prefix: 'kept/' });
+      const sizes = keyValues.flatMap(({ key, value }) => [key.buffer.byteLength, value.buffer.byteLength]);
+      assert.deepEqual(sizes, [6, 100, 6, 100]);
+    });
+
     test('create and compareAndSet do nothing when the key is not as expected', async () => {
       const { created, revision } = await client.kv.create('once', '1');
       assert.equal(created, true);

@@ -86,7 +86,8 @@ export class HpackDecoder {
   #block: Buffer = Buffer.alloc(0);
   #position = 0;
   #end = 0;
-  #scratch: Buffer = Buffer.allocUnsafe(256);
+  /** Not from the buffer pool: a connection would keep the pool's whole slab alive, which has 64 KiB on Node.js 24. */
+  #scratch: Buffer = Buffer.allocUnsafeSlow(256);
   #fields: string[] = [];
   #hasField = false;
 
@@ -187,7 +188,7 @@ export class HpackDecoder {
     if (!isHuffman) return this.#block.toString('latin1', start, this.#position);
     const needed = decodedBytesMax(length);
     if (needed > SCRATCH_BYTES_MAX) return this.#decoded(start, Buffer.allocUnsafe(needed));
-    if (this.#scratch.length < needed) this.#scratch = Buffer.allocUnsafe(needed);
+    if (this.#scratch.length < needed) this.#scratch = Buffer.allocUnsafeSlow(needed);
     return this.#decoded(start, this.#scratch);
   }
 

@@ -52,7 +52,7 @@ export class FrameReader {
       this.#header.set(chunk.subarray(0, offset), this.#headerBytes);
       this.#headerBytes += offset;
       if (this.#headerBytes < FRAME_HEADER_BYTES) return offset;
-      this.#payload = Buffer.allocUnsafe(this.#checkedLength(this.#header, 0));
+      this.#payload = Buffer.allocUnsafeSlow(this.#checkedLength(this.#header, 0));
       this.#payloadBytes = 0;
     }
     const payload = this.#payload as Buffer;
@@ -74,7 +74,7 @@ export class FrameReader {
     this.#header.set(chunk.subarray(offset, offset + taken));
     this.#headerBytes = taken;
     if (taken < FRAME_HEADER_BYTES) return;
-    this.#payload = Buffer.allocUnsafe(this.#checkedLength(this.#header, 0));
+    this.#payload = Buffer.allocUnsafeSlow(this.#checkedLength(this.#header, 0));
     this.#payloadBytes = chunk.copy(this.#payload, 0, offset + taken);
   }
 

@@ -19,7 +19,7 @@ export class OpenBlock {
   readonly streamId: number;
   readonly flags: number;
   readonly #bytesMax: number;
-  readonly #pieces: Buffer[] = [];
+  readonly #pieces: Uint8Array[] = [];
   #bytes = 0;
 
   constructor(streamId: number, flags: number, bytesMax: number) {
@@ -30,7 +30,7 @@ export class OpenBlock {
 
   append(bytes: Buffer, start: number, end: number): void {
     this.#bytes += end - start;
-    this.#pieces.push(Buffer.from(bytes.subarray(start, end)));
+    this.#pieces.push(new Uint8Array(bytes.subarray(start, end)));
     const isCutUp = this.#pieces.length > PIECES_MAX && this.#pieces.length * PIECE_BYTES_MIN > this.#bytes;
     if (this.#bytes <= this.#bytesMax && !isCutUp) return;
     // Close the whole connection: skipping this block would leave the HPACK dynamic table out of sync with the client's.

@@ -135,7 +135,7 @@ export class FrameParser {
    */
   #room(bytes: number): Uint8Array {
     if (bytes > REUSED_BYTES_MAX) return Buffer.allocUnsafe(bytes);
-    if (this.#memory.length < bytes) this.#memory = Buffer.allocUnsafe(Math.min(REUSED_BYTES_MAX, 2 * bytes));
+    if (this.#memory.length < bytes) this.#memory = Buffer.allocUnsafeSlow(Math.min(REUSED_BYTES_MAX, 2 * bytes));
     return this.#memory.subarray(0, bytes);
   }
 
