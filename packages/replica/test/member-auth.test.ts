@@ -5,14 +5,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type OpenOptions, open, putOf } from '../src/index.js';
-import { waitUntil } from '../src/testing/conditions.js';
 
 test('the calls of the own process need no user, unless they are made as one', async (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-users-'));
   t.after(() => rmSync(dir, { recursive: true }));
   let member = await open({ dir });
   t.after(() => member.close());
-  await waitUntil(() => member.cluster.status().clusterVersion === 3, 'the cluster knows users');
   const { auth } = member;
   await assert.rejects(auth.enable(), /root user does not exist/u);
   await auth.addUser('root', 'a good password');

@@ -11,7 +11,7 @@ import { RestoredFolder } from '../src/replica/boot/restored-folder.js';
 import { HeldFolder } from '../src/replica/tenure/tenure.js';
 import { type DiskDone, DiskError } from '../src/seams/index.js';
 import type { Store } from '../src/store/index.js';
-import { freePorts, waitUntil } from '../src/testing/index.js';
+import { freePorts } from '../src/testing/index.js';
 
 const folders: string[] = [];
 const QUICK = { heartbeatMs: 20, electionMs: 100 };
@@ -161,7 +161,6 @@ describe('a restored folder', () => {
 
   it('restores a backup whose revision cannot be raised any further', async () => {
     const pieces = await withFilled(async (member) => {
-      await waitUntil(() => member.cluster.status().clusterVersion === 3, 'revisions can be raised');
       await member.kv.execute({ operation: { kind: 'raise-revision', revision: 2 ** 52 }, limits: undefined });
       return save(member);
     });

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { type Member, open, QuorateError, type StaticMember, staticIds } from '../src/index.js';
+import { type Member, type MemberStore, open, QuorateError, type StaticMember, staticIds } from '../src/index.js';
 import { waitUntil } from '../src/testing/conditions.js';
 import { freePorts } from '../src/testing/free-ports.js';
 
@@ -93,6 +93,18 @@ async function published(member: Member, count: number): Promise<void> {
     member.cluster.status().members.filter(({ clientUrls }) => clientUrls.length > 0).length === count;
   await waitUntil(isPublished, 'everybody has published itself');
 }
+
+describe('a new cluster', () => {
+  it('takes users at once, even while one of three members has never started', () =>
+    StaticMembers.use(3, async (members) => {
+      const [first] = (await Promise.all([members.start('node1'), members.start('node2')])) as [MemberStore, Member];
+      await first.ready();
+      await first.auth.addRole('early');
+      const late = (await members.start('node3')) as MemberStore;
+      await late.auth.addRole('late');
+      assert.deepEqual(await late.auth.roles(), ['early', 'late']);
+    }));
+});
 
 describe('unusual names and addresses', () => {
   it('a member finds its cluster even if the names fill more than 64 KiB', () =>

@@ -36,7 +36,7 @@ import {
 import { type ReplicaOptions, raftOptions, resultsMaxOf } from './common/options.js';
 import { refuseNonsense, refuseNoSnapshot } from './incoming.js';
 import { Departure } from './members/departure.js';
-import { type PeerView, peerViewOf, tracesIn } from './members/peer-view.js';
+import { type PeerView, peerViewOf, provesStart, tracesIn } from './members/peer-view.js';
 import { Peers } from './members/peers.js';
 import { Outbox } from './outbox.js';
 import type { ReplicaOwner, ReplicaSeams } from './owner.js';
@@ -52,6 +52,7 @@ import type { FrozenState, StateMachine } from './state/state-machine.js';
 import { noWorkListener, WorkMeter } from './state/work-meter.js';
 import { TurnMeter } from './turn-meter.js';
 import { ClusterTime } from './upkeep/cluster-time.js';
+import { EarlyCommands } from './upkeep/early-commands.js';
 import { electionDelays } from './upkeep/election-delay.js';
 import { FirstElection } from './upkeep/first-election.js';
 import { LeaderDuties } from './upkeep/leader-duties.js';
@@ -87,6 +88,7 @@ export class Replica implements NetworkInput {
   readonly #leaderless: Leaderless;
   readonly #departure: Departure;
   readonly #rest: Rest;
+  readonly #early: EarlyCommands;
   #halted = false;
   readonly counters: ReplicaCounters = zeroCounters();
   /** Watchers of this member's store. */
@@ -142,6 +144,10 @@ export class Replica implements NetworkInput {
     this.#departure = new Departure({ ...options, raft: this.#raft, isUnreachable });
     this.#leaderless = new Leaderless(options);
     this.#rest = new Rest(options);
+    this.#early = new EarlyCommands(options.requestTimeoutTicks, {
+      isEarly: (data) => this.#storeDuties.isEarly(data),
+      release: (data, waiter) => this.#submitNow(data, waiter),
+    });
     const hasMet = (id: MemberId): boolean => this.#peers.met.has(id);
     this.#firstElection = new FirstElection(options, hasMet, recovered.initial);
     this.#snapshots = this.#makeSnapshots(recovered.snapshot);
@@ -225,6 +231,10 @@ export class Replica implements NetworkInput {
 
   /** Like execute(), but reports the result to a waiter object instead of a callback. */
   submit(data: Uint8Array, waiter: CommandWaiter): void {
+    if (this.#halted || !this.#early.hold(data, waiter, this.#nowTick)) this.#submitNow(data, waiter);
+  }
+
+  #submitNow(data: Uint8Array, waiter: CommandWaiter): void {
     const refusal = this.#storeDuties.refusalOf(data);
     if (refusal === undefined) this.#router.submitCommand(data, waiter, false);
     else waiter.done(refusal);
@@ -327,6 +337,7 @@ export class Replica implements NetworkInput {
     this.#reads.reissue(this.#nowTick - this.#options.electionTicks);
     this.#duties.tick(this.#nowTick);
     this.#storeDuties.tick(this.#nowTick);
+    this.#early.tick(this.#nowTick);
     this.turns.keysSwept = SWEEP_KEYS_PER_TICK;
     this.#work.sweep(() => this.#state.store.sweep(SWEEP_KEYS_PER_TICK));
     this.#compactMemory();
@@ -339,7 +350,7 @@ export class Replica implements NetworkInput {
   }
 
   get #awaitsTicks(): boolean {
-    const pending = this.#requests.pending + this.#reads.pending + this.#duties.pending;
+    const pending = this.#early.pending + this.#requests.pending + this.#reads.pending + this.#duties.pending;
     return pending > 0 || this.#work.isSweeping || this.#snapshots.isBusy || this.#departure.isAwaited;
   }
 
@@ -552,6 +563,7 @@ export class Replica implements NetworkInput {
     this.#halted = true;
     this.#snapshots.abort();
     this.#requests.failAll(stopping);
+    this.#early.failAll(stopping);
     this.#duties.failAll(stopping);
     this.#reads.failAll(stopping);
     this.#persistence.end();
@@ -567,6 +579,7 @@ export class Replica implements NetworkInput {
     if (this.#halted) return;
     this.#halted = true;
     this.#requests.failAll(stopping);
+    this.#early.failAll(stopping);
     this.#duties.failAll(stopping);
     this.#reads.failAll(stopping);
     this.#owner.halted(reason);
@@ -621,6 +634,7 @@ export class Replica implements NetworkInput {
       neededRevisions: () => this.watches.neededRevisions,
       administer: (operation, done) => this.administer(operation, done),
       versionOf: (member) => this.#peers.versionOf(member),
+      hasStarted: (member) => this.#peers.met.has(member) || provesStart(this.#state.directory.get(member) ?? {}),
       nameOf: (member) => this.#state.directory.get(member)?.name ?? String(member),
       requestTurn: () => this.#owner.requestTurn(),
     });

@@ -116,6 +116,7 @@ describe('a store command', () => {
     const expect = (member: VirtualMember, remedy: string): void => {
       const results: unknown[] = [];
       member.replica?.execute(later, (result) => results.push(result));
+      cluster.until(() => results.length > 0);
       const message = `this needs cluster version 2, and the cluster is at 1: ${remedy}`;
       assert.deepEqual(results, [{ ok: false, code: 'configuration-refused', outcome: 'rejected', message }]);
     };
@@ -130,6 +131,24 @@ describe('a store command', () => {
     three.kill();
     cluster.run(10_000);
     expect(one, `start or remove members that do not answer (${nameOf(three)})`);
+  });
+
+  it('waits for the version if all members know it, and fails if its member stops meanwhile', () => {
+    const cluster = new VirtualCluster(3, { versions: OLD });
+    const [one, two] = cluster.members as [VirtualMember, VirtualMember];
+    for (const member of cluster.members) restart(member, VERSIONS);
+    cluster.until(() => cluster.members.every(({ replica }) => replica !== undefined));
+    const operation = { kind: 'auth', change: 'add-role', role: 'early' } as const;
+    const results: unknown[] = [];
+    for (const { replica } of [one, two]) {
+      const data = encodeCommand(nodePlatform, { operation, limits: undefined });
+      replica?.execute(data, (result) => results.push(result.ok ? result.value.kind : result.code));
+    }
+    two.replica?.stop(() => {});
+    two.kill();
+    two.start();
+    cluster.until(() => results.length === 2);
+    assert.deepEqual(results, ['stopped', 'auth']);
   });
 
   it('that raises the version is the first one of that version', () => {

@@ -164,7 +164,7 @@ export class VirtualMember {
       name: `n${id}`,
       peerAddress: `member-${id}:1`,
       clientAddress: '',
-      instance: '',
+      instance: 'x',
       promoteWhenCaughtUp: false,
     }));
     const state = restoredState(nodePlatform, new StateMachine(nodePlatform), members, 0);

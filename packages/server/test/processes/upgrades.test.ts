@@ -1,6 +1,7 @@
 /** Tests a rolling upgrade from release 0.1.0 to the current code while clients write. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
+import { VERSIONS } from '@quorate/replica/internal';
 import type { ProcessCluster, ProcessMember, Workload } from '@quorate/replica/testing';
 import { Programs, type Release } from './programs.js';
 import { statusOf, underLoad, writesGoOn } from './support.js';
@@ -46,7 +47,7 @@ describe('a cluster of two releases', () => {
       await restart(one, 'present', workload, 'SIGKILL');
       for (const member of cluster.members) {
         await cluster.waitFor(
-          async () => (await statusOf(member)).clusterVersion === 3,
+          async () => (await statusOf(member)).clusterVersion === VERSIONS.highest,
           `${member.name} knows that all are upgraded`,
         );
       }
@@ -59,7 +60,7 @@ describe('a cluster of two releases', () => {
     programs.use(member, 'first');
     member.start();
     await member.waitExit();
-    assert.match(member.logText(5), /command format 3, known is 1/u);
+    assert.match(member.logText(5), /command format \d, known is 1/u);
     programs.use(member, 'present');
     member.start();
     await cluster.waitReady();

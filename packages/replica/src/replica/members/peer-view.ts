@@ -2,8 +2,8 @@
  * The response to a membership query (tcp-query.ts), sent by a running or bootstrapping member. Encoded as JSON so that later releases can
  * add fields.
  */
-import { type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
-import { type Directory, decodePublication, PUBLICATION_TAG } from './directory.js';
+import { type MemberId, type Raft } from '@quorate/raft';
+import { type Directory, decodePublication, PUBLICATION_TAG, type Publication } from './directory.js';
 
 export interface KnownMember {
   readonly id: MemberId;
@@ -44,8 +44,9 @@ export function peerViewOf(
   reachedAt: Readonly<Record<MemberId, string>> = {},
 ): PeerView {
   const { clusterId, memberId } = ids;
-  const members = directory.list().map(({ id, name, peerUrls, clientUrls, instance }) => {
-    const isStarted = instance !== '' || clientUrls.length > 0 || heardOf.includes(id);
+  const members = directory.list().map((member) => {
+    const { id, name, peerUrls } = member;
+    const isStarted = provesStart(member) || heardOf.includes(id);
     return { id, name, peerUrls, isStarted, address: reachedAt[id] };
   });
   return { isMember: true, clusterId, memberId, members, isRemoved: directory.isRemoved(about) };
@@ -70,12 +71,18 @@ export function tracesIn({ core: { log, vote } }: Traced): MemberId[] {
   for (let index = log.applied + 1; index <= log.lastIndex; index += 1) {
     const { type, data } = log.entry(index);
     if (type !== 'normal' || data[0] !== PUBLICATION_TAG) continue;
-    const { id = NO_MEMBER, instance = '', clientUrls = [] } = decodePublication(data) ?? {};
-    // An instance id or client URLs prove that the member has started, because only the member itself publishes them. Peer URLs are no
-    // proof, because an operator can set them.
-    if (instance !== '' || clientUrls.length > 0) found.push(id);
+    const publication = decodePublication(data);
+    if (publication !== undefined && provesStart(publication)) found.push(publication.id);
   }
   return found;
+}
+
+/**
+ * An instance id or client URLs prove that a member has started, because only the member itself publishes them. Peer URLs are no proof,
+ * because an operator can set them.
+ */
+export function provesStart({ instance = '', clientUrls = [] }: Pick<Publication, 'instance' | 'clientUrls'>): boolean {
+  return instance !== '' || clientUrls.length > 0;
 }
 
 export function encodePeerView(view: PeerView): Uint8Array {

@@ -6,10 +6,12 @@
  *
  *     last old member upgraded -> its handshake reports the version -> the leader proposes it -> applied: newer commands are allowed
  *
+ * A new cluster does not wait for a member that has never started, because that member has no data to downgrade.
+ *
  * Members report their versions in the handshake rather than in the log, because a member may be downgraded. The entry that raises the
  * version is a single byte: the new version. An older release can read the log up to that entry, and stops there [M8].
  */
-import { type ConfigState, configMembers, type MemberId, type Raft } from '@quorate/raft';
+import { configMembers, type MemberId, type Raft } from '@quorate/raft';
 import type { Tracer } from '../../seams/index.js';
 import type { Store } from '../../store/index.js';
 import { VERSIONS, type Versions } from '../../wire/versions.js';
@@ -23,6 +25,8 @@ export interface ClusterVersionOwner {
   store(): Pick<Store, 'clusterVersion'>;
   /** The highest version that a member supports; undefined if it is not connected. */
   versionOf(member: MemberId): number | undefined;
+  /** False for a member that was listed or added, but has never run. */
+  hasStarted(member: MemberId): boolean;
   nameOf(member: MemberId): string;
 }
 
@@ -53,12 +57,17 @@ export class ClusterVersion {
     return failure('configuration-refused', 'rejected', reason);
   }
 
+  /** True if the command needs a later cluster version, and no member is known to lack that version. */
+  isEarly(data: Uint8Array): boolean {
+    const needed = versionOf(data);
+    if (needed <= this.#owner.store().clusterVersion || needed > this.#versionMax) return false;
+    return this.#others().every((member) => (this.#owner.versionOf(member) ?? needed) >= needed);
+  }
+
   /** Describes which members prevent upgrading the cluster to version `needed`, and how to fix that. */
   #remedyFor(needed: number): string {
     const owner = this.#owner;
-    const others = configMembers(owner.raft.config)
-      .filter((member) => member !== this.#self)
-      .map((member) => ({ name: owner.nameOf(member), version: owner.versionOf(member) }));
+    const others = this.#others().map((member) => ({ name: owner.nameOf(member), version: owner.versionOf(member) }));
     const older = others.filter(({ version = needed }) => version < needed).map(({ name }) => name);
     const silent = others.filter(({ version }) => version === undefined).map(({ name }) => name);
     if (this.#versionMax < needed) older.push('this one');
@@ -78,7 +87,7 @@ export class ClusterVersion {
   raise(term: number): boolean {
     const { raft, trace } = this.#owner;
     const from = this.#owner.store().clusterVersion;
-    const to = this.#knownToAll(raft.config);
+    const to = this.#knownToAll();
     const isProposed = this.#proposed.term === term && this.#proposed.version >= to;
     if (to <= from || isProposed || !raft.propose(encodeRaise(to)).accepted) return false;
     this.#proposed = { term, version: to };
@@ -86,11 +95,15 @@ export class ClusterVersion {
     return true;
   }
 
-  #knownToAll(config: ConfigState): number {
-    let version = this.#versionMax;
-    for (const member of configMembers(config)) {
-      if (member !== this.#self) version = Math.min(version, this.#owner.versionOf(member) ?? FIRST_VERSION);
-    }
-    return version;
+  #knownToAll(): number {
+    const versions = this.#others().map((member) => this.#owner.versionOf(member) ?? FIRST_VERSION);
+    return Math.min(this.#versionMax, ...versions);
+  }
+
+  /** The other members whose releases count. */
+  #others(): readonly MemberId[] {
+    const owner = this.#owner;
+    const others = configMembers(owner.raft.config).filter((member) => member !== this.#self);
+    return owner.store().clusterVersion === FIRST_VERSION ? others.filter((one) => owner.hasStarted(one)) : others;
   }
 }

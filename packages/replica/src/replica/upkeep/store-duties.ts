@@ -48,6 +48,8 @@ export interface StoreDutiesOwner {
   administer(operation: AdminOperation, done: () => void): void;
   /** The highest version that a member supports; undefined if it is not connected. */
   versionOf(member: MemberId): number | undefined;
+  /** False for a member that was listed or added, but has never run. */
+  hasStarted(member: MemberId): boolean;
   nameOf(member: MemberId): string;
   requestTurn(): void;
 }
@@ -122,6 +124,11 @@ export class StoreDuties {
     if (data.length > COMMAND_BYTES_MAX) return commandTooLarge(data.length, COMMAND_BYTES_MAX);
     const change = authChangeIn(this.#owner.platform, data);
     return this.#version.refusalOf(data) ?? (change && this.#authLimits.refusalOf(this.#owner.store().auth, change));
+  }
+
+  /** True if the command needs a cluster version that may be reached in a moment. */
+  isEarly(data: Uint8Array): boolean {
+    return this.#version.isEarly(data);
   }
 
   /** Returns a reason to stop if this release does not support the cluster's version. */

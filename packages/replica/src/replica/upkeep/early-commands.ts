@@ -1,0 +1,56 @@
+/**
+ * Holds commands that arrive just before the cluster reaches the version that they need.
+ *
+ * Every cluster begins at version 1, and its first leader raises the version a moment after the members report ready. A member that is
+ * catching up also learns the version late. A refusal in that moment would fail every script that adds users to a new cluster.
+ */
+import type { Failure } from '../common/failure.js';
+import type { CommandWaiter } from '../requests/requests.js';
+
+export interface EarlyCommandsOwner {
+  /** True if the command needs a later cluster version, and no member is known to lack that version. */
+  isEarly(data: Uint8Array): boolean;
+  /** Proposes or refuses the command, without holding it again. */
+  release(data: Uint8Array, waiter: CommandWaiter): void;
+}
+
+interface Held {
+  readonly data: Uint8Array;
+  readonly waiter: CommandWaiter;
+  readonly untilTick: number;
+}
+
+export class EarlyCommands {
+  readonly #waitTicks: number;
+  readonly #owner: EarlyCommandsOwner;
+  #held: Held[] = [];
+
+  /** A command waits for half of the request timeout, so that its caller gets the reason of a refusal instead of a timeout. */
+  constructor(requestTimeoutTicks: number, owner: EarlyCommandsOwner) {
+    this.#waitTicks = Math.floor(requestTimeoutTicks / 2);
+    this.#owner = owner;
+  }
+
+  get pending(): number {
+    return this.#held.length;
+  }
+
+  /** Holds the command if it is early. Returns false otherwise. */
+  hold(data: Uint8Array, waiter: CommandWaiter, nowTick: number): boolean {
+    if (!this.#owner.isEarly(data)) return false;
+    this.#held.push({ data, waiter, untilTick: nowTick + this.#waitTicks });
+    return true;
+  }
+
+  tick(nowTick: number): void {
+    if (this.#held.length === 0) return;
+    for (const held of this.#held.splice(0)) {
+      if (nowTick < held.untilTick && this.#owner.isEarly(held.data)) this.#held.push(held);
+      else this.#owner.release(held.data, held.waiter);
+    }
+  }
+
+  failAll(failure: Failure): void {
+    for (const { waiter } of this.#held.splice(0)) waiter.done(failure);
+  }
+}
