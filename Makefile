@@ -6,7 +6,7 @@ BIN := node_modules/.bin
 GENERATED := $(patsubst %,packages/proto/src/%.generated.ts,common/tables messages/messages messages/services)
 SERVE := node packages/server/dist/programs/quorate.js serve
 
-.PHONY: help cluster run1 run2 run3 run-test test test-all clients check format build build-in-turn package image simulate calls bench bench-etcd mutants clean
+.PHONY: help cluster run1 run2 run3 run-test test test-all test-node24 clients check format build build-in-turn package image simulate calls bench bench-etcd mutants clean
 
 help: ## show this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 20
@@ -28,10 +28,17 @@ run-test: test ## the same as `make test`
 # The installer mostly waits for downloads, so it runs beside the checks. It needs node_modules, which `npm ci` replaces.
 test: $(NPM_STAMP) ## check, then run all tests but the slowest; the last line counts them
 	@bash tools/install-test-tools.sh & $(MAKE) --no-print-directory check; checked=$$?; wait; exit $$checked
+	@$(if $(filter true,$(CI)),$(MAKE) --no-print-directory test-node24)
 	@node tools/dist/run-tests.js $(TEST_FILES)
 
 test-all: ## `make test`, plus the slow tests of packaging, deployment, upgrades, migration and heap limits
 	@$(MAKE) --no-print-directory test TEST_FILES=.
+
+# TLS, streams and the buffer pool differ between versions of Node.js, so CI runs these tests twice.
+test-node24: export PATH := $(CURDIR)/node_modules/.tools/node-24/bin:$(PATH)
+test-node24: build ## the tests of TLS, the command line and the package on Node.js 24, which `make test` installs with CI=true
+	@node --version | grep -q '^v24\.' || { echo 'test-node24: put Node.js 24 on the PATH' >&2; exit 1; }
+	@node tools/dist/run-tests.js tls certificate secure- test/cli snapshot-command installed idle-memory
 
 clients: build ## etcd's clients for Go, Java and Python with certificates and passwords; needs these languages
 	@CLIENTS=1 node tools/dist/run-tests.js foreign/clients

@@ -3,7 +3,8 @@
 # Does nothing when all are there. Tests whose program is missing are skipped, and fail where CI is set.
 #
 # Continuous integration also gets what checks the files in deploy/, into node_modules/.tools: helm and docker-compose where there is
-# micromamba, hadolint where there is Python. Where there is Go, it gets etcd and etcdctl 3.7 too; without them their tests are skipped.
+# micromamba, hadolint where there is Python. It gets Node.js 24 through micromamba as well, for `make test-node24`.
+# Where there is Go, it gets etcd and etcdctl 3.7 too; without them their tests are skipped.
 set -eu
 
 tools=node_modules/.tools
@@ -12,6 +13,8 @@ install_conda_tools() {
   command -v micromamba >/dev/null 2>&1 || return 0
   micromamba create -y -q -p "$tools/conda" -c conda-forge kubernetes-helm docker-compose >/dev/null ||
     echo "install-test-tools: no helm and no docker-compose from conda-forge" >&2
+  micromamba create -y -q -p "$tools/node-24" -c conda-forge nodejs=24 >/dev/null ||
+    echo "install-test-tools: no Node.js 24 from conda-forge" >&2
 }
 
 install_python_tools() {
