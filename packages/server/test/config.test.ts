@@ -34,6 +34,44 @@ function parse({ flags = {}, env = {}, file = SEED_FILE, members = {} }: Given =
   return parseConfig({ flags, env, readFile: () => file, memberIn: (dir) => members[dir] });
 }
 
+/** Parses the settings with further files, keyed by path. */
+function parseWith(env: Record<string, string>, files: Record<string, string> = {}): ConfigResult {
+  return parseConfig({ flags: {}, env, readFile: (path) => (path === '.env' ? SEED_FILE : files[path]) });
+}
+
+test('a secret comes from its file as written, without the end of the line, and is never printed', () => {
+  const env = { QUORATE_ROOT_PASSWORD_FILE: 'root', QUORATE_JOIN_TOKEN_FILE: 'token' };
+  const result = parseWith(env, { root: '"pass" #word\r\n', token: 'sixteen-characters\n' });
+  assert.ok(result.ok);
+  assert.deepEqual([result.config.rootPassword, result.config.joinToken], ['"pass" #word', 'sixteen-characters']);
+  assert.deepEqual(result.warnings, []);
+  assert.match(configTable(result.entries), /^QUORATE_ROOT_PASSWORD +\(secret\) +QUORATE_ROOT_PASSWORD_FILE root$/m);
+});
+
+test('quotes and # in a variable belong to the password of root', () => {
+  assert.equal(accepted({ env: { QUORATE_ROOT_PASSWORD: '"pass" #word\n' } }).rootPassword, '"pass" #word');
+});
+
+test('a root that could not log in is refused with the cause', () => {
+  const fromFile = { QUORATE_ROOT_PASSWORD_FILE: 'root' };
+  for (const [env, files, error] of [
+    [fromFile, {}, /^QUORATE_ROOT_PASSWORD_FILE root: there is no such file$/],
+    [fromFile, { root: '\n' }, /QUORATE_ROOT_PASSWORD_FILE root/],
+    [fromFile, { root: 'two lines\nof text' }, /QUORATE_ROOT_PASSWORD_FILE root.*line/],
+    [{ ...fromFile, QUORATE_ROOT_PASSWORD: 'a password' }, { root: 'a password' }, /set only one of the two$/],
+    [{ QUORATE_ROOT_PASSWORD: 'short' }, {}, /too short: at least 8 bytes/],
+    [{ QUORATE_ROOT_CERTIFICATE: 'true' }, {}, /needs the CA of the clients/],
+    [
+      { QUORATE_ROOT_CERTIFICATE: 'true', QUORATE_TLS_DIR: 'tls', QUORATE_TLS_CLIENT_CERT_AUTH: 'false' },
+      {},
+      /needs certificates to name users/,
+    ],
+  ] as const) {
+    const result = parseWith(env, files);
+    assert.match(result.ok ? 'accepted' : result.errors.join('\n'), error);
+  }
+});
+
 function accepted(given?: Given): Config {
   const result = parse(given);
   assert.ok(result.ok, result.ok ? '' : result.errors.join('\n'));

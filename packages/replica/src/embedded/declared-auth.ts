@@ -5,7 +5,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { isPassword } from '../adapters/passwords.js';
 import { type Member, QuorateError } from '../api/api.js';
-import type { AuthOptions, AuthUser } from '../arguments/auth-options.js';
+import type { AuthOptions, AuthRole, AuthUser } from '../arguments/auth-options.js';
 import { directDoor } from '../arguments/door.js';
 import { invalidArgument } from '../arguments/kinds.js';
 import { toKey } from '../member/key-value.js';
@@ -34,13 +34,31 @@ export function checkRanges({ roles = [] }: AuthOptions): void {
  * Applies the declared users and roles. Waits for a quorum indefinitely, unless the member stops.
  * Waits at most `versionWaitMs` for the cluster to reach a version that supports authentication.
  */
-export async function declareAuth(member: Member, options: AuthOptions, versionWaitMs: number): Promise<void> {
+export function declareAuth(member: Member, options: AuthOptions, versionWaitMs: number): Promise<void> {
+  const { rootPassword, roles = [], users = [] } = options;
+  const root = { name: 'root', password: rootPassword, roles: ['root'] };
+  return persist(member, versionWaitMs, () => apply(member, roles, [root, ...users]));
+}
+
+/**
+ * Adds root and enables authentication, unless it is enabled already: a password that root has changed since then stays. Without a
+ * password, root logs in with a certificate.
+ */
+export function declareRoot(member: Member, password: string | undefined, versionWaitMs: number): Promise<void> {
+  const root = { name: 'root', ...(password !== undefined && { password }), roles: ['root'] };
+  return persist(member, versionWaitMs, async () => {
+    if (!(await new MemberAuth(member).status()).enabled) await apply(member, [], [root]);
+  });
+}
+
+/** Repeats `attempt` until it succeeds, or fails for a lasting reason. */
+async function persist(member: Member, versionWaitMs: number, attempt: () => Promise<void>): Promise<void> {
   await member.ready();
   const deadlineMs = performance.now() + versionWaitMs;
   let refusal: QuorateError | undefined;
   for (;;) {
     try {
-      await apply(member, options);
+      await attempt();
       return;
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
@@ -55,9 +73,8 @@ export async function declareAuth(member: Member, options: AuthOptions, versionW
   }
 }
 
-async function apply(member: Member, { rootPassword, roles = [], users = [] }: AuthOptions): Promise<void> {
+async function apply(member: Member, roles: readonly AuthRole[], declared: readonly AuthUser[]): Promise<void> {
   const auth = new MemberAuth(member);
-  const declared = [{ name: 'root', password: rootPassword, roles: ['root'] }, ...users];
   // Check the declared passwords against the existing users before any write, so that a rejected `auth` option changes nothing.
   await auth.status();
   for (const { name, password } of declared) if (password !== undefined) changeableHashOf(member, name);

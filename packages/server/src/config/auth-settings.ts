@@ -1,8 +1,10 @@
 /** Settings for authentication, auditing and request rate limits. See docs/users.md. */
-import { duration, integer, text } from './kinds.js';
+import { boolean, duration, integer, text } from './kinds.js';
 import { type Setting, setting } from './setting.js';
 
 export interface AuthConfig {
+  readonly rootPassword: string | undefined;
+  readonly rootCertificate: boolean;
   readonly authToken: string;
   readonly authTokenTtlMs: number;
   readonly passwordBytesMin: number;
@@ -17,6 +19,18 @@ const REQUESTS_MAX = 1_000_000;
 const TOKENS = /^(?:simple|jwt(?:,[a-z-]+=[^,\p{Cc}]+)+)$/u;
 
 export const authSettings: { readonly [K in keyof AuthConfig]: Setting<NonNullable<AuthConfig[K]>> } = {
+  rootPassword: setting(
+    'QUORATE_ROOT_PASSWORD',
+    text('one line of at most 1024 characters', /^\P{Cc}{1,1024}$/u),
+    'first password of root: the member enables authentication before it serves any client',
+    { secret: true },
+  ),
+  rootCertificate: setting(
+    'QUORATE_ROOT_CERTIFICATE',
+    boolean,
+    'root logs in with a client certificate named root: the member enables authentication before it serves any client',
+    { default: false },
+  ),
   authToken: setting(
     'QUORATE_AUTH_TOKEN',
     text('simple, or jwt,sign-method=ES256,pub-key=FILE,priv-key=FILE,ttl=10m', TOKENS),

@@ -5,7 +5,8 @@
 import { formatAddress, isUnspecified, parseAddress } from './address.js';
 import { formatDurationMs } from './duration.js';
 import { type EnvValue, parseEnvFile } from './env-file.js';
-import { readingsOfVariable } from './readings.js';
+import { readingsOfVariable, withoutFileMarks } from './readings.js';
+import { checkRootRelations } from './root-relations.js';
 import {
   type Config,
   flagName,
@@ -17,6 +18,7 @@ import {
   settings,
 } from './settings.js';
 import { nearest } from './suggest.js';
+import { decodeSecret } from './text-file.js';
 import { checkTlsRelations } from './tls-relations.js';
 
 /** Default env file, used if it exists and --env-file is not given. */
@@ -79,7 +81,7 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
   const entries: ConfigEntry[] = [];
   for (const key of settingKeys) {
     const setting = settings[key] as Setting<unknown>;
-    const found = find(key, setting, sources, file);
+    const found = findValue(key, setting, sources, file, errors);
     const used = found && usedReading(key, found, values, sources);
     const isForPeople = key === 'logFormat' && found === undefined && sources.isTerminal === true;
     const unset = isForPeople ? 'text' : setting.default;
@@ -145,7 +147,7 @@ function isTyped(name: string): boolean {
 }
 
 function warnOfUnknown(where: string, names: readonly string[], warnings: string[]): void {
-  const known = [...settingKeys.map((key) => settings[key].name), ...OTHER_VARIABLES];
+  const known = [...settingKeys.flatMap((key) => variablesOf(settings[key])), ...OTHER_VARIABLES];
   for (const name of names) {
     if (known.includes(name)) continue;
     const suggestion = nearest(name, known);
@@ -155,14 +157,46 @@ function warnOfUnknown(where: string, names: readonly string[], warnings: string
   }
 }
 
+/** A secret has a second variable, which names a file. Container platforms and systemd hand out secrets as files. */
+function variablesOf({ name, secret }: Pick<Setting<unknown>, 'name' | 'secret'>): readonly string[] {
+  return secret ? [name, `${name}_FILE`] : [name];
+}
+
+/** Finds a setting's value, and reads a secret from its file. If that fails, adds to `errors` and returns undefined. */
+function findValue(
+  key: SettingKey,
+  setting: Setting<unknown>,
+  sources: ConfigSources,
+  file: ReturnType<typeof readEnvFile>,
+  errors: string[],
+): Found | undefined {
+  const [name = '', fileVariable] = variablesOf(setting);
+  const given = find(name, sources.flags[key], sources, file);
+  const named = fileVariable === undefined ? undefined : find(fileVariable, undefined, sources, file);
+  if (named === undefined) {
+    // Quotes and # in a variable belong to a password.
+    const isVerbatim = key === 'rootPassword' && given?.origin === 'environment';
+    return isVerbatim ? { ...given, readings: [withoutFileMarks(given.readings[0] ?? '')] } : given;
+  }
+  const path = named.readings.at(-1) ?? '';
+  try {
+    if (given !== undefined) throw new Error(`${name} is set too (${given.origin}); set only one of the two`);
+    const content = sources.readFile(path);
+    if (content === undefined) throw new Error('there is no such file');
+    return { readings: [decodeSecret(Buffer.from(content))], origin: `${fileVariable} ${path}` };
+  } catch (error) {
+    errors.push(`${fileVariable} ${path}: ${error instanceof Error ? error.message : String(error)}`);
+    return undefined;
+  }
+}
+
 /** An empty value counts as not set: `SERVICE_RAFT_JOIN_ADDR=` in an env file means "no address". */
 function find(
-  key: SettingKey,
-  { name }: Setting<unknown>,
+  name: string,
+  flag: string | undefined,
   sources: ConfigSources,
   file: ReturnType<typeof readEnvFile>,
 ): Found | undefined {
-  const flag = sources.flags[key];
   if (flag !== undefined) return { readings: [flag], origin: `flag --${flagName(name)}` };
   const variable = readingsOfVariable(sources.env[name] ?? '');
   if (variable.at(-1) !== '') return { readings: variable, origin: 'environment' };
@@ -223,7 +257,7 @@ function requirePresence(key: SettingKey, values: Partial<Record<SettingKey, unk
   errors.push(`${name} is required: set it, or give --${flagName(name)}; allowed: ${kind.allowed}`);
 }
 
-/** Derives the advertised addresses from the listen addresses. */
+/** Derives the settings that follow from others, such as the advertised addresses from the listen addresses. */
 function derive(
   values: Partial<Record<SettingKey, unknown>>,
   entries: ConfigEntry[],
@@ -251,6 +285,11 @@ function derive(
   const raft = config.raftAddress === undefined ? undefined : parseAddress(config.raftAddress);
   if (raft !== undefined && config.raftAdvertiseAddress === undefined && 'raftAdvertiseAddress' in values) {
     fill('raftAdvertiseAddress', formatAddress(raft), 'from SERVICE_RAFT_ADDR');
+  }
+  const certAuth = entries.find((entry) => entry.key === 'tlsClientCertAuth');
+  if (config.rootCertificate === true && certAuth?.origin === 'default') {
+    values.tlsClientCertAuth = true;
+    entries[entries.indexOf(certAuth)] = { ...certAuth, value: 'true', origin: 'from QUORATE_ROOT_CERTIFICATE' };
   }
   const advertised = config.raftAdvertiseAddress === undefined ? undefined : parseAddress(config.raftAdvertiseAddress);
   if (advertised !== undefined && isUnspecified(advertised)) {
@@ -290,6 +329,7 @@ function checkRelations(config: Partial<Config>, errors: string[], warnings: str
     }
   }
   checkTlsRelations(config, errors, warnings);
+  checkRootRelations(config, errors, warnings);
   if (config.debug === true) return;
   checkFounding(config, errors);
   if (config.raftAddress !== undefined && config.raftAddress === config.serverAddress) {

@@ -16,7 +16,7 @@ export interface Setting<T> {
   readonly required: 'always' | 'raft' | 'founder' | 'no';
   /** One-line description, shown in `--help` and in the documentation. */
   readonly doc: string;
-  /** Whether the value is a secret, which must never be printed. */
+  /** Whether the value is a secret, which must never be printed. The variable NAME_FILE can name a file that holds the secret. */
   readonly secret: boolean;
   /** The OpenOptions field that receives this setting's value unchanged. */
   readonly option?: keyof OpenOptions | undefined;

@@ -28,6 +28,7 @@ import type { Log } from './log.js';
 import { locateMembers } from './moved-members.js';
 import { openTls, type PortSecurity } from './open-tls.js';
 import { openUsers, type ServerUsers } from './open-users.js';
+import { secureStart } from './secure-start.js';
 
 type GivenOption =
   | 'name'
@@ -174,6 +175,9 @@ async function startWith(
   api.attach(member, recordedFounders(config, member));
   etcd.attach(member);
   announceReady(member, log);
+  const addresses = [config.serverAddress, ...(etcdOptions?.clientAddresses ?? [])];
+  const requireCertificates = tls.isRequired && tls.clients?.requiresCertificate === true;
+  void secureStart(member, config, { addresses, requireCertificates }, log);
   const claimed = (reason: string | undefined): void => {
     api.health.misplaced = reason;
   };

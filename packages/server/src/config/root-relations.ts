@@ -1,0 +1,27 @@
+/** Checks that a cluster which enables authentication at its first start lets root log in and members join. */
+import type { Config } from './settings.js';
+
+/** Whether the member must enable authentication before it serves clients. */
+export function declaresRoot({ rootPassword, rootCertificate }: Partial<Config>): boolean {
+  return rootPassword !== undefined || rootCertificate === true;
+}
+
+export function checkRootRelations(config: Partial<Config>, errors: string[], warnings: string[]): void {
+  if (!declaresRoot(config)) return;
+  const { rootPassword, passwordBytesMin = 0, tlsDir } = config;
+  if (rootPassword !== undefined && Buffer.byteLength(rootPassword) < passwordBytesMin) {
+    errors.push(`QUORATE_ROOT_PASSWORD is too short: at least ${passwordBytesMin} bytes (QUORATE_PASSWORD_MIN)`);
+  }
+  if (config.rootCertificate === true && (tlsDir ?? config.tlsCaFile) === undefined) {
+    errors.push('QUORATE_ROOT_CERTIFICATE needs the CA of the clients: set QUORATE_TLS_DIR or QUORATE_TLS_CA_FILE');
+  }
+  if (config.rootCertificate === true && config.tlsClientCertAuth === false) {
+    errors.push('QUORATE_ROOT_CERTIFICATE needs certificates to name users: remove QUORATE_TLS_CLIENT_CERT_AUTH=false');
+  }
+  const haveCertificates = (tlsDir ?? (config.tlsCertFile && config.peerTlsCaFile)) !== undefined;
+  if (!haveCertificates && config.joinToken === undefined && (config.raftJoinAddresses ?? []).length > 0) {
+    warnings.push(
+      'with authentication on, no member can join without proof: set QUORATE_JOIN_TOKEN or QUORATE_TLS_DIR at all members',
+    );
+  }
+}

@@ -1,0 +1,52 @@
+/** Enables authentication at a cluster's first start, or warns that strangers can reach a port that asks for nothing. */
+import { isIP } from 'node:net';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Member } from '@quorate/replica';
+import { declareRoot } from '@quorate/replica/internal';
+import { errorFields } from '../common/error-fields.js';
+import { parseAddress } from '../config/address.js';
+import { declaresRoot } from '../config/root-relations.js';
+import type { Config } from '../config/settings.js';
+import type { Log } from './log.js';
+
+/** Milliseconds between two attempts to enable authentication. The obstacle may be a member that an operator is about to upgrade. */
+const RETRY_MS = 5_000;
+
+export interface ClientPorts {
+  /** The host:port of each listener for clients. */
+  readonly addresses: readonly string[];
+  /** True if no client gets in without a certificate. */
+  readonly requireCertificates: boolean;
+}
+
+/** Resolves when the member is ready and as secure as its settings demand, or when the member has stopped. Never rejects. */
+export async function secureStart(member: Member, config: Config, ports: ClientPorts, log: Log): Promise<void> {
+  const stopped = new AbortController();
+  void member.stopped.then(() => stopped.abort());
+  while (!stopped.signal.aborted) {
+    try {
+      await member.ready();
+      if (member.door.rights().auth.isEnabled) return;
+      if (!declaresRoot(config)) return warnIfOpen(ports, log);
+      await declareRoot(member, config.rootPassword, config.raftTimeoutMs);
+      return log.info('authentication is enabled, with the user root');
+    } catch (error) {
+      const isStopping = stopped.signal.aborted || (error as { readonly code?: unknown }).code === 'stopped';
+      if (isStopping || !declaresRoot(config)) return;
+      log.error(errorFields(error), 'cannot enable authentication, so no client is served');
+      await delay(RETRY_MS, undefined, { signal: stopped.signal }).catch(() => {});
+    }
+  }
+}
+
+function warnIfOpen({ addresses, requireCertificates }: ClientPorts, log: Log): void {
+  const open = requireCertificates ? [] : addresses.filter((address) => !isLoopback(address));
+  if (open.length === 0) return;
+  const advice = 'set QUORATE_ROOT_PASSWORD or QUORATE_TLS_DIR (docs/security.md), or listen on localhost';
+  log.warn({ addresses: open, advice }, 'anybody who reaches this port can read and write all keys');
+}
+
+function isLoopback(address: string): boolean {
+  const { host = '' } = parseAddress(address) ?? {};
+  return host === 'localhost' || host === '::1' || (isIP(host) === 4 && host.startsWith('127.'));
+}
