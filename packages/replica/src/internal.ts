@@ -11,7 +11,6 @@ export { RareReports } from './adapters/rare-reports.js';
 export { systemClock, systemRandom } from './adapters/system.js';
 export { type Memory, memoryThere } from './arguments/memory-quota.js';
 export { readVarint, varintBytes, writeVarint } from './codec/integers.js';
-export { declareRoot } from './embedded/declared-auth.js';
 export { COMPARE_RESULTS, SORT_ORDERS, SORT_TARGETS } from './embedded/etcd-names.js';
 export { randomLeaseId, updateOf } from './embedded/put-updates.js';
 export { type SlicedTask, slicedWork } from './member/sliced-work.js';
