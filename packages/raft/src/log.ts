@@ -254,6 +254,11 @@ export class RaftLog {
     return page;
   }
 
+  /** Takes back the entries that were handed out and not applied. The next batch begins with them. */
+  takeBackUnapplied(): void {
+    this.handedToApply = this.applied;
+  }
+
   /** Advances the applied index. Ignores an index that an installed snapshot already covers [B19]. */
   appliedTo(index: number): void {
     if (index <= this.applied) return;

@@ -4,7 +4,8 @@
  * Watchers receive the events of all these entries in one batch, because notifying watchers is expensive. Notifying a thousand watchers
  * takes longer than all other work in an event loop turn.
  */
-import type { Entry, Raft } from '@quorate/raft';
+import type { Entry } from '@quorate/raft';
+import type { Raft } from '@quorate/raft/internal';
 import { carriesTime } from '../store/index.js';
 import type { WatchHub } from '../watch/index.js';
 import { type Failure, tooManyResults } from './common/failure.js';
@@ -30,6 +31,8 @@ export interface ApplierOwner {
   readonly work: WorkMeter;
   /** Maximum number of key-values in the answer to one command. */
   readonly resultsMax: number;
+  /** Bytes of work (store/cost.ts) after which a turn applies no further entry. */
+  readonly workBytesMax: number;
   applyConfig(entry: Entry): void;
   /** Called when a member has published its name or addresses. */
   published(): void;
@@ -48,15 +51,18 @@ export class Applier {
     this.#tooManyResults = tooManyResults(owner.resultsMax);
   }
 
-  apply(state: StateMachine, entries: readonly Entry[]): void {
-    if (entries.length === 0) return;
-    const { raft, requests, watches, work } = this.#owner;
+  /** Applies entries until the turn's budget of work is spent, and returns their number. Raft hands the others out again in the next turn. */
+  apply(state: StateMachine, entries: readonly Entry[]): number {
+    if (entries.length === 0) return 0;
+    const { raft, requests, watches, work, workBytesMax } = this.#owner;
+    const endBytes = state.workBytes + workBytesMax;
     work.begin();
     watches.gather();
     this.#events = 0;
     this.#delivered = 0;
     // An indexed loop, because for-of allocates an object per entry until V8 has optimised the code.
-    for (let at = 0; at < entries.length; at += 1) {
+    let at = 0;
+    for (; at < entries.length && state.workBytes < endBytes; at += 1) {
       const entry = entries[at] as Entry;
       if (entry.type === 'config') {
         this.#owner.applyConfig(entry);
@@ -69,7 +75,9 @@ export class Applier {
     if (this.#events > 0) work.eventsPublished(this.#events);
     work.end();
     raft.applied(state.appliedIndex);
+    if (at < entries.length) raft.core.log.takeBackUnapplied();
     requests.release(state.appliedIndex);
+    return at;
   }
 
   #applyNormal(state: StateMachine, entry: Entry): void {

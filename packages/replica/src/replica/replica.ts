@@ -162,6 +162,7 @@ export class Replica implements NetworkInput {
       watches: this.watches,
       work: this.#work,
       resultsMax,
+      workBytesMax: limits.committedBytesPerTurnMax,
       applyConfig: (entry) => this.#applyConfig(entry),
       published: () => this.#updatePeers(),
     });
@@ -419,7 +420,6 @@ export class Replica implements NetworkInput {
 
   #carryOut(ready: Ready): void {
     this.turns.entriesAppended += ready.entries.length;
-    this.turns.entriesApplied += ready.committedEntries.length;
     if (ready.softState !== undefined) this.#roleChanged(ready.softState.leader);
     this.#outbox.sendReady(ready, this.#nowTick);
     const installed = ready.snapshot && this.#install(ready.snapshot.index);
@@ -427,7 +427,7 @@ export class Replica implements NetworkInput {
     this.#persistence.write(ready, () => {
       if (installed !== undefined) this.#snapshots.installed(installed);
     });
-    this.#applier.apply(this.#state, ready.committedEntries);
+    this.turns.entriesApplied += this.#applier.apply(this.#state, ready.committedEntries);
     for (const state of ready.readStates) this.#reads.confirm(state);
     const { pending } = this.#reads;
     this.#reads.release(this.#state.appliedIndex);

@@ -4,6 +4,9 @@
  *
  * The leader asks costOf() for an upper bound before it proposes a command, and reserves that much (replica/upkeep/reservations.ts).
  *
+ * The store counts the work that commands really do, in Keyspace.workBytes. That count ends a turn (replica/applier.ts) and makes a
+ * snapshot due (replica/snapshots/snapshots.ts). Members may count differently, so the count must never affect a command's result.
+ *
  * Work is measured in bytes, so that it can be added to the size of the log. One byte of work takes roughly as long as replaying one byte
  * of small puts.
  */
@@ -21,6 +24,10 @@ const PUT_HEAP_BYTES = 72;
 const NUMBER_BYTES_MAX = 17;
 /** Work for each byte that a merge parses. */
 const MERGE_WORK_BYTES = 8;
+/** Work for each key that a deletion removes one by one. */
+export const DELETE_WORK_BYTES = 64;
+/** Work for each key that the comparison of a range visits. */
+export const COMPARE_WORK_BYTES = 4;
 
 /** Upper bounds on the cost of one command, or of several together. */
 export class Cost {

@@ -3,6 +3,7 @@
  * for validation and for assigning revisions.
  */
 import type { Platform } from '../seams/platform.js';
+import { DELETE_WORK_BYTES } from './cost.js';
 import { KeyTable } from './key-table.js';
 import { Leases } from './leases.js';
 import { RECORD_HEADER_BYTES_MAX, RecordReader, writeRecord } from './record.js';
@@ -49,6 +50,8 @@ export class Keyspace {
    */
   chargedBytes = 0;
   chargedHistoryBytes = 0;
+  /** Bytes of work so far that the length of the commands does not show (cost.ts). */
+  workBytes = 0;
   /** Estimated bytes of all puts so far. This count only grows. */
   writtenBytes = 0;
 
@@ -103,6 +106,7 @@ export class Keyspace {
   delete(key: Key, head: Version, revision: number, order: number): Version {
     this.record.read(head);
     this.bytes += VERSION_OVERHEAD_BYTES;
+    this.workBytes += DELETE_WORK_BYTES;
     this.historyBytes += deletedBytes(key.length, this.record.recordBytes);
     this.leases.move(key, this.record.lease, NO_LEASE);
     const tombstone = this.versions.addTombstone(this.versions.keyHandle(head), revision, order, head);

@@ -84,7 +84,7 @@ export const REVISION_MAX: number = 2 ** 52;
 
 export class Store {
   readonly #platform: Platform;
-  /** Only history-scan.ts and tests read this field from outside. */
+  /** Only history-scan.ts, the count of work (cost.ts) and tests read this field from outside. */
   readonly keyspace: Keyspace;
   readonly #control: Control;
   readonly #sweeper: Sweeper;
@@ -426,7 +426,7 @@ export class Store {
   }
 
   #transaction(writer: Writer, operation: TxnOperation): Response {
-    const path = choosePath(operation, this.keyspace.tree.root, this.keyspace.record);
+    const path = choosePath(operation, this.keyspace);
     return writer.checkTransaction(operation, path) ?? writer.transaction(operation, path);
   }
 

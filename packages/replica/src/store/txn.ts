@@ -10,11 +10,13 @@
  * - The check ignores a delete whose `rangeEnd` is '\0'.
  */
 import { compareBytes, unreachable } from './bytes.js';
+import { COMPARE_WORK_BYTES } from './cost.js';
 import { Cursor, EVERY_KEY_FROM } from './cursor.js';
 import { KeyRanges } from './key-ranges.js';
+import type { Keyspace } from './keyspace.js';
 import { LEASE_TTL_SECONDS_MAX } from './leases.js';
 import type { RecordReader } from './record.js';
-import { type Node, newestVersion } from './tree.js';
+import { newestVersion } from './tree.js';
 import type { Compare, CompareResult, Key, Operation, StoreErrorCode, TxnOperation } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
@@ -135,10 +137,10 @@ export function isReadOnly(txn: TxnOperation): boolean {
  * Returns the branch taken by the transaction and by each nested transaction, in execution order. All compares see the state before the
  * outer transaction [E12].
  */
-export function choosePath(txn: TxnOperation, root: Node, record: RecordReader): boolean[] {
+export function choosePath(txn: TxnOperation, keyspace: Keyspace): boolean[] {
   const path: boolean[] = [];
   const visit = (nested: TxnOperation): void => {
-    const succeeded = nested.compares.every((compare) => isSatisfied(compare, root, record));
+    const succeeded = nested.compares.every((compare) => isSatisfied(compare, keyspace));
     path.push(succeeded);
     for (const operation of succeeded ? nested.success : nested.failure) {
       if (operation.kind === 'txn') visit(operation);
@@ -152,7 +154,9 @@ export function choosePath(txn: TxnOperation, root: Node, record: RecordReader):
  * Returns true if every key in the range satisfies the condition. For a range without keys, a condition on the value is false, and any
  * other field is compared as if it were 0 [E12].
  */
-function isSatisfied(compare: Compare, root: Node, record: RecordReader): boolean {
+function isSatisfied(compare: Compare, keyspace: Keyspace): boolean {
+  const { record } = keyspace;
+  const { root } = keyspace.tree;
   if (compare.rangeEnd === undefined) {
     const version = newestVersion(root, record.versions, compare.key);
     if (version === NO_VERSION || isTombstone(version)) return isSatisfiedByNothing(compare);
@@ -161,6 +165,7 @@ function isSatisfied(compare: Compare, root: Node, record: RecordReader): boolea
   let isEmpty = true;
   const cursor = new Cursor(root, record.versions, compare, true);
   for (let { version } = cursor; version !== NO_VERSION; cursor.next(), version = cursor.version) {
+    keyspace.workBytes += COMPARE_WORK_BYTES;
     if (!isTombstone(version)) {
       isEmpty = false;
       if (!satisfies(compare.result, compareVersion(compare, version, record))) return false;

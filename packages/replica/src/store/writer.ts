@@ -6,6 +6,7 @@
  */
 import { updatedValue } from '@quorate/proto/updates';
 import { unreachable } from './bytes.js';
+import { workOfPut } from './cost.js';
 import { Cursor } from './cursor.js';
 import type { Keyspace } from './keyspace.js';
 import { LEASES_MAX, lastingMs } from './leases.js';
@@ -262,7 +263,9 @@ export class Writer {
     const computation = operation.update?.computation;
     if (computation === undefined) return undefined;
     const head = this.#keyspace.tree.find(operation.key);
-    const value = updatedValue(computation, this.#valueOf(head), operation.value);
+    const present = this.#valueOf(head);
+    this.#keyspace.workBytes += workOfPut(operation, present?.length ?? 0);
+    const value = updatedValue(computation, present, operation.value);
     if (typeof value === 'string') return refusal(value);
     this.#computedBytes += value.length;
     const valueBytesMax = this.#limits?.valueBytesMax ?? COMPUTED_BYTES_MAX;
@@ -363,7 +366,10 @@ export class Writer {
     } else if (operation.returnPrevious || operation.ignoreValue || operation.ignoreLease) {
       const present = keyspace.keyValue(key, head);
       previous = operation.returnPrevious ? present : undefined;
-      value = operation.ignoreValue ? present.value : value;
+      if (operation.ignoreValue) {
+        value = present.value;
+        keyspace.workBytes += workOfPut(operation, value.length);
+      }
       lease = operation.ignoreLease ? present.lease : lease;
     }
     if (operation.update !== undefined) {

@@ -1,10 +1,11 @@
 /** Tests that a write is charged what it stores and does, however small its request is. */
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it, mock } from 'node:test';
 import type { Computation } from '@quorate/proto/updates';
-import { type Command, type Operation, putOf, type TxnOperation } from '../../src/store/index.js';
+import { type Command, type Operation, putOf, Store, type TxnOperation } from '../../src/store/index.js';
 import { VirtualCluster, type VirtualMember } from './virtual-cluster.js';
 
+const MiB = 1024 * 1024;
 const QUOTA_BYTES = 1_000_000;
 const DOCUMENT = Buffer.from(JSON.stringify({ text: 'x'.repeat(50_000) }));
 const KEEP = putOf('key', Buffer.alloc(0), { ignoreValue: true });
@@ -125,5 +126,94 @@ describe('concurrent writes under a quota', () => {
     assert.deepEqual(outcomes.slice(-5), ['no-space', 'txn', 'delete', 'lease-end', 'compact']);
     cluster.until(() => leader.store.alarms().length === 0);
     assert.equal(leader.put('a', 'b').kind, 'put');
+  });
+});
+
+describe('small requests that do much work', () => {
+  const ALL = { key: 'k', rangeEnd: 'l' };
+  const many = Array.from({ length: 999 }, (_, n) => putOf(`k${n}`, Buffer.alloc(0)));
+  const scan = { ...ALL, target: 'mod', result: 'greater', operand: 0 } as const;
+  const COSTLY: Readonly<Record<string, Write>> = {
+    merges: computed('merge', '{"n":1}'),
+    'merges that are refused': computed('merge', '{'),
+    'puts that keep the value': KEEP,
+    'comparisons of a range': { kind: 'txn', compares: Array(15).fill(scan), success: [], failure: [] },
+  };
+
+  function filled(snapshotLogBytesMin: number): VirtualCluster {
+    const cluster = new VirtualCluster(1, { snapshotLogBytesMin, limits: { committedBytesPerTurnMax: 100_000 } });
+    cluster.theLeader.ask(txn([putOf('key', DOCUMENT), ...many]));
+    return cluster;
+  }
+
+  /** Returns the number of writes that each turn applies. */
+  function turnsOf(cluster: VirtualCluster, writes: readonly Write[]): number[] {
+    const member = cluster.theLeader;
+    member.turnDelayMs = 2;
+    const answers = writes.map((write) => member.execute(write));
+    const counts = new Set([0]);
+    cluster.until(() => counts.add(answers.filter(({ result }) => result?.ok).length).has(writes.length));
+    return [...counts].slice(1).map((count, at) => count - ([...counts][at] ?? 0));
+  }
+
+  for (const [name, write] of Object.entries(COSTLY)) {
+    it(`end the turn: ${name}`, () => {
+      const perTurn = name.startsWith('merges') ? 1 : 2;
+      assert.deepEqual(turnsOf(filled(32 * MiB), times(10, write)), Array(10 / perTurn).fill(perTurn));
+    });
+
+    it(`make a snapshot due, once: ${name}`, () => {
+      const cluster = filled(MiB);
+      const { snapshots } = cluster.theLeader.replica ?? assert.fail();
+      burst(cluster, cluster.theLeader, times(25, write));
+      cluster.run(1_000);
+      const { takenTotal } = snapshots;
+      assert.ok(takenTotal > 0);
+      cluster.theLeader.put('a', 'b');
+      cluster.run(1_000);
+      assert.equal(snapshots.takenTotal, takenTotal);
+    });
+  }
+
+  it('end the turn: deletions of ranges', () => {
+    const cluster = filled(32 * MiB);
+    const prefixes = ['a', 'b', 'c', 'd'];
+    for (const prefix of prefixes) cluster.theLeader.ask(txn(many.map((put) => ({ ...put, key: prefix + put.key }))));
+    const writes = prefixes.map((key): Write => ({ kind: 'delete', key, rangeEnd: `${key}z`, returnPrevious: false }));
+    assert.deepEqual(turnsOf(cluster, writes), [2, 2]);
+  });
+
+  it('wait outside the log while it holds enough work, also without a quota', () => {
+    const cluster = new VirtualCluster(1);
+    const member = cluster.theLeader;
+    const { raft } = member.replica ?? assert.fail();
+    member.ask(putOf('key', Buffer.alloc(MiB)));
+    const { lastIndex } = raft;
+    const answers = times(70, KEEP).map((write) => member.execute(write));
+    assert.equal(raft.lastIndex - lastIndex, 65);
+    cluster.until(() => answers.every(({ result }) => result?.ok));
+  });
+
+  it('are replayed in slices, between which compacted versions are freed', () => {
+    const cluster = new VirtualCluster(1);
+    const member = cluster.theLeader;
+    member.ask(putOf('key', DOCUMENT));
+    for (let round = 0; round < 20; round++) {
+      burst(cluster, member, times(20, KEEP));
+      member.ask({ kind: 'compact', revision: member.store.revision });
+    }
+    cluster.run(1_000);
+    member.kill();
+    let peakBytes = 0;
+    const { apply } = Store.prototype;
+    const spy = mock.method(Store.prototype, 'apply', function (this: Store, ...given: Parameters<Store['apply']>) {
+      peakBytes = Math.max(peakBytes, this.bytes);
+      return apply.apply(this, given);
+    });
+    member.start();
+    cluster.until(() => cluster.leader !== undefined);
+    spy.mock.restore();
+    assert.equal(member.store.get('key')?.version, 401);
+    assert.ok(peakBytes < 5 * MiB, `${peakBytes} bytes`);
   });
 });

@@ -12,7 +12,7 @@ import type { LogPosition } from '../../wal/log.js';
 import { logBytes, recoverWal } from '../../wal/recovery.js';
 import { listSnapshots, readSnapshot, removeSnapshots, type SnapshotFile } from '../../wal/snapshot-file.js';
 import type { Wal, WalOptions } from '../../wal/wal.js';
-import { ENTRY_BYTES_MIN, LOG_MEMORY_BYTES, SWEEP_KEYS_PER_TICK } from '../common/limits.js';
+import { ENTRY_BYTES_MIN, LOG_MEMORY_BYTES, REPLICA_LIMITS, SWEEP_KEYS_PER_TICK } from '../common/limits.js';
 import { StateMachine } from '../state/state-machine.js';
 
 /** Limits how much memory is preallocated for replaying the log, relative to the size of the snapshot. */
@@ -43,10 +43,13 @@ export function* recover(seams: RecoverySeams, options: WalOptions): Generator<v
   const garbage = new ReplayGarbage(state.store);
   let step = reader.next();
   while (step.done !== true) {
-    state.replay(step.value);
+    let at = 0;
+    do {
+      at = state.replay(step.value, at, REPLICA_LIMITS.committedBytesPerTurnMax);
+      yield;
+      yield* garbage.sweepIfDue();
+    } while (at < step.value.length);
     recent.push(step.value);
-    yield;
-    yield* garbage.sweepIfDue();
     step = reader.next(recent.before.index);
   }
   state.store.endExpecting();

@@ -82,7 +82,7 @@ export interface ReplicaLimits {
   readonly inflightBytesMax: number;
   /** The leader refuses proposals as busy while its uncommitted entries exceed this many bytes. */
   readonly uncommittedBytesMax: number;
-  /** Maximum bytes of committed entries to apply per iteration of the replica's main loop. */
+  /** Maximum bytes of committed entries to apply per iteration of the replica's main loop, and maximum bytes of their work (store/cost.ts). */
   readonly committedBytesPerTurnMax: number;
   /** Overrides LOG_MEMORY_STEP_BYTES. The other limits on the in-memory log (LOG_MEMORY_BYTES, LOG_MEMORY_BYTES_MAX) scale with it. */
   readonly logMemoryStepBytes: number;

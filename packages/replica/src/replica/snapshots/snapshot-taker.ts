@@ -1,10 +1,10 @@
 /**
  * Takes snapshots of this member's own state, for its own restart.
  *
- * A snapshot is due when the log written since the last snapshot is larger than that snapshot, or larger than the current state. This rule
- * bounds two costs:
+ * A snapshot is due when the log written since the last snapshot is larger than that snapshot, or larger than the current state. The work
+ * of its entries (store/cost.ts) counts as log. This rule bounds two costs:
  * - A restart replays at most about one snapshot's worth of log.
- * - Snapshots write no more bytes to disk than the log does, or up to twice as many while the state is growing.
+ * - Snapshots write no more bytes to disk than that log has, or up to twice as many while the state is growing.
  *
  * The state is frozen in O(1) and written in slices, with a byte limit per tick, while the member keeps serving writes. The file is
  * finalised only when the local log is durable up to the snapshot's index. Otherwise a crash could leave a snapshot ahead of its log. The

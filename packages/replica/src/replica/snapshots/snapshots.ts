@@ -59,6 +59,8 @@ export class Snapshots {
   #newest: SnapshotFile | undefined;
   /** A received snapshot that Raft has not yet accepted or rejected. */
   #arrived: ArrivedSnapshot | undefined;
+  /** StateMachine.workBytes at the newest snapshot, or at the one that is being taken. */
+  #coveredWorkBytes = 0;
   #aborted = false;
   takenTotal = 0;
   /** Snapshot transfer counters for each peer, by member id. */
@@ -190,6 +192,7 @@ export class Snapshots {
     assert(arrived?.metadata.index === index, () => `no snapshot of index ${index} has arrived`);
     this.#arrived = undefined;
     this.#taker.abort();
+    this.#coveredWorkBytes = 0;
     this.exchangedWith(arrived.from).received += 1;
     this.#owner.trace.event('snapshot-installed', { index, from: arrived.from });
     return arrived;
@@ -241,7 +244,7 @@ export class Snapshots {
   }
 
   #maybeTake(): void {
-    const { store } = this.#owner.state();
+    const { store, workBytes } = this.#owner.state();
     if (this.#taker.active || this.#receiver.active || this.#owner.state().appliedIndex <= this.index) return;
     // Take a snapshot when the log outgrows the serialised state or the last snapshot, whichever is smaller. Without the second limit, a
     // growing state could postpone snapshots forever.
@@ -249,7 +252,8 @@ export class Snapshots {
     // The state's size in memory would be a poor threshold: it can be three times the serialised size, so restarts would replay more log.
     const bytes = Math.min(store.streamBytes, this.#newest?.bytes ?? 0);
     const dueBytes = Math.max(this.#options.snapshotLogBytesMin, bytes) * this.#patience();
-    if (this.#owner.wal.bytesAfter(this.index) < dueBytes) return;
+    if (this.#owner.wal.bytesAfter(this.index) + workBytes - this.#coveredWorkBytes < dueBytes) return;
+    this.#coveredWorkBytes = workBytes;
     this.#taker.start(this.#owner.state().freeze());
   }
 

@@ -51,6 +51,8 @@ export class StateMachine {
   #index: number;
   #term: number;
   #config: ConfigState;
+  /** Bytes of work that the applied entries have done beyond their own length (store/cost.ts). The count starts at 0 in a loaded state. */
+  workBytes = 0;
 
   constructor(
     platform: Platform,
@@ -131,7 +133,10 @@ export class StateMachine {
     }
     const command = commandIn(this.#platform, data);
     if (command === undefined) return NO_COMMAND;
+    const { keyspace } = this.store;
+    const { workBytes } = keyspace;
     const applied = this.store.apply(command, resultsMax, mayPostpone);
+    this.workBytes += keyspace.workBytes - workBytes;
     const { response, events, isPartial, deferred, hasTooManyResults, hasTooManyEvents, walks } = applied;
     return {
       kind: command.operation.kind,
@@ -151,9 +156,14 @@ export class StateMachine {
     this.directory.applyConfigChange(decodeConfigChange(entry.data), config);
   }
 
-  /** Replays entries at startup, before the Raft instance exists. Plain puts are decoded in place to avoid allocating per entry. */
-  replay(run: EntryRun): void {
-    for (let at = 0; at < run.length; at += 1) {
+  /**
+   * Replays entries at startup, before the Raft instance exists. Plain puts are decoded in place to avoid allocating per entry.
+   *
+   * Begins at position `from` of the run and stops after `workBytesMax` of work. Returns the position of the next entry.
+   */
+  replay(run: EntryRun, from: number, workBytesMax: number): number {
+    const endBytes = this.workBytes + workBytesMax;
+    for (let at = from; at < run.length; at += 1) {
       if (run.type(at) === 'config') {
         const entry = run.at(at);
         this.applyConfig(entry, applyConfigChange(this.#config, decodeConfigChange(entry.data)));
@@ -162,8 +172,10 @@ export class StateMachine {
       } else {
         // Nobody reads the response during replay, so do not collect any key-values for it.
         this.apply(run.at(at), undefined, 0);
+        if (this.workBytes >= endBytes) return at + 1;
       }
     }
+    return run.length;
   }
 
   /** Returns a point-in-time view of the state in O(1). */
