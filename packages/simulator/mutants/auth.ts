@@ -19,7 +19,7 @@ export const rights: readonly Mutant[] = [
     bug: 'B78',
     name: 'users-sleep-after-a-snapshot',
     planted: 'store: after a restart or a snapshot, rights count only from the next change of users or roles on',
-    edits: [inReplica('store/auth/rights', 'new Judge(this.#state, leases)', 'new Judge({ ...NO_AUTH }, leases)')],
+    edits: [inReplica('store/auth/rights', 'new Judge(this.#state,', 'new Judge({ ...NO_AUTH },')],
   },
   {
     ...found,

@@ -9,7 +9,7 @@ import { StoreError } from '../common/errors.js';
 import { endable } from '../common/generators.js';
 import { octets } from '../common/octets.js';
 import type { KeyValue } from '../store/backend.js';
-import type { BasicStore } from '../store/basic-store.js';
+import { BasicStore } from '../store/basic-store.js';
 import {
   type DeleteOptions,
   type DeleteResult,
@@ -19,7 +19,6 @@ import {
   type PutResult,
 } from '../store/kv-options.js';
 import { op } from '../store/operations.js';
-import { markerOf } from '../store/writes.js';
 import { asBytes, asJson, asText, type Codec, checkedBy, type Schema } from './codecs.js';
 import { follow } from './follow.js';
 import { warn } from './retry.js';
@@ -98,14 +97,14 @@ export class Value<Input, Output = Input, Absent = undefined> {
     const taken = optionsOf('update', options, PUT_OPTIONS);
     const left = budget(this.#store.clock, taken);
     const hasLease = (taken.lease ?? taken.keepLease ?? taken.ttlMs) !== undefined;
-    const markerKey = taken.once === undefined ? undefined : markerOf(taken.once, [op.put(this.#key, '')]);
+    const writes = BasicStore.writesOf(this.#store);
     for (let attempts = 1; ; attempts += 1) {
       const found = await this.#store.kv.get(this.#key, left());
       // Check for the marker key, which exists if an update with this `once` id was already applied.
       // Read the marker after the value. Otherwise a delayed earlier attempt could commit between the two reads, and the callback would be
       // run on a value that is already updated.
-      const marker = markerKey === undefined ? undefined : await this.#store.kv.get(markerKey, left());
-      if (marker !== undefined) return await this.#repeated(marker.createRevision, left);
+      const applied = taken.once && (await writes.appliedAt(taken.once, [op.put(this.#key, '')], left()));
+      if (applied) return await this.#repeated(applied, left);
       const old = await this.#read(found);
       if (old === undefined) {
         const advice = 'put a first value, or pass { initial } where you make the value';

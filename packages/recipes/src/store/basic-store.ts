@@ -40,6 +40,11 @@ export class BasicStore {
     onAbort(backend.closed, () => this.#closing.abort(backend.closed.reason));
   }
 
+  /** Gives recipes the store's guarded writes, which are no part of a store's own interface. */
+  static writesOf(store: BasicStore): Writes {
+    return store.#writes;
+  }
+
   /** Aborted when close() is called or the store stops on its own. Background tasks must then end. */
   get closing(): AbortSignal {
     return this.#closing.signal;

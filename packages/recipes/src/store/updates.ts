@@ -39,12 +39,12 @@ const ASK_AGAIN_MS = 60_000;
 const PAUSE_MS_MAX = 50;
 
 /**
- * Asks a transaction to save a copy of a computed value, such as the result of an increment, under a second key.
+ * Asks a transaction to save a copy of a computed value, such as the result of an increment, under other keys.
  * - `of`: the operation that computes the value.
- * - `in`: the `put` operation that writes the second key. The copy is appended to the value of this `put`.
+ * - `in`: the `put` operations that write the other keys. The copy is appended to the value of each.
  */
 export interface Note {
-  readonly in: Operation;
+  readonly in: readonly Operation[];
   readonly of: Operation;
 }
 
@@ -141,7 +141,7 @@ export class Updates {
   /**
    * Like Backend.txn(), but emulates Quorate's extensions to `put` on the client if the server lacks them.
    *
-   * `note` asks for a computed value to be copied to a second key. No server can do that, so a call with `note` is always emulated.
+   * `note` asks for a computed value to be copied to other keys. No server can do that, so a call with `note` is always emulated.
    */
   async txn(request: MessageInit<TxnRequest>, call: CallOptions, note?: Note): Promise<TxnResult> {
     if (!hasExtensions(request)) return await this.#backend.txn(request, call);
@@ -204,9 +204,9 @@ export class Updates {
       plain.set(operation, plainOf(operation.requestPut ?? {}, present[index], leases.get(operation)));
     }
     const noted = note && plain.get(note.of)?.value;
-    if (note?.in.requestPut !== undefined && noted !== undefined) {
-      const { value = new Uint8Array(0), ...put } = note.in.requestPut;
-      plain.set(note.in, { put: { ...put, value: Uint8Array.from([...value, ...noted]) } });
+    for (const copy of note?.in ?? []) {
+      const { value = new Uint8Array(0), ...put } = copy.requestPut ?? {};
+      if (noted !== undefined) plain.set(copy, { put: { ...put, value: Uint8Array.from([...value, ...noted]) } });
     }
     const compare = keys.map((key, index) => when.modRevision(key, '=', present[index]?.modRevision ?? 0));
     const own = { requestTxn: replaced(request, plain) };

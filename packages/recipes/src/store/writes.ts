@@ -6,10 +6,11 @@
  */
 import { type CallOptions, callOf } from '../arguments/call-options.js';
 import { type Bytes, bytes, name, optionsOf, type Table, textOf, wholeNumber } from '../arguments/kinds.js';
-import { budget } from '../common/bounds.js';
+import { type Bounds, budget } from '../common/bounds.js';
 import { StoreError } from '../common/errors.js';
-import type { Backend, Condition, Operation, OperationResult, TxnResult } from './backend.js';
+import type { Backend, Condition, KeyValue, Operation, OperationResult, TxnResult } from './backend.js';
 import type { Leases } from './leases.js';
+import { Markers } from './markers.js';
 import { Memory } from './memory.js';
 import { op, when } from './operations.js';
 import { Updates } from './updates.js';
@@ -74,7 +75,6 @@ export interface GuardedResult extends TxnResult {
   readonly first?: FirstWrite;
 }
 
-const ONCE_PREFIX = 'quorate/once/';
 /** Minimum time in milliseconds for which the store remembers a `once` id. */
 const REMEMBERED_MS = 600_000;
 /** The first character of a `once` marker key's value: '1' if the transaction's conditions were true, and '0' otherwise. */
@@ -84,6 +84,7 @@ export class Writes {
   readonly #backend: Backend;
   readonly #updates: Updates;
   readonly #memory: Memory;
+  readonly #markers = new Markers();
 
   constructor(backend: Backend, leases: Leases) {
     this.#backend = backend;
@@ -94,7 +95,12 @@ export class Writes {
   async run(transaction: Transaction, options: CallOptions & Guards): Promise<GuardedResult> {
     const { fence, once } = options;
     const { compare, success, failure } = transaction;
-    if (once !== undefined) return await this.#once(transaction, once, options);
+    if (once !== undefined) {
+      const left = budget(this.#backend.clock, options);
+      return await this.#markers.use(once, [...success, ...failure], (markers) =>
+        this.#memory.use(left, (lease) => this.#once(transaction, { markers, lease, fence }, left)),
+      );
+    }
     if (fence === undefined) return await this.#updates.txn({ compare, success, failure }, callOf(options));
     const { revision, results } = await this.#updates.txn(
       { compare: fenceOf(fence), success: [op.txn(compare, success, failure)], failure: [] },
@@ -103,63 +109,68 @@ export class Writes {
     return innerOf(results, revision) ?? lockLost();
   }
 
-  /**
-   * Runs a transaction at most once for each idempotency id (the `once` option). The id is scoped to the keys written, so writes to
-   * different keys can share an id.
-   */
-  async #once(transaction: Transaction, once: string, options: CallOptions & Guards): Promise<GuardedResult> {
+  /** Returns the revision at which the operations were applied with this `once` id, or undefined if they were not applied. */
+  async appliedAt(once: string, operations: readonly Operation[], call: CallOptions): Promise<number | undefined> {
+    const { results } = await this.#markers.use(once, operations, (markers) => this.#read(markers, call));
+    return markerIn(results)?.createRevision;
+  }
+
+  #read(markers: readonly Uint8Array[], call: CallOptions): Promise<TxnResult> {
+    return this.#backend.txn({ success: markers.map((marker) => op.get(marker)) }, call);
+  }
+
+  /** Runs a transaction unless one of its markers exists, and writes the markers in the same revision. */
+  async #once(transaction: Transaction, { markers, lease, fence }: Once, left: () => Bounds): Promise<GuardedResult> {
     const { compare, success, failure, note } = transaction;
-    const mark = markerOf(once, [...success, ...failure]);
-    const left = budget(this.#backend.clock, options);
-    return await this.#memory.use(left, async (lease) => {
-      const put = (text: string): Operation => op.put(mark, text, { lease });
-      const noted = put(`${TRUE}${typeof note?.text === 'string' ? note.text : ''}`);
-      const kept = note?.when === undefined ? noted : op.txn([note.when], [noted], [put(TRUE)]);
-      // Record the `once` id in the transaction's failure branch only if that branch modifies keys. A branch that only reads is safe to
-      // repeat.
-      const otherwise = failure.some(isWrite) ? [put(FALSE), ...failure] : failure;
-      const guarded = this.#updates.txn(
-        {
-          compare: [when.absent(mark), ...(options.fence === undefined ? [] : fenceOf(options.fence))],
-          success: [op.txn(compare, [kept, ...success], otherwise)],
-          failure: [op.get(mark)],
-        },
-        left(),
-        typeof note?.text === 'object' ? { in: noted, of: note.text } : undefined,
-      );
-      const { revision: now, results } = await guarded.catch(async (error: unknown) => {
-        if (!(error instanceof StoreError) || error.kind !== 'invalid') throw error;
-        // This may be a retry that is invalid only because the first attempt succeeded. Before reporting the error, look for the marker key
-        // that a successful attempt leaves for its `once` id.
-        const look = await this.#backend.txn({ success: [op.get(mark)] }, left());
-        if (look.results.some((result) => result.kind === 'range' && result.count > 0)) return look;
-        throw error;
-      });
-      const inner = innerOf(results, now);
-      if (inner !== undefined) {
-        const isMarked = inner.succeeded || otherwise !== failure;
-        return isMarked ? { ...inner, results: inner.results.slice(1) } : inner;
-      }
-      // The write was skipped for one of two reasons: its `once` id was already used, or the lock in its `fence` option is lost.
-      // Check the `once` id first. A retry of a write that succeeded must not fail just because the lock has since been released.
-      const [look] = results;
-      const [seen] = look?.kind === 'range' ? look.keyValues : [];
-      if (seen === undefined) return lockLost();
-      const { createRevision: revision } = seen;
-      const text = textOf(seen.value);
-      return {
-        revision,
-        succeeded: text.startsWith(TRUE),
-        results: [],
-        first: { revision, note: text.slice(1), value: seen.value.subarray(1) },
-      };
+    const marked = (text: string): readonly Operation[] => markers.map((marker) => op.put(marker, text, { lease }));
+    const noted = marked(`${TRUE}${typeof note?.text === 'string' ? note.text : ''}`);
+    const ifTrue = note?.when === undefined ? noted : [op.txn([note.when], noted, marked(TRUE))];
+    // Record the `once` id in the transaction's failure branch only if that branch modifies keys. A branch that only reads is safe to
+    // repeat.
+    const ifFalse = failure.some(isWrite) ? marked(FALSE) : [];
+    const guarded = this.#updates.txn(
+      {
+        compare: [...markers.map((marker) => when.absent(marker)), ...(fence === undefined ? [] : fenceOf(fence))],
+        success: [op.txn(compare, [...ifTrue, ...success], [...ifFalse, ...failure])],
+        failure: markers.map((marker) => op.get(marker)),
+      },
+      left(),
+      typeof note?.text === 'object' ? { in: noted, of: note.text } : undefined,
+    );
+    const { revision: now, results } = await guarded.catch(async (error: unknown) => {
+      if (!(error instanceof StoreError) || error.kind !== 'invalid') throw error;
+      // This may be a retry that is invalid only because the first attempt succeeded. Before reporting the error, look for the marker key
+      // that a successful attempt leaves for its `once` id.
+      const look = await this.#read(markers, left());
+      if (markerIn(look.results) !== undefined) return look;
+      throw error;
     });
+    const inner = innerOf(results, now);
+    if (inner !== undefined) {
+      return { ...inner, results: inner.results.slice((inner.succeeded ? ifTrue : ifFalse).length) };
+    }
+    // The write was skipped for one of two reasons: its `once` id was already used, or the lock in its `fence` option is lost.
+    // Check the `once` id first. A retry of a write that succeeded must not fail just because the lock has since been released.
+    const { createRevision: revision, value } = markerIn(results) ?? lockLost();
+    const text = textOf(value);
+    return {
+      revision,
+      succeeded: text.startsWith(TRUE),
+      results: [],
+      first: { revision, note: text.slice(1), value: value.subarray(1) },
+    };
   }
 }
 
-/** Returns the key that marks this `once` id as used for these operations, so that a repeated write can be detected. */
-export function markerOf(once: string, operations: readonly Operation[]): string {
-  return `${ONCE_PREFIX}${once}/${digestOf(operations)}`;
+interface Once {
+  readonly markers: readonly Uint8Array[];
+  /** The lease that ends the markers. */
+  readonly lease: bigint;
+  readonly fence: Fence | undefined;
+}
+
+function markerIn(results: readonly OperationResult[]): KeyValue | undefined {
+  return results.flatMap((result) => (result.kind === 'range' ? result.keyValues : []))[0];
 }
 
 function fenceOf({ key, revision }: Fence): readonly Condition[] {
@@ -177,23 +188,4 @@ function lockLost(): never {
 
 function isWrite({ requestRange }: Operation): boolean {
   return requestRange === undefined;
-}
-
-/** Hashes the keys that the operations modify. The result is the concatenation of two FNV-1a hashes with different seeds. */
-function digestOf(operations: readonly Operation[]): string {
-  let [one, other] = [0x811c9dc5, 0x2f0b4c47];
-  for (const key of operations.flatMap(changedKeys)) {
-    // Hash the length too, so that key boundaries are unambiguous.
-    for (const number of [key.length, ...key]) {
-      one = Math.imul(one ^ number, 0x01000193);
-      other = Math.imul(other ^ number, 0x01000193);
-    }
-  }
-  return [one, other].map((hash) => (hash >>> 0).toString(16).padStart(8, '0')).join('');
-}
-
-function changedKeys({ requestPut, requestDeleteRange, requestTxn }: Operation): readonly Uint8Array[] {
-  const { success = [], failure = [] } = requestTxn ?? {};
-  const own = [requestPut?.key, requestDeleteRange?.key, requestDeleteRange?.rangeEnd];
-  return [...own.filter((key) => key !== undefined), ...[...success, ...failure].flatMap(changedKeys)];
 }

@@ -22,6 +22,7 @@ import { count, type ReplicaCounters, zeroCounters } from '../replica/state/coun
 import { FrozenState } from '../replica/state/state-machine.js';
 import { type Applied, type Command, decodeCommand, type Response, Store, SYSTEM } from '../store/index.js';
 import { WatchHub } from '../watch/index.js';
+import { VERSIONS } from '../wire/versions.js';
 import { faultsTo, streamState } from './door.js';
 import { FairShare } from './fair-share.js';
 import { StoreKv, type StoreOwner } from './key-value.js';
@@ -157,6 +158,8 @@ export class Standalone implements Member, StoreOwner {
 
   #applyAndPublish({ operation, limits, author }: Command, mayPostpone: boolean): Applied {
     this.#applied += 1;
+    // Permissions depend on the cluster version, which no leader raises here.
+    if (operation.kind === 'auth') this.#store.raiseClusterVersion(VERSIONS.highest);
     const timeMs = this.#timeMs();
     const timed = 'timeMs' in operation ? { ...operation, timeMs } : operation;
     const command = { operation: timed, limits, author, timeMs };

@@ -121,7 +121,8 @@ export class Store {
     this.#compactRevision = loaded?.compactRevision ?? 0;
     const { leases } = this.keyspace;
     const { clusterVersion = FIRST_CLUSTER_VERSION, timeMs = 0, alarms = [], rights } = loaded ?? {};
-    this.#control = new Control(leases, clusterVersion, timeMs, alarms, new Rights(platform, leases, rights));
+    const judged = new Rights(platform, leases, () => this.clusterVersion, rights);
+    this.#control = new Control(leases, clusterVersion, timeMs, alarms, judged);
     // Tell the Sweeper, which frees old versions, that its work is done up to the compacted revision. A snapshot contains no compacted
     // versions.
     this.#sweeper = new Sweeper(this.keyspace, this.#compactRevision);

@@ -138,16 +138,20 @@ test('to use a lease whose keys are all within a range of the user, no key is vi
   };
   let visits = 0;
   let last = 'jobs/9';
-  const judge = new Judge(state, {
-    *keysOf() {
-      for (const key of ['jobs/1', last]) {
-        visits += 1;
-        yield key;
-      }
+  const judge = new Judge(
+    state,
+    {
+      *keysOf() {
+        for (const key of ['jobs/1', last]) {
+          visits += 1;
+          yield key;
+        }
+      },
+      span: () => ({ key: 'jobs/1', rangeEnd: `${last}\0` }),
+      ids: () => [7n],
     },
-    span: () => ({ key: 'jobs/1', rangeEnd: `${last}\0` }),
-    ids: () => [7n],
-  });
+    () => 4,
+  );
   const anna = { user: 'anna', revision: FIRST_AUTH_REVISION };
   const renew = { kind: 'lease-renew', lease: 7n, timeMs: 0 } as const;
   for (const demand of [renew, putOf('jobs/2', VALUE, { lease: 7n }), { kind: 'list-leases' } as const]) {

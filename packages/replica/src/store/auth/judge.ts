@@ -9,6 +9,7 @@
 import { unreachable } from '../bytes.js';
 import type { Command, Key, KeyRange, LeaseId, Operation, RangeOperation } from '../types.js';
 import { PermittedRanges } from './permitted-ranges.js';
+import { hasOnlyMarkers, ownersOf, RECIPE_KEYS_VERSION } from './recipe-keys.js';
 import { type AuthErrorCode, type Author, type AuthState, ROOT, SYSTEM, type User } from './types.js';
 
 /** A request that needs authorization but is not a store operation. */
@@ -57,12 +58,14 @@ function refusalOfRoot(user: User | undefined): AuthErrorCode | undefined {
 export class Judge {
   readonly #state: AuthState;
   readonly #leases: LeaseKeys;
+  readonly #clusterVersion: () => number;
   /** Cache of each user's readable and writable ranges, filled on the user's first request. */
   readonly #ranges = new Map<string, Ranges>();
 
-  constructor(state: AuthState, leases: LeaseKeys) {
+  constructor(state: AuthState, leases: LeaseKeys, clusterVersion: () => number) {
     this.#state = state;
     this.#leases = leases;
+    this.#clusterVersion = clusterVersion;
   }
 
   /** Returns an error code if the request is denied, or undefined if it is allowed. `author` is undefined for an anonymous caller. */
@@ -92,7 +95,7 @@ export class Judge {
       case 'range':
         return this.#may(ranges, demand);
       case 'watch':
-        return ranges.read.covers(demand);
+        return this.#covers(ranges.read, demand);
       case 'lease-grant':
       case 'user':
         return true;
@@ -126,30 +129,55 @@ export class Judge {
         // A put that computes its value (such as an increment) needs read permission as well, because the response reveals the new value.
         const reads = returnPrevious || update?.computation !== undefined;
         return (
-          ranges.write.covers(at) &&
-          (!reads || ranges.read.covers(at)) &&
-          (lease === 0n || this.#coversLease(ranges.write, lease))
+          this.#covers(ranges.write, at) &&
+          (!reads || this.#covers(ranges.read, at)) &&
+          (lease === 0n || this.#joinsMarkers(at, lease) || this.#coversLease(ranges.write, lease))
         );
       }
       case 'delete':
-        return ranges.write.covers(operation) && (!operation.returnPrevious || ranges.read.covers(operation));
+        return (
+          this.#covers(ranges.write, operation) && (!operation.returnPrevious || this.#covers(ranges.read, operation))
+        );
       case 'range':
-        return ranges.read.covers(operation);
+        return this.#covers(ranges.read, operation);
       case 'txn': {
         const { compares, success, failure } = operation;
         const may = (one: Operation): boolean => this.#may(ranges, one);
-        return compares.every((compare) => ranges.read.covers(compare)) && success.every(may) && failure.every(may);
+        return (
+          compares.every((compare) => this.#covers(ranges.read, compare)) && success.every(may) && failure.every(may)
+        );
       }
       default:
         return unreachable(operation);
     }
   }
 
+  #covers(ranges: PermittedRanges, range: KeyRange): boolean {
+    if (ranges.covers(range)) return true;
+    return this.#knowsRecipes && ownersOf(range)?.every((owner) => ranges.covers(owner)) === true;
+  }
+
+  /**
+   * Whether a put adds a marker of `once` to a lease that has only markers. Such a lease is never renewed, so a foreign marker takes nothing
+   * from its holder, and checking all markers of the lease for each write would take quadratic time.
+   */
+  #joinsMarkers(key: KeyRange, lease: LeaseId): boolean {
+    return this.#knowsRecipes && hasOnlyMarkers(key) && this.#holdsForLease(lease, hasOnlyMarkers);
+  }
+
+  get #knowsRecipes(): boolean {
+    return this.#clusterVersion() >= RECIPE_KEYS_VERSION;
+  }
+
   #coversLease(ranges: PermittedRanges, lease: LeaseId): boolean {
-    // Fast path: if the permissions cover a range that contains all of the lease's keys, the keys need not be checked one by one.
+    return this.#holdsForLease(lease, (range) => this.#covers(ranges, range));
+  }
+
+  #holdsForLease(lease: LeaseId, holds: (range: KeyRange) => boolean): boolean {
+    // Fast path: if the condition holds for a range that contains all of the lease's keys, the keys need not be checked one by one.
     const span = this.#leases.span(lease);
-    if (span === undefined || ranges.covers(span)) return true;
-    for (const key of this.#leases.keysOf(lease)) if (!ranges.covers({ key, rangeEnd: undefined })) return false;
+    if (span === undefined || holds(span)) return true;
+    for (const key of this.#leases.keysOf(lease)) if (!holds({ key, rangeEnd: undefined })) return false;
     return true;
   }
 

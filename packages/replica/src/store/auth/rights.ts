@@ -13,14 +13,16 @@ export interface LoadedRights {
 export class Rights {
   readonly authors: Authors;
   readonly #leases: LeaseKeys;
+  readonly #clusterVersion: () => number;
   #state: AuthState;
   #judge: Judge;
 
-  constructor(platform: Platform, leases: LeaseKeys, loaded?: LoadedRights) {
+  constructor(platform: Platform, leases: LeaseKeys, clusterVersion: () => number, loaded?: LoadedRights) {
     this.authors = loaded?.authors ?? new Authors(platform);
     this.#leases = leases;
+    this.#clusterVersion = clusterVersion;
     this.#state = loaded?.state ?? NO_AUTH;
-    this.#judge = new Judge(this.#state, leases);
+    this.#judge = new Judge(this.#state, leases, clusterVersion);
   }
 
   get state(): AuthState {
@@ -40,7 +42,7 @@ export class Rights {
     // Authentication is now disabled, so authors are no longer recorded. Mark all later revisions as having no author.
     if (!next.isEnabled) this.authors.note(revision + 1, undefined);
     this.#state = next;
-    this.#judge = new Judge(next, this.#leases);
+    this.#judge = new Judge(next, this.#leases, this.#clusterVersion);
     return undefined;
   }
 }

@@ -1,0 +1,78 @@
+/**
+ * Markers: the keys that record that a write with a `once` id was applied. A write has the same marker under two names.
+ *
+ *     quorate/once/RANGES#ID     the own marker. Quorate lets every user use it who has the same permission on all RANGES.
+ *     quorate/once/ID/DIGEST     the shared marker, which needs a permission on `quorate/once/`.
+ *
+ * RANGES lists the keys that the write changes, as `KEY` or `FROM|TO`, with commas between them. A `%` and two hexadecimal digits replace
+ * each separator inside a key or the id.
+ *
+ * Release 0.3.0 knows only the shared marker. A caller who may use that marker reads and writes both, so that a write is also applied once
+ * if one attempt comes from a process of that release.
+ */
+import { StoreError } from '../common/errors.js';
+import { idOf, octets } from '../common/octets.js';
+import type { Operation } from './backend.js';
+
+const PREFIX = 'quorate/once/';
+
+/** A key, or the start and the end of a range. */
+type Changed = readonly Uint8Array[];
+
+export class Markers {
+  /** False once the store has denied a request for its shared marker alone. Every further denial would add a line to the audit log. */
+  #mayShare = true;
+
+  /** Calls `request` with the markers of a write that this caller may use. The `request` callback may be called a second time. */
+  async use<Result>(
+    once: string,
+    operations: readonly Operation[],
+    request: (markers: readonly Uint8Array[]) => Promise<Result>,
+  ): Promise<Result> {
+    const changed = operations.flatMap(changedBy);
+    // A transaction that changes no key has no own marker, and repeating it does no harm.
+    const own = changed.length === 0 ? [] : [ownMarkerOf(once, changed)];
+    if (!this.#mayShare) return await request(own);
+    try {
+      return await request([...own, octets(`${PREFIX}${once}/${digestOf(changed.flat())}`)]);
+    } catch (error) {
+      if (!(error instanceof StoreError) || error.code !== 'permission-denied') throw error;
+      const result = await request(own);
+      this.#mayShare = false;
+      return result;
+    }
+  }
+}
+
+function ownMarkerOf(once: string, changed: readonly Changed[]): Uint8Array {
+  const ranges = changed.map(([key, rangeEnd]) =>
+    [key, rangeEnd].flatMap((bound) => (bound?.length ? [escaped(bound, /[%,|#]/g)] : [])).join('|'),
+  );
+  const name = `${PREFIX}${[...new Set(ranges)].join(',')}#${escaped(octets(once), /[%/#]/g)}`;
+  return Uint8Array.from(name, (char) => char.charCodeAt(0));
+}
+
+function escaped(bytes: Uint8Array, separators: RegExp): string {
+  return idOf(bytes).replace(separators, (char) => `%${char.charCodeAt(0).toString(16)}`);
+}
+
+/** Hashes keys. The result is the concatenation of two FNV-1a hashes with different seeds. */
+function digestOf(keys: readonly Uint8Array[]): string {
+  let [one, other] = [0x811c9dc5, 0x2f0b4c47];
+  for (const key of keys) {
+    // Hash the length too, so that key boundaries are unambiguous.
+    for (const number of [key.length, ...key]) {
+      one = Math.imul(one ^ number, 0x01000193);
+      other = Math.imul(other ^ number, 0x01000193);
+    }
+  }
+  return [one, other].map((hash) => (hash >>> 0).toString(16).padStart(8, '0')).join('');
+}
+
+function changedBy({ requestPut, requestDeleteRange, requestTxn }: Operation): readonly Changed[] {
+  const { success = [], failure = [] } = requestTxn ?? {};
+  const own = [requestPut?.key, requestDeleteRange?.key, requestDeleteRange?.rangeEnd].filter(
+    (key) => key !== undefined,
+  );
+  return [...(own.length === 0 ? [] : [own]), ...[...success, ...failure].flatMap(changedBy)];
+}
