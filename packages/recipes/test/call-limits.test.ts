@@ -5,7 +5,7 @@ import { op, StoreError } from '@quorate/recipes';
 import { testStore } from '@quorate/replica/test-store';
 import { STORES } from './stores.js';
 
-for (const kind of STORES) {
+for (const kind of STORES.filter(({ mode }) => mode === 'plain')) {
   const { name, skip } = kind;
   test(`${name}: counters expire, repeats are marked, and watches and the store close`, { skip }, async () => {
     const opened = await kind.open();

@@ -13,12 +13,12 @@ interface Mail {
 }
 
 function logIn(store: Store): ReturnType<Store['rateLimit']> {
-  return store.rateLimit('login/1', { count: 5, perMs: 60_000 });
+  return store.rateLimit('app/login/1', { count: 5, perMs: 60_000 });
 }
 
-// Skip etcd and the browser client. These test programs use only the common store interface, and other tests already check that interface
-// on those two stores.
-for (const kind of STORES.filter(({ name }) => !/etcd|browser/.test(name))) {
+// Skip the browser client, and etcd without users. These test programs use only the common store interface, and other tests already check
+// that interface on those stores.
+for (const kind of STORES.filter(({ name }) => !/etcd$|browser/.test(name))) {
   describe(`programs on ${kind.name}`, { skip: kind.skip }, () => {
     let opened: Opened;
     let store: Store;
@@ -30,7 +30,7 @@ for (const kind of STORES.filter(({ name }) => !/etcd|browser/.test(name))) {
     after(() => opened.close());
 
     test('configuration is checked, shared and live', async () => {
-      const settings = store.value('config/app', Settings);
+      const settings = store.value('app/config/app', Settings);
       assert.equal(await settings.get(), undefined);
       await assert.rejects(
         settings.update((old) => old),
@@ -46,7 +46,7 @@ for (const kind of STORES.filter(({ name }) => !/etcd|browser/.test(name))) {
         }
       })();
       const visit = (from: Store): Promise<unknown> =>
-        from.value('config/app', Settings).update((old) => ({ ...old, visits: old.visits + 1 }));
+        from.value('app/config/app', Settings).update((old) => ({ ...old, visits: old.visits + 1 }));
       while (seen.length === 0) await new Promise((resolve) => setTimeout(resolve, 1));
       await Promise.all(Array.from({ length: 20 }, (_, index) => visit(index % 2 === 0 ? store : other)));
       await following;
@@ -54,39 +54,39 @@ for (const kind of STORES.filter(({ name }) => !/etcd|browser/.test(name))) {
         seen,
         Array.from({ length: 21 }, (_, index) => index),
       );
-      await store.kv.put('config/app', '{"theme":5}');
+      await store.kv.put('app/config/app', '{"theme":5}');
       await assert.rejects(settings.get(), {
         kind: 'invalid',
-        message: /^config\/app has a value that does not fit: theme/,
+        message: /^app\/config\/app has a value that does not fit: theme/,
       });
     });
 
     test('values without a schema are bytes, text or JSON', async () => {
-      assert.equal(await store.value('v').text({ initial: 'none' }).get(), 'none');
+      assert.equal(await store.value('app/v').text({ initial: 'none' }).get(), 'none');
       await store
-        .value('v')
+        .value('app/v')
         .json<{ a: number }>({ initial: { a: 1 } })
         .update(({ a }) => ({ a: a + 1 }));
-      assert.deepEqual(await store.value('v').json().get(), { a: 2 });
-      assert.deepEqual(await store.value('v').get(), Buffer.from('{"a":2}'));
+      assert.deepEqual(await store.value('app/v').json().get(), { a: 2 });
+      assert.deepEqual(await store.value('app/v').get(), Buffer.from('{"a":2}'));
     });
 
     test('one of many does the job, and a lost lock writes nothing', async () => {
       const order: string[] = [];
       const job = (from: Store, name: string): Promise<string> =>
-        from.lock('nightly-report', { ttlMs: 30_000 }, async (lock) => {
+        from.lock('app/nightly-report', { ttlMs: 30_000 }, async (lock) => {
           order.push(`${name} begins`);
-          await from.kv.put('report/last', name, { fence: lock });
+          await from.kv.put('app/report/last', name, { fence: lock });
           order.push(`${name} ends`);
           return name;
         });
       assert.deepEqual(await Promise.all([job(store, 'a'), job(other, 'b'), job(store, 'c')]), ['a', 'b', 'c']);
       for (let index = 0; index < order.length; index += 2) assert.equal(order[index]?.[0], order[index + 1]?.[0]);
-      const lost = await store.lock('nightly-report');
-      await assert.rejects(other.lock('nightly-report', { waitMs: 0 }), { kind: 'conflict' });
+      const lost = await store.lock('app/nightly-report');
+      await assert.rejects(other.lock('app/nightly-report', { waitMs: 0 }), { kind: 'conflict' });
       await lost.release();
-      await assert.rejects(store.kv.put('report/last', 'late', { fence: lost }), { kind: 'lock-lost' });
-      await assert.rejects(store.kv.delete('report/last', { fence: lost }), { kind: 'lock-lost' });
+      await assert.rejects(store.kv.put('app/report/last', 'late', { fence: lost }), { kind: 'lock-lost' });
+      await assert.rejects(store.kv.delete('app/report/last', { fence: lost }), { kind: 'lock-lost' });
     });
 
     test('one process leads, and all see who', async () => {
@@ -94,7 +94,7 @@ for (const kind of STORES.filter(({ name }) => !/etcd|browser/.test(name))) {
       const led: string[] = [];
       const leading = (from: Store, as: string): Promise<void> =>
         from.lead(
-          'scheduler',
+          'app/scheduler',
           async ({ signal }) => {
             led.push(as);
             await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }));
@@ -102,7 +102,7 @@ for (const kind of STORES.filter(({ name }) => !/etcd|browser/.test(name))) {
           { signal: stopping.signal, as },
         );
       const all = [leading(store, 'one')];
-      for await (const leader of other.leader('scheduler', { signal: watching.signal })) {
+      for await (const leader of other.leader('app/scheduler', { signal: watching.signal })) {
         if (leader === undefined) continue;
         assert.equal(leader.name, 'one');
         break;
@@ -115,7 +115,7 @@ for (const kind of STORES.filter(({ name }) => !/etcd|browser/.test(name))) {
     });
 
     test('each job is done once, and a failing one is tried again and then given up', async () => {
-      const mails = store.queue<Mail>('mail', { retryAfterMs: 0, attempts: 2 });
+      const mails = store.queue<Mail>('app/mail', { retryAfterMs: 0, attempts: 2 });
       assert.deepEqual(await mails.add({ to: 'a' }, { id: 'order-1' }), { id: 'order-1', added: true });
       assert.equal((await mails.add({ to: 'a' }, { id: 'order-1' })).added, false);
       for (const to of 'bcdefghij') await mails.add({ to });
@@ -124,7 +124,7 @@ for (const kind of STORES.filter(({ name }) => !/etcd|browser/.test(name))) {
       const sent: string[] = [];
       let failures = 0;
       const working = [store, other].map((from) =>
-        from.queue<Mail>('mail', { retryAfterMs: 0, attempts: 2 }).work(
+        from.queue<Mail>('app/mail', { retryAfterMs: 0, attempts: 2 }).work(
           ({ value, attempt }) => {
             if (value.to === 'nobody') {
               failures += 1;
@@ -154,15 +154,15 @@ for (const kind of STORES.filter(({ name }) => !/etcd|browser/.test(name))) {
     });
 
     test('a cache is a map that is at least as new as a call of current()', async () => {
-      await store.kv.put('users/1', '{"name":"Ada"}');
-      await store.kv.put('users/2', '{"nam":"Bob"}');
-      await using users = await other.cache({ prefix: 'users/' }, z.object({ name: z.string() }));
+      await store.kv.put('app/users/1', '{"name":"Ada"}');
+      await store.kv.put('app/users/2', '{"nam":"Bob"}');
+      await using users = await other.cache({ prefix: 'app/users/' }, z.object({ name: z.string() }));
       assert.deepEqual([...users], [['1', { name: 'Ada' }]]);
       assert.deepEqual([...users.refused.keys()], ['2']);
-      await store.kv.put('users/2', '{"name":"Eve"}');
+      await store.kv.put('app/users/2', '{"name":"Eve"}');
       await users.current();
       assert.deepEqual(users.get('2'), { name: 'Eve' });
-      await store.kv.delete('users/1');
+      await store.kv.delete('app/users/1');
       await users.current();
       assert.deepEqual([...users.keys()], ['2']);
     });
@@ -176,16 +176,18 @@ for (const kind of STORES.filter(({ name }) => !/etcd|browser/.test(name))) {
         await new Promise((resolve) => setTimeout(resolve, 5));
         inside -= 1;
       };
-      await Promise.all([store, other, store, other, store].map((from) => from.semaphore('two', { count: 2 }, work)));
+      await Promise.all(
+        [store, other, store, other, store].map((from) => from.semaphore('app/two', { count: 2 }, work)),
+      );
       assert.equal(most, 2);
       await assert.rejects(
         Promise.all([
-          store.barrier('start', { count: 2, waitMs: 20 }),
+          store.barrier('app/start', { count: 2, waitMs: 20 }),
           (store.clock as Partial<MovableClock>).advance?.(20),
         ]),
         { kind: 'conflict' },
       );
-      const places = await Promise.all([store, other, store].map((from) => from.barrier('start', { count: 3 })));
+      const places = await Promise.all([store, other, store].map((from) => from.barrier('app/start', { count: 3 })));
       await Promise.all(places.map((place) => place.release()));
     });
 
@@ -194,14 +196,14 @@ for (const kind of STORES.filter(({ name }) => !/etcd|browser/.test(name))) {
       const runs: Run[] = [];
       const options = { signal: stopping.signal, timeZone: 'Europe/Berlin' };
       const scheduled = [store, other].map((from) =>
-        from.schedule('each-second', '* * * * * *', (run) => void runs.push(run), options),
+        from.schedule('app/each-second', '* * * * * *', (run) => void runs.push(run), options),
       );
       await assert.rejects(
-        store.schedule('bad', '61 * * * *', () => {}),
+        store.schedule('app/bad', '61 * * * *', () => {}),
         { kind: 'invalid', message: /61/ },
       );
       await assert.rejects(
-        store.schedule('bad', '* * * * *', () => {}, { timeZone: 'Mars/North' }),
+        store.schedule('app/bad', '* * * * *', () => {}, { timeZone: 'Mars/North' }),
         { kind: 'invalid' },
       );
       const { advance } = store.clock as Partial<MovableClock>;

@@ -20,3 +20,4 @@ export { randomContract } from './random-contract.js';
 export { rounds } from './rounds.js';
 export { StoreModel } from './store-model.js';
 export { type Issued, TestCa } from './test-ca.js';
+export { userWorld } from './user-world.js';

@@ -3,7 +3,6 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import type { TestContext } from 'node:test';
 import { type CertificateRequest, type KeyPair, makeCertificate } from '../adapters/make-certificate.js';
 
 export interface Issued extends KeyPair {
@@ -17,7 +16,7 @@ export class TestCa {
   readonly pair: KeyPair;
   readonly caFile: string;
 
-  constructor(t: TestContext, commonName = 'test CA') {
+  constructor(t: { after(cleanUp: () => void): void }, commonName = 'test CA') {
     this.dir = mkdtempSync(path.join(tmpdir(), 'quorate-tls-'));
     t.after(() => rmSync(this.dir, { recursive: true, force: true }));
     this.pair = makeCertificate({ commonName, use: 'ca', days: 2 });

@@ -1,0 +1,49 @@
+/** The parts that all simulated processes of a test store share: a member in memory, a clock and a source of random numbers. */
+import type { Member } from '../api/api.js';
+import { Standalone } from '../member/standalone.js';
+import { TestClock } from './test-clock.js';
+import type { ProcessClock, TestNetwork } from './test-process.js';
+
+export interface TestStoreOptions extends TestNetwork {
+  /** Seed for all random choices. Default: 1. */
+  readonly seed?: number;
+  /** Date at which the clock starts. Default: the first moment of 2030 in UTC. */
+  readonly startDate?: Date;
+}
+
+export interface TestWorld {
+  readonly member: Pick<Member, 'door'>;
+  readonly clock: ProcessClock;
+  readonly random: () => number;
+  readonly network: TestNetwork;
+  /** Number of simulated processes created so far. */
+  processes: number;
+}
+
+const START_DATE_MS = Date.UTC(2030, 0, 1);
+
+export function testWorld({ seed = 1, startDate, ...network }: TestStoreOptions = {}): TestWorld {
+  // Scheduled jobs load '@quorate/recipes/times' with a dynamic import. Start that import now, and keep the test clock from advancing until
+  // the import has finished.
+  const loaded = import('@quorate/recipes/times');
+  const clock: TestClock = new TestClock(startDate?.getTime() ?? START_DATE_MS, loaded, {
+    nextMs: () => member.store().nextLeaseDeadline() ?? Infinity,
+    expire: () => member.expire(),
+  });
+  const member = new Standalone('test', '', rethrow, () => clock.nowMs());
+  return { member, clock, random: randomFrom(seed), network, processes: 0 };
+}
+
+function rethrow(error: unknown): never {
+  throw error;
+}
+
+/** Returns a seeded generator of numbers in [0, 1): a linear congruential generator with Knuth's constants. */
+function randomFrom(seed: number): () => number {
+  let state = BigInt.asUintN(64, BigInt(Math.trunc(seed)) * 0x9e3779b97f4a7c15n + 1n);
+  return () => {
+    state = BigInt.asUintN(64, state * 6364136223846793005n + 1442695040888963407n);
+    // Use the upper bits, because the lower bits of a linear congruential generator are less random.
+    return Number(state >> 11n) / 2 ** 53;
+  };
+}
