@@ -7,6 +7,9 @@
  *     scrypt$LOG2_N$R$P$SALT$HASH, with salt and hash in base64
  */
 import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
+import { PasswordQueue } from './password-queue.js';
+
+export { PasswordsBusyError } from './password-queue.js';
 
 const LOG2_N = 15;
 const R = 8;
@@ -15,13 +18,6 @@ const SALT_BYTES = 16;
 const HASH_BYTES = 32;
 /** Memory limit for scrypt: the 128 * N * r bytes that it needs, plus headroom. */
 const MEMORY_BYTES_MAX = 64 * 1024 * 1024;
-/** Maximum length of the hashing queue. A full queue takes about 13 s to drain. */
-const WAITING_MAX = 128;
-
-/** The password hashing queue is full. */
-export class PasswordsBusyError extends Error {
-  override readonly name: string = 'PasswordsBusyError';
-}
 
 interface Cost {
   readonly log2N: number;
@@ -36,32 +32,12 @@ function derive(password: string, salt: Uint8Array, { log2N, r, p }: Cost): Prom
   });
 }
 
-let waiting = 0;
-let last: Promise<unknown> = Promise.resolve();
-
-/**
- * Queues a password hashing job. All jobs in the process share one queue, because they share one thread pool. A job is skipped if
- * isWanted() returns false when the job is about to start.
- */
-function inTurn<Value>(work: () => Promise<Value>, isWanted: () => boolean = () => true): Promise<Value> {
-  if (waiting >= WAITING_MAX) {
-    return Promise.reject(new PasswordsBusyError('too many passwords wait to be checked, try again in a few seconds'));
-  }
-  waiting += 1;
-  const begin = (): Promise<Value> => {
-    if (!isWanted()) throw new PasswordsBusyError('the caller has given up');
-    return work();
-  };
-  const done = last.then(begin).finally(() => {
-    waiting -= 1;
-  });
-  last = done.catch(() => {});
-  return done;
-}
+/** All jobs of the process share one queue, because they share one thread pool. */
+const queue = new PasswordQueue();
 
 export async function hashPassword(password: string): Promise<string> {
   const salt = randomBytes(SALT_BYTES);
-  const hash = await inTurn(() => derive(password, salt, { log2N: LOG2_N, r: R, p: P }));
+  const hash = await queue.run(() => derive(password, salt, { log2N: LOG2_N, r: R, p: P }));
   return ['scrypt', LOG2_N, R, P, salt.toString('base64'), hash.toString('base64')].join('$');
 }
 
@@ -71,17 +47,19 @@ const NO_HASH = `scrypt$${LOG2_N}$${R}$${P}$${Buffer.alloc(SALT_BYTES).toString(
 /**
  * Verifies a password. `passwordHash` is undefined or empty if the user is unknown or has no password.
  *
- * `isWanted` should return false once the caller has given up. The call then rejects without computing a hash.
+ * `isWanted` should return false once the caller has given up. The call then rejects without computing a hash. `source` is the host of
+ * the client: each host gets an equal share of the hashing time.
  */
 export async function isPassword(
   password: string,
   passwordHash: string | undefined,
   isWanted?: () => boolean,
+  source?: string,
 ): Promise<boolean> {
   const [kind, log2N, r, p, salt = '', hash = ''] = (passwordHash || NO_HASH).split('$');
   if (kind !== 'scrypt') return false;
   const cost = { log2N: Number(log2N), r: Number(r), p: Number(p) };
-  const derived = await inTurn(() => derive(password, Buffer.from(salt, 'base64'), cost), isWanted);
+  const derived = await queue.run(() => derive(password, Buffer.from(salt, 'base64'), cost), source, isWanted);
   const expected = Buffer.from(hash, 'base64');
   return derived.length === expected.length && timingSafeEqual(derived, expected);
 }

@@ -158,7 +158,7 @@ export class Callers {
       // Earlier logins may fail and trigger throttling while this login waits for its turn to hash the password. In that case, skip the
       // hashing and do not reveal whether the password was correct.
       const isDue = (): boolean => !isThrottled() && isWanted?.() !== false;
-      const isRight = await isPassword(password, hash, isDue).catch((error: unknown) => {
+      const isRight = await isPassword(password, hash, isDue, host).catch((error: unknown) => {
         if (!isThrottled()) throw error;
         return false;
       });

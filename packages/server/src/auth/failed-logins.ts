@@ -7,6 +7,7 @@
  *
  * Failures never lock a user out from all addresses. If they did, an attacker could lock out the administrator.
  */
+import { createHash } from 'node:crypto';
 
 /** Backoff starts after this many failed logins by one user from one address. */
 const FREE = 5;
@@ -24,6 +25,11 @@ interface Failures {
   readonly lastMs: number;
 }
 
+/** The key holds a digest, because anyone can send a name of any length, and the key stays in memory. */
+function keyOf(user: string, host: string): string {
+  return `${host} ${createHash('sha256').update(user).digest('base64')}`;
+}
+
 export class FailedLogins {
   readonly #failures = new Map<string, Failures>();
   readonly #nowMs: () => number;
@@ -34,7 +40,7 @@ export class FailedLogins {
 
   /** Milliseconds until the user may retry from this host, or 0 if there is no wait. */
   waitMs(user: string, host: string): number {
-    const failures = this.#failures.get(`${host} ${user}`);
+    const failures = this.#failures.get(keyOf(user, host));
     if (failures === undefined || failures.count < FREE) return 0;
     const waitMs = Math.min(WAIT_MS_MAX, WAIT_MS_MIN * 2 ** (failures.count - FREE));
     return Math.max(0, failures.lastMs + waitMs - this.#nowMs());
@@ -48,12 +54,12 @@ export class FailedLogins {
   }
 
   failed(user: string, host: string): void {
-    this.#count(`${host} ${user}`);
+    this.#count(keyOf(user, host));
     this.#count(host);
   }
 
   succeeded(user: string, host: string): void {
-    this.#failures.delete(`${host} ${user}`);
+    this.#failures.delete(keyOf(user, host));
   }
 
   #count(key: string): void {

@@ -1,0 +1,64 @@
+/**
+ * The queue of passwords that wait to be hashed. Jobs run one at a time, and their sources take turns, so that a flood of logins from one
+ * address delays another address by one job.
+ */
+
+/** Maximum number of jobs, including the running one. A full queue takes about 13 s to drain. */
+const JOBS_MAX = 128;
+/** The source of the jobs that no anonymous client can cause, such as hashing a new password. */
+const OWN = '';
+
+/** The password hashing queue is full. */
+export class PasswordsBusyError extends Error {
+  override readonly name: string = 'PasswordsBusyError';
+}
+
+interface Job {
+  /** Runs the job and settles its promise. Never rejects. */
+  readonly run: () => Promise<void>;
+  readonly reject: (error: Error) => void;
+}
+
+export class PasswordQueue {
+  /** The waiting jobs of each source that has any, in the order of the sources' next turns. */
+  readonly #lines = new Map<string, Job[]>();
+  #jobs = 0;
+
+  /** Queues a job. The job is skipped if isWanted() returns false when its turn comes. May reject with a PasswordsBusyError. */
+  run<Value>(work: () => Promise<Value>, source: string = OWN, isWanted: () => boolean = () => true): Promise<Value> {
+    return new Promise((resolve, reject) => {
+      const begin = async (): Promise<Value> => {
+        if (!isWanted()) throw new PasswordsBusyError('the caller has given up');
+        return await work();
+      };
+      const line = this.#lines.get(source) ?? [];
+      line.push({ run: () => begin().then(resolve, reject), reject });
+      this.#lines.set(source, line);
+      this.#jobs += 1;
+      if (this.#jobs > JOBS_MAX) this.#shed(source, line);
+      else if (this.#jobs === 1) void this.#drain();
+    });
+  }
+
+  /** Refuses the newest job of the source that has the most jobs. In a tie, the job that has just arrived is refused. */
+  #shed(source: string, line: Job[]): void {
+    let longest = { source, line };
+    for (const [other, jobs] of this.#lines)
+      if (jobs.length > longest.line.length) longest = { source: other, line: jobs };
+    const job = longest.line.pop();
+    if (longest.line.length === 0) this.#lines.delete(longest.source);
+    this.#jobs -= 1;
+    job?.reject(new PasswordsBusyError('too many passwords wait to be checked, try again in a few seconds'));
+  }
+
+  async #drain(): Promise<void> {
+    // The loop also visits the entries that are added while it runs. Adding a source again moves it to the end.
+    for (const [source, line] of this.#lines) {
+      const job = line.shift();
+      this.#lines.delete(source);
+      if (line.length > 0) this.#lines.set(source, line);
+      await job?.run();
+      this.#jobs -= 1;
+    }
+  }
+}
