@@ -14,7 +14,7 @@ export { readVarint, varintBytes, writeVarint } from './codec/integers.js';
 export { COMPARE_RESULTS, SORT_ORDERS, SORT_TARGETS } from './embedded/etcd-names.js';
 export { randomLeaseId, updateOf } from './embedded/put-updates.js';
 export { type SlicedTask, slicedWork } from './member/sliced-work.js';
-export { type Beginning, type Booted, type BootOptions, boot } from './replica/boot/boot.js';
+export { type Beginning, type Booted, type BootOptions, boot, MEMBER_DATA } from './replica/boot/boot.js';
 export {
   type BootAnswer,
   type BootStep,
@@ -25,6 +25,14 @@ export {
   StartRefused,
 } from './replica/boot/boot-steps.js';
 export { type FoundingMember, recordOf } from './replica/boot/bootstrap.js';
+export {
+  type BootstrapPlan,
+  type Cofounder,
+  type Finding,
+  foundersToken,
+  mayBootstrap,
+  remembered,
+} from './replica/boot/may-bootstrap.js';
 export type { RecoveredState } from './replica/boot/recovery.js';
 export { writeRestoredFolder } from './replica/boot/restored-folder.js';
 export type { Failure, FailureOutcome, Result } from './replica/common/failure.js';
@@ -33,6 +41,7 @@ export type { ReplicaOptions } from './replica/common/options.js';
 export { Driver, EscapedError, type HaltReason } from './replica/driver.js';
 export type { AddRequest } from './replica/members/membership.js';
 export type { PeerView } from './replica/members/peer-view.js';
+export { type ClusterReport, type SecondCluster, secondCluster } from './replica/members/second-cluster.js';
 export type { ReplicaOwner, ReplicaSeams } from './replica/owner.js';
 export type { Replica } from './replica/replica.js';
 export type { AdminAnswer, AdminOperation } from './replica/requests/admin.js';
@@ -51,7 +60,7 @@ export { comparable, type ModelEvent, showEvent, showModelEvent } from './testin
 export { StoreModel } from './testing/store-model.js';
 export { type WaitingStep, walkBoot } from './testing/walk-boot.js';
 export { WalError } from './wal/errors.js';
-export type { Identity } from './wal/identity.js';
+export { FORMER_IDENTITY_FILE, IDENTITY_FILE, type Identity } from './wal/identity.js';
 export { SnapshotUnframer } from './wal/snapshot-stream.js';
 export type { Wal } from './wal/wal.js';
 export * from './watch/index.js';

@@ -181,6 +181,8 @@ export interface JoinRequest {
    * If `instance` is omitted, an existing member is recognized by its name and address.
    */
   readonly instance?: string;
+  /** The member's id before its removal, if it rejoins. Such a member never bootstraps a cluster. */
+  readonly formerId?: number;
 }
 
 export interface JoinResult {

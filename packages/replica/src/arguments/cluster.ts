@@ -38,6 +38,7 @@ const JOIN: Shape<JoinRequest> = {
   peerAddress: text,
   clientAddress: optional(text),
   instance: optional(text),
+  formerId: optional(memberId),
 };
 
 /**

@@ -9,6 +9,8 @@ import { FORMAT_VERSION } from './segment.js';
 import { inOrder } from './steps.js';
 
 export const IDENTITY_FILE = 'identity.json';
+/** The identity that the member had before it was removed from its cluster and set its data aside. */
+export const FORMER_IDENTITY_FILE = 'former-identity.json';
 const TEMPORARY_FILE: string = `${IDENTITY_FILE}.tmp`;
 export const IDENTITY_BYTES_MAX: number = 64 * 1024;
 
@@ -59,10 +61,10 @@ function checksum(platform: Platform, identity: Identity): string {
  * Reads the data folder's identity. Returns undefined for a new folder. Throws a WalError with code `version` or `corrupt` if the identity
  * file is unusable.
  */
-export function readIdentity(disk: Disk, platform: Platform): Identity | undefined {
-  if (!disk.list('').includes(IDENTITY_FILE)) return undefined;
-  const bytes = disk.read(IDENTITY_FILE, 0, IDENTITY_BYTES_MAX);
-  const damaged = (detail: string): WalError => new WalError('corrupt', IDENTITY_FILE, 0, detail);
+export function readIdentity(disk: Disk, platform: Platform, file: string = IDENTITY_FILE): Identity | undefined {
+  if (!disk.list('').includes(file)) return undefined;
+  const bytes = disk.read(file, 0, IDENTITY_BYTES_MAX);
+  const damaged = (detail: string): WalError => new WalError('corrupt', file, 0, detail);
   let parsed: unknown;
   try {
     parsed = JSON.parse(platform.latin1(bytes, 0, bytes.length));
@@ -74,7 +76,7 @@ export function readIdentity(disk: Disk, platform: Platform): Identity | undefin
   const { formatVersion, clusterId, memberId, name, instance } = found;
   if (typeof formatVersion === 'number' && formatVersion !== FORMAT_VERSION) {
     const detail = `format version ${formatVersion}, this program reads ${FORMAT_VERSION}`;
-    throw new WalError('version', IDENTITY_FILE, 0, detail);
+    throw new WalError('version', file, 0, detail);
   }
   const valid = isId(clusterId) && isId(memberId) && typeof name === 'string' && typeof instance === 'string';
   if (!valid) throw damaged('a field is missing or of the wrong type');

@@ -126,7 +126,12 @@ describe('a list of founders', () => {
   function waitAlone(isFromJoin: boolean): number | undefined {
     let seconds = 0;
     const seams = { clock: { nowMs: () => seconds * 1000 }, trace: noTrace };
-    const meeting = meetListed(seams, identity, { clusterId: CLUSTER, members, state: 'new' }, {}, isFromJoin);
+    const meeting = meetListed(
+      seams,
+      identity,
+      { clusterId: CLUSTER, members, state: 'new' },
+      { times: {}, hasBelonged: false, isFromJoin },
+    );
     meeting.next();
     for (; seconds < 3600; seconds += 1) {
       const step = meeting.next({ views: new Map(), problems: '' });

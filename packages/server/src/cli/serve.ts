@@ -11,7 +11,7 @@ import { removeAbsentMembers } from '../run/absent-members.js';
 import type { EtcdOptions } from '../run/etcd-options.js';
 import { createLog, type Log } from '../run/log.js';
 import { watchOver } from '../run/member-watch.js';
-import { type Ending, foundItselfRemoved, setAside } from '../run/rejoin.js';
+import { completeSettingAside, type Ending, foundItselfRemoved, setAside } from '../run/rejoin.js';
 import { accessOf, type OpenMember, type OpenStandalone, type ServerModules, startServer } from '../run/serve.js';
 import { connectionsWithin, handleLimit } from '../runtime/handle-limit.js';
 import { serverProblem } from '../runtime/node-version.js';
@@ -91,8 +91,9 @@ export async function runServer(
     const modules = { ...(await load()), log, signal: stop.signal };
     const settings = { ...config, connectionsMax: connectionsFor(config, log) };
     const run = (): Promise<Ending> => runMember(settings, modules, options);
-    let ending = await run();
     const { rejoin, raftStoreDir } = config;
+    if (raftStoreDir !== undefined) completeSettingAside(raftStoreDir, log);
+    let ending = await run();
     if (rejoin && raftStoreDir !== undefined && foundItselfRemoved(ending)) {
       setAside(raftStoreDir, log);
       ending = await run();

@@ -9,6 +9,7 @@ import type { Health } from '../http-api/health.js';
 import { AUDIT_ROWS } from './audit.js';
 import { CALL_ROWS, type CallStats } from './calls.js';
 import { CERTIFICATE_ROWS, type Certificates } from './certificates.js';
+import { CLUSTER_ROWS, type ClusterIdentity } from './cluster.js';
 import { LIMIT_ROWS } from './limits.js';
 import { HEALTH_ROWS, MEMBER_ROWS, type MemberReading } from './member.js';
 import { REQUEST_ROWS, RequestMetrics } from './requests.js';
@@ -100,6 +101,10 @@ export class Metrics {
 
   addHealth(health: Health): void {
     this.#metrics.push(...metricsOf(HEALTH_ROWS, () => health));
+  }
+
+  addCluster(identity: ClusterIdentity): void {
+    this.#metrics.push(...metricsOf(CLUSTER_ROWS, () => identity));
   }
 
   addCertificates(certificates: Certificates): void {

@@ -2,23 +2,16 @@
  * Joins a new member to a cluster. Tries each join address in turn (`POST /register-follower`), with backoff, until a member accepts or the
  * timeout expires.
  *
- * Even a member that may create a cluster tries to join first, because two clusters can never be merged. After each round,
- * founding-quorum.ts (single founder) or expected-members.ts (several founders) decides whether to create the cluster.
+ * Even a member that may create a cluster tries to join first, because two clusters can never be merged. After each round, mayBootstrap()
+ * of @quorate/replica decides whether to create the cluster.
  */
 import type { JoinRequest, JoinResult, NewCluster } from '@quorate/replica';
+import { type BootstrapPlan, type Cofounder, type Finding, mayBootstrap, remembered } from '@quorate/replica/internal';
 import { JOIN_TOKEN_HEADER } from '../http-api/admission.js';
 import { RequestFailure, send } from '../http-api/client.js';
 import { statusAt } from '../http-api/member-status.js';
 import type { CallSecurity } from '../tls/call-security.js';
-import {
-  ExpectedMembers,
-  type Founder,
-  type FounderAnswer,
-  readFounder,
-  readFounders,
-  together,
-} from './expected-members.js';
-import { judgeFounder } from './founding-quorum.js';
+import { readFounder, readFounders, together } from './founders.js';
 import type { Log } from './log.js';
 
 export interface JoinOptions {
@@ -28,7 +21,7 @@ export interface JoinOptions {
   /** Number of members that bootstrap the cluster together. They wait for each other indefinitely. */
   readonly expect?: number | undefined;
   /** Called before the cluster is created, so that the caller can persist the founder list. */
-  readonly founding?: (founders: readonly Founder[]) => void;
+  readonly founding?: (founders: readonly Cofounder[]) => void;
   /** Milliseconds to wait for unreachable members before creating a single-member cluster. */
   readonly waitForOthersMs?: number;
   /** Overall timeout for joining, in milliseconds. If `expect` is above 1, the member waits indefinitely instead. */
@@ -57,9 +50,6 @@ const ATTEMPT_TIMEOUT_MIN_MS = 500;
 /** How long to wait for other members to start before creating a cluster. Those members may hold the data of an existing cluster. */
 const WAIT_FOR_OTHERS_MS = 5000;
 
-const WAITING_FOR_OTHERS =
-  'the data folder is empty and most of the other members cannot be reached: waiting for them, because they may belong to a cluster. ' +
-  'QUORATE_EXPECT=1 instead of SERVICE_RAFT_LEADER founds one at once';
 const LONE_FOUNDING =
   'founding a new cluster although most of the other members could not be reached: if they belong to an older cluster, stop this member, ' +
   'empty its data folder and start it again beside them. QUORATE_EXPECT prevents this';
@@ -68,9 +58,11 @@ export class JoinError extends Error {
   override readonly name = 'JoinError';
 }
 
+type Explained = Finding & { readonly reason: string };
+
 type Attempt =
   | { readonly kind: 'joined'; readonly result: JoinResult }
-  | (FounderAnswer & { readonly reason: string })
+  | Explained
   /** The join request was rejected, and retrying would not help. */
   | { readonly kind: 'refused'; readonly reason: string };
 
@@ -78,11 +70,11 @@ type Attempt =
 export async function joinCluster(request: JoinRequest, options: JoinOptions): Promise<JoinResult | NewCluster> {
   const { addresses, log, signal } = options;
   const begunMs = performance.now();
-  const judge = judgeOf(request, options);
+  const planAfter = plannerOf(request, options);
   const deadlineMs = begunMs + (expectedOf(options) === undefined ? options.timeoutMs : Number.POSITIVE_INFINITY);
   let pauseMs = BACK_OFF_FIRST_MS;
   for (let round = 1; ; round += 1) {
-    const answers: (FounderAnswer & { readonly reason: string })[] = [];
+    const answers: Explained[] = [];
     for (const address of addresses) {
       const leftMs = Math.max(ATTEMPT_TIMEOUT_MIN_MS, deadlineMs - performance.now());
       const attempt = await ask(address, request, options, Math.min(ATTEMPT_TIMEOUT_MS, leftMs));
@@ -95,12 +87,15 @@ export async function joinCluster(request: JoinRequest, options: JoinOptions): P
       answers.push(attempt);
     }
     const reasons = answers.filter(({ kind }) => kind !== 'self').map(({ reason }) => reason);
-    const verdict = judge(answers, performance.now() - begunMs);
-    if (typeof verdict === 'object') {
-      if (verdict.isDoubtful === true) log.warn({ addresses, reasons }, LONE_FOUNDING);
-      return { found: verdict.found };
+    const verdict = mayBootstrap(planAfter(answers, performance.now() - begunMs), request.formerId !== undefined);
+    if (verdict.kind === 'go') {
+      const { founders, isDoubtful = false } = verdict.value;
+      if (isDoubtful) log.warn({ addresses, reasons }, LONE_FOUNDING);
+      if (founders === undefined) return { found: 'alone' };
+      options.founding?.(founders);
+      return { found: together(founders) };
     }
-    if (round === 1) log.info({ addresses, reasons }, verdict);
+    if (round === 1) log.info({ addresses, reasons }, verdict.reason);
     else log.debug({ round, reasons }, 'still waiting for a member to join');
     const leftMs = deadlineMs - performance.now();
     if (leftMs <= 0) throw new JoinError(`could not join within SERVICE_RAFT_TIMEOUT: ${reasons.join('; ')}`);
@@ -109,45 +104,32 @@ export async function joinCluster(request: JoinRequest, options: JoinOptions): P
   }
 }
 
-/**
- * Either the cluster to create, or a string that says why this member must keep waiting. `isDoubtful` marks a cluster that is created
- * although the unreachable members might already form another one.
- */
-type Verdict = (NewCluster & { readonly isDoubtful?: boolean }) | string;
-
 /** Returns the number of members that create the cluster together, or undefined if `expect` is unset or 1. */
 function expectedOf({ expect = 1 }: JoinOptions): number | undefined {
   return expect > 1 ? expect : undefined;
 }
 
-function judgeOf(
-  request: JoinRequest,
+/** Returns a function that turns each round of findings into the evidence for mayBootstrap(). */
+function plannerOf(
+  { name, peerAddress, instance = '' }: JoinRequest,
   options: JoinOptions,
-): (answers: readonly FounderAnswer[], waitedMs: number) => Verdict {
+): (round: readonly Finding[], waitedMs: number) => BootstrapPlan {
   const { expect, found, timeoutMs, waitForOthersMs = expect === 1 ? 0 : WAIT_FOR_OTHERS_MS } = options;
   const size = expectedOf(options);
   if (size !== undefined) {
-    const { name, peerAddress, instance = '' } = request;
-    const expected = new ExpectedMembers(size, { name, peerAddress, instance });
-    return (answers) => {
-      const founders = expected.learn(answers);
-      if (founders === undefined) return `waiting for ${size} members to found a cluster`;
-      options.founding?.(founders);
-      return { found: together(founders) };
+    let findings: readonly Finding[] = [];
+    return (round) => {
+      findings = remembered(findings, round);
+      return { kind: 'together', size, self: { name, peerAddress, instance }, findings };
     };
   }
-  if (!found && expect === undefined) return () => 'waiting for a member to join';
-  return (answers, waitedMs) => {
-    const verdict = judgeFounder(answers.map(({ kind }) => kind));
-    if (verdict === 'found') return { found: 'alone' };
-    if (verdict === 'wait') return 'waiting for a member to join';
-    const isOver = waitedMs >= Math.min(waitForOthersMs, timeoutMs / 2);
-    return isOver ? { found: 'alone', isDoubtful: true } : WAITING_FOR_OTHERS;
-  };
+  if (!found && expect === undefined) return () => ({ kind: 'join-only' });
+  const lastCallMs = Math.min(waitForOthersMs, timeoutMs / 2);
+  return (findings, waitedMs) => ({ kind: 'alone', findings, isLastCall: waitedMs >= lastCallMs });
 }
 
 async function ask(address: string, request: JoinRequest, options: JoinOptions, timeoutMs: number): Promise<Attempt> {
-  const { name, peerAddress, clientAddress, instance } = request;
+  const { name, peerAddress, clientAddress, instance, formerId } = request;
   const { signal, security, token } = options;
   const common = { address, timeoutMs, security, ...(signal === undefined ? {} : { signal }) };
   try {
@@ -156,16 +138,22 @@ async function ask(address: string, request: JoinRequest, options: JoinOptions, 
       method: 'POST',
       path: '/register-follower',
       ...(token === undefined ? {} : { headers: { [JOIN_TOKEN_HEADER]: token } }),
-      body: { follower_id: name, follower_addr: peerAddress, client_addr: clientAddress, instance },
+      body: {
+        follower_id: name,
+        follower_addr: peerAddress,
+        client_addr: clientAddress,
+        instance,
+        former_id: formerId?.toString(),
+      },
     });
     const attempt = judgeAnswer(address, answer.status, answer.body, instance);
     const size = expectedOf(options);
-    if (attempt.kind !== 'unclear' || size === undefined) return attempt;
+    if (attempt.kind !== 'member' || size === undefined) return attempt;
     const status = await statusAt({ ...common, token });
-    return status === undefined ? attempt : { ...attempt, isMember: true, founders: readFounders(status.founders) };
+    return { ...attempt, founders: readFounders(status?.founders) };
   } catch (error) {
     if (!(error instanceof RequestFailure)) throw error;
-    return { kind: error.kind === 'refused' ? 'absent' : 'unclear', reason: error.message };
+    return { kind: error.kind === 'refused' ? 'absent' : 'silent', reason: error.message };
   }
 }
 
@@ -192,7 +180,8 @@ function judgeAnswer(address: string, status: number, body: string, instance: st
     if (isSelf) return { kind: 'self', reason };
     return { kind: 'empty', reason, founder: readFounder(answer) };
   }
-  return { kind: typeof code === 'string' && FINAL_CODES.has(code) ? 'refused' : 'unclear', reason };
+  if (typeof code !== 'string' || typeof message !== 'string') return { kind: 'silent', reason };
+  return { kind: FINAL_CODES.has(code) ? 'refused' : 'member', reason };
 }
 
 function parseObject(body: string): Readonly<Record<string, unknown>> | undefined {

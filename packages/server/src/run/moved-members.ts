@@ -2,9 +2,10 @@
  * Finds peers whose addresses changed while this member was down, by asking the members at the join addresses. peer-finder.ts in
  * @quorate/replica decides when to ask.
  */
-import type { MemberAddress } from '@quorate/replica';
-import type { MemberAccess } from '../http-api/member-status.js';
-import { statusesAt } from './former-cluster.js';
+import type { MemberAddress, MemberStatus } from '@quorate/replica';
+import { type MemberAccess, statusAt } from '../http-api/member-status.js';
+
+const ATTEMPT_TIMEOUT_MS = 1000;
 
 /** Asks each member for its own peer address and for the addresses of the peers that it can reach. Ignores other clusters. */
 export async function locateMembers(
@@ -17,4 +18,12 @@ export async function locateMembers(
   return own.flatMap((status) =>
     Object.entries(status?.reachedAt ?? {}).map(([id, peerAddress]) => ({ id: Number(id), peerAddress })),
   );
+}
+
+/** Fetches the member status from each address. Results are in the order of `addresses`. */
+export function statusesAt(
+  addresses: readonly string[],
+  access: MemberAccess,
+): Promise<readonly (MemberStatus | undefined)[]> {
+  return Promise.all(addresses.map((address) => statusAt({ address, timeoutMs: ATTEMPT_TIMEOUT_MS, ...access })));
 }

@@ -1,11 +1,31 @@
 /**
- * Implements QUORATE_REJOIN: when a removed member restarts, it rejoins the cluster with an empty data folder.
+ * Implements QUORATE_REJOIN: when a removed member restarts, it sets its data aside and asks to join again.
  *
  * This helps orchestrators that are unaware of removals: after scaling down and up, Kubernetes restarts a pod on its old volume. The old
- * folder is renamed and kept until the next rejoin.
+ * data is kept until the next rejoin. The old identity stays in the data directory, so the member never bootstraps another cluster.
+ *
+ *     identity.json -> identity.leaving -> former-identity.json
+ *                      the log and the snapshots move; a start after a crash completes the move
  */
-import { renameSync, rmSync } from 'node:fs';
+import {
+  closeSync,
+  copyFileSync,
+  existsSync,
+  fsyncSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  realpathSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+} from 'node:fs';
+import path from 'node:path';
+import { FORMER_IDENTITY_FILE, IDENTITY_FILE, MEMBER_DATA } from '@quorate/replica/internal';
+import { FOUNDERS_FILE } from './founders.js';
 import type { Log } from './log.js';
+
+const LEAVING_FILE = 'identity.leaving';
 
 /** The outcome of running a member once, from its start to its stop. */
 export interface Ending {
@@ -19,9 +39,57 @@ export function foundItselfRemoved({ error, wasReady }: Ending): boolean {
   return !wasReady && error !== undefined && 'code' in error && error.code === 'removed';
 }
 
-export function setAside(folder: string, log: Log): void {
-  const kept = `${folder}.removed`;
-  rmSync(kept, { recursive: true, force: true });
-  renameSync(folder, kept);
-  log.warn({ kept }, 'this member was removed from its cluster: it joins again with an empty folder (QUORATE_REJOIN)');
+export function setAside(given: string, log: Log): void {
+  const dir = realpathSync.native(given);
+  for (const place of placesFor(dir)) rmSync(place, { recursive: true, force: true });
+  renameSync(path.join(dir, IDENTITY_FILE), path.join(dir, LEAVING_FILE));
+  syncDirectory(dir);
+  completeSettingAside(dir, log);
+}
+
+/** Does nothing unless setAside() has begun in this data directory. */
+export function completeSettingAside(given: string, log: Log): void {
+  if (!existsSync(`${given}/${LEAVING_FILE}`)) return;
+  const dir = realpathSync.native(given);
+  const [beside, inside] = placesFor(dir);
+  let kept = beside;
+  try {
+    moveData(dir, beside);
+  } catch (error) {
+    // Nothing can move out of a mount point, or into a parent directory that is not writable.
+    if (!['EXDEV', 'EACCES', 'EPERM', 'EROFS'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
+    if (existsSync(beside) && readdirSync(beside).length === 0) rmdirSync(beside);
+    kept = inside;
+    moveData(dir, inside);
+  }
+  renameSync(path.join(dir, LEAVING_FILE), path.join(dir, FORMER_IDENTITY_FILE));
+  syncDirectory(dir);
+  log.warn(
+    { kept },
+    'this member was removed from its cluster: it asks to join again without its data (QUORATE_REJOIN)',
+  );
+}
+
+function placesFor(dir: string): readonly [string, string] {
+  return [`${dir}.removed`, path.join(dir, 'former-data')];
+}
+
+function moveData(dir: string, kept: string): void {
+  mkdirSync(kept, { recursive: true, mode: 0o700 });
+  for (const name of [...MEMBER_DATA, FOUNDERS_FILE]) {
+    if (existsSync(path.join(dir, name))) renameSync(path.join(dir, name), path.join(kept, name));
+  }
+  copyFileSync(path.join(dir, LEAVING_FILE), path.join(kept, IDENTITY_FILE));
+  syncDirectory(kept);
+}
+
+function syncDirectory(dir: string): void {
+  // Windows cannot open a directory.
+  if (process.platform === 'win32') return;
+  const handle = openSync(dir, 'r');
+  try {
+    fsyncSync(handle);
+  } finally {
+    closeSync(handle);
+  }
 }

@@ -6,6 +6,7 @@
  * get up to half of the timeout to finish. Finally the member transfers leadership and stops, answering any remaining requests.
  */
 import type { JoinRequest, JoinResult, Member, NewCluster, OpenOptions, PeerOptions } from '@quorate/replica';
+import type { Cofounder } from '@quorate/replica/internal';
 import { errorFields } from '../common/error-fields.js';
 import { VERSION_BODY } from '../common/version.js';
 import { type Address, formatAddress } from '../config/address.js';
@@ -19,15 +20,14 @@ import type { MemberAccess } from '../http-api/member-status.js';
 import { HttpServer, type HttpServerOptions } from '../listen/server.js';
 import { Metrics } from '../metrics/metrics.js';
 import type { EtcdOptions } from './etcd-options.js';
-import type { Founder } from './expected-members.js';
-import { ForeignCallers, FormerCluster } from './former-cluster.js';
-import { foundersOf, writeFounders } from './founders-file.js';
+import { foundersOf, writeFounders } from './founders.js';
 import { joinCluster } from './join.js';
 import { listenForClients } from './listening.js';
 import type { Log } from './log.js';
 import { locateMembers } from './moved-members.js';
 import { openTls, type PortSecurity } from './open-tls.js';
 import { openUsers, type ServerUsers } from './open-users.js';
+import { ForeignCallers, SecondClusterWatch } from './second-cluster-watch.js';
 import { secureStart } from './secure-start.js';
 
 type GivenOption =
@@ -178,14 +178,21 @@ async function startWith(
   const addresses = [config.serverAddress, ...(etcdOptions?.clientAddresses ?? [])];
   const requireCertificates = tls.isRequired && tls.clients?.requiresCertificate === true;
   void secureStart(member, config, { addresses, requireCertificates }, log);
-  const claimed = (reason: string | undefined): void => {
-    api.health.misplaced = reason;
-  };
   const access = { security: tls.calls, token: config.joinToken };
-  const former = new FormerCluster({ member, addresses: config.raftJoinAddresses, callers, access, log, claimed });
-  former.watch();
+  const hasCredentials = config.joinToken !== undefined || tls.members?.requiresCertificate === true;
+  const second = new SecondClusterWatch({
+    member,
+    addresses: config.raftJoinAddresses,
+    callers,
+    access,
+    isShutOut: () => !hasCredentials && member.door.rights().auth.isEnabled,
+    health: api.health,
+    log,
+  });
+  metrics.addCluster(second);
+  second.watch();
   void member.stopped.then(() => tls.close());
-  const server = new Server(config, log, { api, http, etcd, former, users }, member, formatAddress(taken));
+  const server = new Server(config, log, { api, http, etcd, second, users }, member, formatAddress(taken));
   accesses.set(server, access);
   return server;
 }
@@ -221,9 +228,10 @@ async function openMember(
   const { expect, raftLeader, raftTimeoutMs: timeoutMs, joinToken: token } = config;
   const { calls: security } = tls;
   const found = raftLeader === true || expect === 1;
-  const founding = (founders: readonly Founder[]): void => writeFounders(raftStoreDir, founders);
+  const founding = (founders: readonly Cofounder[]): void => writeFounders(raftStoreDir, founders);
   const join = (request: JoinRequest): Promise<JoinResult | NewCluster> => {
-    api.enterNoCluster(request);
+    // A former member does not report itself as empty, or the others would count it towards a new cluster.
+    if (request.formerId === undefined) api.enterNoCluster(request);
     return joinCluster(request, { addresses, found, expect, founding, timeoutMs, log, signal, security, token });
   };
   const options = { ...memberOptions(config), ...etcdOptions?.member } as Required<Pick<OpenOptions, GivenOption>>;
@@ -270,7 +278,7 @@ interface Interfaces {
   readonly api: HttpApi;
   readonly http: HttpServer;
   readonly etcd: EtcdEndpoint;
-  readonly former: FormerCluster;
+  readonly second: SecondClusterWatch;
   readonly users: ServerUsers;
 }
 
@@ -309,8 +317,8 @@ class Server implements RunningServer {
     const startedAtMs = performance.now();
     const timeoutMs = this.#config.shutdownTimeoutMs;
     const leftMs = (): number => Math.max(0, timeoutMs - (performance.now() - startedAtMs));
-    const { api, http, etcd, former, users } = this.#interfaces;
-    former.close();
+    const { api, http, etcd, second, users } = this.#interfaces;
+    second.close();
     api.beginStop();
     // Close gRPC first: its connections share the HTTP listeners, which cannot finish closing while connections are open.
     const etcdClosed = etcd.close(timeoutMs / 2);

@@ -20,7 +20,7 @@ it('a founder that lost its folder waits for the others, founds alone, and is no
     await founder.waitReady();
     expectStatus(await founder.call({ method: 'GET', path: '/readyz' }), 200);
     for (const other of cluster.members) if (other !== founder) other.start();
-    await founder.waitLog(/node1 .* is a cluster of its own, .* lists it as a member/);
+    await founder.waitLog(/node1 is a cluster of its own, .* lists it as a member/);
     const probe = await founder.call({ method: 'GET', path: '/readyz' });
     expectStatus(probe, 503);
     assert.match(probe.kind === 'answer' ? probe.body : '', /own_cluster failed/);

@@ -35,6 +35,8 @@ export interface JoiningMember {
   readonly peerAddress: string;
   readonly clientAddress: string;
   readonly instance: string;
+  /** The member's id before its removal, if it rejoins. */
+  readonly formerId?: number;
 }
 
 export type JoinAnswer =

@@ -8,8 +8,8 @@
  * The caller passes each step's result to next(). If a step fails, the caller aborts the boot. The next boot then resumes from whatever
  * was written to the folder (bootstrap.ts).
  */
-import type { Clock, PeerAddress, Random } from '../../seams/index.js';
-import { type Identity, readIdentity, writeIdentity } from '../../wal/identity.js';
+import { type Clock, type Disk, DiskError, type PeerAddress, type Random } from '../../seams/index.js';
+import { FORMER_IDENTITY_FILE, type Identity, readIdentity, writeIdentity } from '../../wal/identity.js';
 import { WAL_DIRECTORY } from '../../wal/segment.js';
 import { SNAPSHOT_DIRECTORY } from '../../wal/snapshot-file.js';
 import type { WalOptions } from '../../wal/wal.js';
@@ -27,6 +27,7 @@ import {
 } from './boot-steps.js';
 import { foundingBatch, initialiseFolder } from './bootstrap.js';
 import { type FoundingTimes, meetListed } from './listed-start.js';
+import { mayBootstrap } from './may-bootstrap.js';
 import { type RecoveredState, type RecoverySeams, recover } from './recovery.js';
 import { planSoleMember } from './sole-member.js';
 
@@ -37,7 +38,7 @@ export type Beginning =
   | { readonly kind: 'listed'; readonly list: () => FoundingList };
 
 export interface BootOptions
-  extends Omit<JoiningMember, 'instance'>,
+  extends Omit<JoiningMember, 'instance' | 'formerId'>,
     Pick<WalOptions, 'onSync' | 'onWrite' | 'segmentBytes'> {
   readonly beginning: Beginning;
   /** See OpenOptions. */
@@ -71,6 +72,9 @@ const CALLER_MS = 1_500;
 const INSTANCE_PARTS = 4;
 const INSTANCE_DIGITS = 8;
 
+/** The files and directories that hold a member's data, apart from its identity. */
+export const MEMBER_DATA: readonly string[] = [WAL_DIRECTORY, SNAPSHOT_DIRECTORY];
+
 /** Runs the boot sequence. Throws StartRefused if the member must not start, or WalError if the folder has lost acknowledged data. */
 export function* boot(options: BootOptions, seams: BootSeams): Booting<Booted> {
   const { segmentBytes, onSync, onWrite } = options;
@@ -95,9 +99,24 @@ export function* boot(options: BootOptions, seams: BootSeams): Booting<Booted> {
 
 const RESTORE_ADVICE = 'if a restore was interrupted, delete the folder and restore again';
 
+const ETCD_DATA =
+  "the data directory holds etcd's data (member/snap/db or member/wal), which Quorate cannot read, and an empty store would hide it. " +
+  'Start Quorate on another directory, and copy the data from the running etcd with `quorate migrate` (docs/in-etcds-place.md)';
+
+function holdsEtcdData(disk: Disk): boolean {
+  try {
+    return disk.list('member').includes('wal') || disk.list('member/snap').includes('db');
+  } catch (error) {
+    // A plain file named `member` cannot be listed.
+    if (error instanceof DiskError && error.code === 'io') return false;
+    throw error;
+  }
+}
+
 /** Returns the folder's identity. If the folder is empty, creates an identity from the member's name and a new instance id. */
 function* claimFolder(name: string, { disk, platform, random }: BootSeams): Booting<Identity> {
   const present = readIdentity(disk, platform);
+  if ((present?.memberId ?? 0) === 0 && holdsEtcdData(disk)) throw new StartRefused(ETCD_DATA);
   if (present === undefined) {
     if (disk.list(WAL_DIRECTORY).length > 0) {
       throw new StartRefused(`the data folder has a log but no identity: its member is unknown; ${RESTORE_ADVICE}`);
@@ -132,9 +151,12 @@ function* findMembership(options: BootOptions, seams: BootSeams, identity: Ident
 /** Makes one attempt to join or create a cluster. Returns undefined if the join() callback supplied an outdated member list. */
 function* findOnce(options: BootOptions, seams: BootSeams, identity: Identity): Booting<Membership | undefined> {
   const { beginning, name, peerAddress, clientAddress, times } = options;
-  if (beginning.kind === 'listed') return yield* meetListed(seams, identity, beginning.list(), times);
-  if (beginning.kind === 'found') return found(options, seams, identity);
-  const request = { name, peerAddress, clientAddress, instance: identity.instance };
+  const former = readIdentity(seams.disk, seams.platform, FORMER_IDENTITY_FILE);
+  const hasBelonged = former !== undefined;
+  if (beginning.kind === 'listed') return yield* meetListed(seams, identity, beginning.list(), { times, hasBelonged });
+  if (beginning.kind === 'found') return found(options, seams, identity, hasBelonged);
+  const { instance } = identity;
+  const request = { name, peerAddress, clientAddress, instance, ...(former && { formerId: former.memberId }) };
   const answer = (yield { kind: 'join', request }) as JoinAnswer;
   if (answer.kind === 'joined') {
     const { clusterId, memberId, members } = answer;
@@ -142,11 +164,11 @@ function* findOnce(options: BootOptions, seams: BootSeams, identity: Identity): 
     return { identity: { ...identity, clusterId, memberId }, batch: undefined, peers, isListed: false };
   }
   if (answer.kind === 'found' && answer.list !== undefined) {
-    return yield* meetListed(seams, identity, answer.list, times, true);
+    return yield* meetListed(seams, identity, answer.list, { times, hasBelonged, isFromJoin: true });
   }
   // Check whether an existing cluster has already added this member. That is only possible if the member has a peer address.
   if (answer.kind === 'nothing' && peerAddress !== '') yield* refuseIfKnown();
-  return found(options, seams, identity);
+  return found(options, seams, identity, hasBelonged);
 }
 
 /**
@@ -167,7 +189,11 @@ function found(
   { name, peerAddress, clientAddress }: BootOptions,
   { random }: BootSeams,
   identity: Identity,
+  hasBelonged: boolean,
 ): Membership {
+  // Other members are no part of the evidence here: either the `join` callback has asked them, or there is nobody to ask.
+  const verdict = mayBootstrap({ kind: 'alone', findings: [], isLastCall: true }, hasBelonged);
+  if (verdict.kind !== 'go') throw new StartRefused(verdict.reason);
   const ids = random.stream('founding');
   const draw = (): number => 1 + ids.integer(Number.MAX_SAFE_INTEGER - 1);
   const founder = { ...identity, clusterId: draw(), memberId: draw() };

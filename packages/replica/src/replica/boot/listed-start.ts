@@ -3,7 +3,7 @@
  * etcd's `--initial-cluster`.
  *
  * Creating the cluster needs a majority, so members that start together must wait for each other. Each member polls the others for their
- * views of the cluster, and answers their polls meanwhile. founding.ts evaluates the responses.
+ * views of the cluster, and answers their polls meanwhile. may-bootstrap.ts evaluates the responses.
  */
 import type { Clock, PeerAddress, Tracer } from '../../seams/index.js';
 import type { Identity } from '../../wal/identity.js';
@@ -19,7 +19,8 @@ import {
   StartRefused,
 } from './boot-steps.js';
 import { commonFoundingBatch, type FoundingMember } from './bootstrap.js';
-import { judgeFounding, judgeJoining, type Verdict } from './founding.js';
+import { judgeJoining, type Verdict } from './founding.js';
+import { mayBootstrap } from './may-bootstrap.js';
 
 /** Timeouts and pauses used while creating or joining a static cluster, in milliseconds. */
 export interface FoundingTimes {
@@ -50,6 +51,14 @@ export const FOUNDING_TIMES: FoundingTimes = {
 
 const PAUSE_FACTOR = 1.5;
 
+interface ListedOptions {
+  readonly times: Partial<FoundingTimes> | undefined;
+  /** True if the data directory records an earlier membership. */
+  readonly hasBelonged: boolean;
+  /** True if the `join` callback supplied the list. */
+  readonly isFromJoin?: boolean;
+}
+
 interface ListedSeams {
   readonly clock: Clock;
   readonly trace: Tracer;
@@ -65,8 +74,7 @@ export function* meetListed(
   seams: ListedSeams,
   identity: Identity,
   { clusterId, members, state }: FoundingList,
-  otherTimes: Partial<FoundingTimes> = {},
-  isFromJoin = false,
+  { times: otherTimes, hasBelonged, isFromJoin = false }: ListedOptions,
 ): Booting<Membership | undefined> {
   const times = { ...FOUNDING_TIMES, ...otherTimes };
   const self = members.find(({ name }) => name === identity.name);
@@ -90,7 +98,8 @@ export function* meetListed(
   const plan = { clusterId, memberId: self.id, size: members.length };
   const question = { others, about: self.id, own: viewOf(clusterId, self.id) };
   const isMet = yield* consult(seams, times, question, (views, elapsedMs): Verdict<boolean> => {
-    const verdict = judgeFounding(plan, views, elapsedMs >= times.lastCallMs);
+    const isLastCall = elapsedMs >= times.lastCallMs;
+    const verdict = mayBootstrap({ kind: 'listed', ...plan, views, isLastCall }, hasBelonged);
     if (verdict.kind === 'go') return { kind: 'go', value: true };
     const isOutdated = verdict.kind === 'wait' && isFromJoin && elapsedMs >= times.listTimeoutMs;
     return isOutdated ? { kind: 'go', value: false } : verdict;

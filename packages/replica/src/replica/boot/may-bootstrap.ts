@@ -1,0 +1,128 @@
+/**
+ * Decides whether a member with an empty data directory may bootstrap a cluster. Every bootstrap passes through mayBootstrap(): those of the
+ * server, of `open()` and of the simulator. Two clusters can never be merged, so a member that is in doubt waits [M9].
+ *
+ * Two rules hold for every plan:
+ * 1. A member that has belonged to a cluster never bootstraps another.
+ * 2. No member bootstraps while a member that it asks belongs to a cluster.
+ *
+ * An empty data directory may be new or wiped, and a member that does not answer may belong to a cluster. The plans differ in how many
+ * other members must be known to be empty:
+ *
+ *     alone      SERVICE_RAFT_LEADER     a majority, because the rest are too few to have acknowledged a write
+ *     together   QUORATE_EXPECT=3        all founders: the members at the first three join addresses
+ *     listed     --initial-cluster       a majority of the list (founding.ts)
+ */
+import type { PeerView } from '../members/peer-view.js';
+import { type FoundingPlan, judgeFounding, type Verdict } from './founding.js';
+
+/** A member that bootstraps a cluster together with others. */
+export interface Cofounder {
+  readonly name: string;
+  readonly peerAddress: string;
+  /** Random id of the member's data directory. */
+  readonly instance: string;
+}
+
+/** The result of asking one join address. */
+export type Finding =
+  /** The address is this member's own. */
+  | { readonly kind: 'self' }
+  /** The member at the address has never belonged to a cluster. */
+  | { readonly kind: 'empty'; readonly founder?: Cofounder | undefined }
+  /** The member belongs or belonged to a cluster, or is still reading its data. A founder without a leader reports its `founders`. */
+  | { readonly kind: 'member'; readonly founders?: readonly Cofounder[] | undefined }
+  /** The address refused the connection. */
+  | { readonly kind: 'absent' }
+  /** No member answered: the address timed out or does not resolve, or a proxy answered. */
+  | { readonly kind: 'silent' };
+
+/** The member's configuration, with what the member has learned. `findings` are in the order of the join addresses. */
+export type BootstrapPlan =
+  | { readonly kind: 'join-only' }
+  | { readonly kind: 'alone'; readonly findings: readonly Finding[]; readonly isLastCall: boolean }
+  | {
+      readonly kind: 'together';
+      readonly size: number;
+      readonly self: Cofounder;
+      readonly findings: readonly Finding[];
+    }
+  | ({ readonly kind: 'listed'; readonly views: readonly PeerView[]; readonly isLastCall: boolean } & FoundingPlan);
+
+export interface Bootstrap {
+  /** All founders, for the plan `together`. */
+  readonly founders?: readonly Cofounder[];
+  /** True if the members that could not be reached might form a cluster already. */
+  readonly isDoubtful?: boolean;
+}
+
+const FORMER_MEMBER =
+  'this member has belonged to a cluster, so it only joins and never bootstraps another. If that cluster is gone for good, restore a ' +
+  'backup or empty the data directory';
+const WAITING_TO_JOIN = 'waiting for a member to join';
+const WAITING_FOR_OTHERS =
+  'the data folder is empty and most of the other members cannot be reached: waiting for them, because they may belong to a cluster. ' +
+  'QUORATE_EXPECT=1 instead of SERVICE_RAFT_LEADER founds one at once';
+
+/** `hasBelonged` is true if the data directory records an earlier membership. After `refuse` the member may still join a cluster. */
+export function mayBootstrap(plan: BootstrapPlan, hasBelonged: boolean): Verdict<Bootstrap> {
+  if (hasBelonged) return { kind: 'refuse', reason: FORMER_MEMBER };
+  switch (plan.kind) {
+    case 'join-only':
+      return { kind: 'refuse', reason: WAITING_TO_JOIN };
+    case 'alone':
+      return alone(plan.findings, plan.isLastCall);
+    case 'together':
+      return together(plan.size, plan.self, plan.findings);
+    case 'listed': {
+      const verdict = judgeFounding(plan, plan.views, plan.isLastCall);
+      return verdict.kind === 'go' ? { kind: 'go', value: {} } : verdict;
+    }
+  }
+}
+
+function alone(findings: readonly Finding[], isLastCall: boolean): Verdict<Bootstrap> {
+  const others = findings.filter(({ kind }) => kind !== 'self');
+  if (others.some(({ kind }) => kind === 'member' || kind === 'silent')) return wait(WAITING_TO_JOIN);
+  const empty = 1 + others.filter(({ kind }) => kind === 'empty').length;
+  if (2 * empty > 1 + others.length) return { kind: 'go', value: {} };
+  return isLastCall ? { kind: 'go', value: { isDoubtful: true } } : wait(WAITING_FOR_OTHERS);
+}
+
+function together(size: number, self: Cofounder, findings: readonly Finding[]): Verdict<Bootstrap> {
+  const members = findings.filter((finding) => finding.kind === 'member');
+  // A founder list with this instance proves that this member was interrupted before it wrote a log, so it has never voted.
+  const written = members.find(({ founders }) => founders?.some(({ instance }) => instance === self.instance));
+  if (written?.founders !== undefined) return { kind: 'go', value: { founders: written.founders } };
+  const waiting = wait(`waiting for ${size} members to found a cluster`);
+  if (members.length > 0) return waiting;
+  const listed = findings.map((found) =>
+    found.kind === 'self' ? self : found.kind === 'empty' ? found.founder : undefined,
+  );
+  // A member may leave its own address out of a list that has only the other founders.
+  const founders = listed.length < size && !listed.includes(self) ? [self, ...listed] : listed.slice(0, size);
+  const known = founders.filter((founder) => founder !== undefined);
+  return known.length === size && known.includes(self) ? { kind: 'go', value: { founders: known } } : waiting;
+}
+
+/**
+ * Merges a round of findings into the earlier ones, for the plan `together`. A founder that stops answering is remembered, because it may
+ * only be busy starting.
+ */
+export function remembered(earlier: readonly Finding[], round: readonly Finding[]): readonly Finding[] {
+  return round.map((finding, position) => {
+    const before = earlier[position];
+    const isKept = before?.kind === 'self' || before?.kind === 'empty';
+    return isKept && (finding.kind === 'absent' || finding.kind === 'silent') ? before : finding;
+  });
+}
+
+/** The token from which all founders derive the same ids. It contains their instances, so every bootstrap gives a new cluster id. */
+export function foundersToken(founders: readonly Cofounder[]): string {
+  const instances = founders.map(({ instance }) => instance).toSorted();
+  return `quorate ${instances.join(' ')}`;
+}
+
+function wait(reason: string): Verdict<never> {
+  return { kind: 'wait', reason };
+}

@@ -1,0 +1,77 @@
+/**
+ * Decides whether a member has met a second cluster where it expects its own, and whether the member must then report that it is not ready
+ * [M9]. Two clusters come from a wiped member that bootstraps again, from a backup restored on several machines, or from
+ * `--force-new-cluster` beside members that still run.
+ *
+ *     the second cluster                                this member
+ *     has this cluster's id and an unknown leader       not ready: this side has forced the others out
+ *     has another id, lists or dials this member        not ready if it is alone in its cluster
+ *     has another id and a leader                       not ready unless its own cluster has more voters
+ *
+ * A cluster of several members does not give way to a smaller one or to one without a leader. One stray process could otherwise take a
+ * working cluster out of service.
+ */
+import type { MemberId } from '@quorate/raft';
+
+/** The part of a member's status that describes its cluster. */
+export interface ClusterReport {
+  readonly clusterId: number;
+  readonly id: MemberId;
+  readonly name: string;
+  /** 0 while no leader is known. */
+  readonly leaderId: MemberId;
+  readonly members: readonly {
+    readonly id: MemberId;
+    readonly name: string;
+    readonly peerAddress: string;
+    readonly voter: boolean;
+  }[];
+}
+
+export interface SecondCluster {
+  readonly reason: string;
+  /** True if this member must report that it is not ready. */
+  readonly mustYield: boolean;
+}
+
+/** `others` are the reports from the join addresses. `diallingId` is the id of another cluster that dials this member, if any. */
+export function secondCluster(
+  own: ClusterReport,
+  others: readonly ClusterReport[],
+  diallingId: number | undefined,
+): SecondCluster | undefined {
+  if (own.members.length === 0) return undefined;
+  const met = others.map((other) => (other.clusterId === own.clusterId ? forked(own, other) : foreign(own, other)));
+  if (diallingId !== undefined) {
+    const reason = `${describe(own)}, and cluster ${diallingId} dials its peer address`;
+    met.push({ reason, mustYield: own.members.length === 1 });
+  }
+  return met.find((one) => one?.mustYield === true) ?? met.find((one) => one !== undefined);
+}
+
+function forked(own: ClusterReport, { name, leaderId }: ClusterReport): SecondCluster | undefined {
+  if (own.leaderId === 0 || leaderId === 0 || own.members.some(({ id }) => id === leaderId)) return undefined;
+  const reason = `cluster ${own.clusterId} has two leaders: ${name} follows member ${leaderId}, which ${own.name} no longer lists`;
+  return { reason, mustYield: true };
+}
+
+function foreign(own: ClusterReport, other: ClusterReport): SecondCluster {
+  const self = own.members.find(({ id }) => id === own.id);
+  const isListed = other.members.some(
+    ({ name, peerAddress }) => name === own.name || peerAddress === self?.peerAddress,
+  );
+  const relation = isListed ? 'lists it as a member of' : 'at a join address belongs to';
+  const isOutnumbered = other.leaderId !== 0 && votersOf(other) >= votersOf(own);
+  return {
+    reason: `${describe(own)}, and ${other.name} ${relation} cluster ${other.clusterId}`,
+    mustYield: isOutnumbered || (isListed && own.members.length === 1),
+  };
+}
+
+function votersOf({ members }: ClusterReport): number {
+  return members.filter(({ voter }) => voter).length;
+}
+
+function describe({ name, clusterId, members }: ClusterReport): string {
+  return `${name} ${members.length === 1 ? 'is a cluster of its own,' : 'belongs to cluster'} ${clusterId}`;
+}

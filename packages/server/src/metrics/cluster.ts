@@ -1,0 +1,23 @@
+/** Metrics that reveal two clusters where there should be one. */
+import { memberIdText } from '../common/member-id.js';
+import type { MetricRow } from './scraped.js';
+
+export interface ClusterIdentity {
+  readonly clusterId: number;
+  readonly meetsSecondCluster: boolean;
+}
+
+export const CLUSTER_ROWS: readonly MetricRow<ClusterIdentity>[] = [
+  [
+    'quorate_cluster_info',
+    'gauge',
+    "Id of the member's cluster, as a label.",
+    ({ clusterId }) => [{ value: 1, labels: { cluster_id: memberIdText(clusterId) } }],
+  ],
+  [
+    'quorate_second_cluster',
+    'gauge',
+    'Whether this member meets a second cluster at a join address or on its peer port.',
+    ({ meetsSecondCluster }) => Number(meetsSecondCluster),
+  ],
+];

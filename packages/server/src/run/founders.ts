@@ -1,0 +1,43 @@
+/**
+ * The list of the members that bootstrapped a cluster together (QUORATE_EXPECT). Each founder stores the list next to its log before it
+ * writes the first entry. A founder whose bootstrap was interrupted later fetches the list from another founder.
+ */
+import { readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { type StaticCluster, staticIds } from '@quorate/replica';
+import { type Cofounder, foundersToken } from '@quorate/replica/internal';
+
+export const FOUNDERS_FILE = 'founders.json';
+
+/** Derives the initial cluster configuration from the founder list. Every founder computes the same result. */
+export function together(founders: readonly Cofounder[]): StaticCluster {
+  const members = founders.map(({ name, peerAddress }) => ({ name, peerUrls: [`http://${peerAddress}`] }));
+  return { token: foundersToken(founders), members, state: 'new' };
+}
+
+export function writeFounders(dir: string, founders: readonly Cofounder[]): void {
+  writeFileSync(path.join(dir, FOUNDERS_FILE), `${JSON.stringify(founders, undefined, 2)}\n`);
+}
+
+/** Reads the stored founders. Returns undefined if this member is not a founder, or if the file is left over from a failed bootstrap. */
+export function foundersOf(dir: string, clusterId: number): readonly Cofounder[] | undefined {
+  try {
+    const founders = readFounders(JSON.parse(readFileSync(path.join(dir, FOUNDERS_FILE), 'utf8')));
+    return founders !== undefined && staticIds(together(founders)).clusterId === clusterId ? founders : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Validates a founder list from another member or a file. Returns undefined if the list is invalid. */
+export function readFounders(given: unknown): readonly Cofounder[] | undefined {
+  if (!Array.isArray(given)) return undefined;
+  const founders = given.map(readFounder);
+  return founders.includes(undefined) ? undefined : (founders as Cofounder[]);
+}
+
+export function readFounder(given: unknown): Cofounder | undefined {
+  const { name, peerAddress, instance } = (given ?? {}) as Readonly<Record<string, unknown>>;
+  const isWhole = typeof name === 'string' && typeof peerAddress === 'string' && typeof instance === 'string';
+  return isWhole ? { name, peerAddress, instance } : undefined;
+}

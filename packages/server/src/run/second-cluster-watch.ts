@@ -1,0 +1,117 @@
+/**
+ * Looks for a second cluster (split brain) while a member runs: asks the join addresses for their status, and notes when another cluster
+ * dials the peer port. secondCluster() of @quorate/replica judges the evidence.
+ */
+import type { Member } from '@quorate/replica';
+import { type SecondCluster, secondCluster, type TraceEventName } from '@quorate/replica/internal';
+import type { Health } from '../http-api/health.js';
+import type { MemberAccess } from '../http-api/member-status.js';
+import type { Log } from './log.js';
+import { statusesAt } from './moved-members.js';
+import type { TraceSink } from './trace-log.js';
+
+export interface SecondClusterWatchOptions {
+  readonly member: Member;
+  /** The join addresses. */
+  readonly addresses: readonly string[];
+  readonly callers: ForeignCallers;
+  readonly access: MemberAccess;
+  /** Returns true while the other members would refuse a status request, because this member has no credentials. */
+  readonly isShutOut: () => boolean;
+  readonly log: Log;
+  readonly health: Pick<Health, 'misplaced'>;
+}
+
+/** Milliseconds between two rounds. A member that is alone is the likeliest to be a second cluster, so it looks more often. */
+const ROUND_ALONE_MS = 2000;
+const ROUND_MS = 10_000;
+/** Milliseconds until a conflict is checked again. A change of leader or members can look like a conflict for a moment. */
+const CONFIRM_MS = 500;
+
+/** Time for which a call from another cluster counts. A refused member dials again about once a second. */
+const CALL_COUNTS_MS = 5000;
+const FOREIGN_CALL: TraceEventName = 'network.other-cluster';
+
+const YIELDING =
+  'This member reports that it is not ready, so that load balancers avoid it. Decide which cluster to keep, save the data of the other ' +
+  '(quorate snapshot save), stop its members, and start them with empty data directories and the kept members in SERVICE_RAFT_JOIN_ADDR ' +
+  '(docs/bootstrap.md)';
+const STAYING = 'This member stays ready. Stop the members of the other cluster (docs/bootstrap.md)';
+
+/** Learns from the member's trace whether another cluster dials this member's peer address. */
+export class ForeignCallers implements TraceSink {
+  #clusterId = 0;
+  #lastMs = Number.NEGATIVE_INFINITY;
+
+  event(name: string, data: Readonly<Record<string, unknown>>): void {
+    if (name !== FOREIGN_CALL) return;
+    this.#clusterId = Number(data['clusterId']);
+    this.#lastMs = performance.now();
+  }
+
+  /** Id of the cluster that has recently dialled this member, if any. */
+  get clusterId(): number | undefined {
+    return performance.now() - this.#lastMs > CALL_COUNTS_MS ? undefined : this.#clusterId;
+  }
+}
+
+export class SecondClusterWatch {
+  readonly clusterId: number;
+  readonly #options: SecondClusterWatchOptions;
+  #timer: NodeJS.Timeout | undefined;
+  #reported: SecondCluster | undefined;
+  /** True if the last round found a conflict. */
+  #isSuspected = false;
+  #isOver = false;
+
+  constructor(options: SecondClusterWatchOptions) {
+    this.#options = options;
+    this.clusterId = options.member.cluster.status().clusterId;
+  }
+
+  get meetsSecondCluster(): boolean {
+    return this.#reported !== undefined;
+  }
+
+  /** Looks at once, and then periodically until close(). */
+  watch(): void {
+    if (this.#isOver) return;
+    void this.#look().then((pauseMs) => {
+      if (!this.#isOver) this.#timer = setTimeout(() => this.watch(), pauseMs).unref();
+    });
+  }
+
+  close(): void {
+    this.#isOver = true;
+    clearTimeout(this.#timer);
+  }
+
+  /** Resolves with the milliseconds until the next round. */
+  async #look(): Promise<number> {
+    const { member, addresses, callers, access, isShutOut } = this.#options;
+    const isAlone = member.cluster.status().members.length <= 1;
+    // Refused requests would only fill the other members' audit logs.
+    const statuses = await statusesAt(isAlone || !isShutOut() ? addresses : [], access);
+    if (this.#isOver) return 0;
+    const own = member.cluster.status();
+    const others = statuses.filter((status) => status !== undefined);
+    const second = secondCluster(own, others, callers.clusterId);
+    const isNew = second !== undefined && !this.#isSuspected;
+    this.#isSuspected = second !== undefined;
+    if (isNew) return CONFIRM_MS;
+    this.#report(second);
+    return isAlone || second !== undefined || own.leaderId === 0 ? ROUND_ALONE_MS : ROUND_MS;
+  }
+
+  #report(second: SecondCluster | undefined): void {
+    const { member, log, health } = this.#options;
+    if (second?.reason === this.#reported?.reason && second?.mustYield === this.#reported?.mustYield) return;
+    this.#reported = second;
+    health.misplaced = second?.mustYield === true ? second.reason : undefined;
+    if (second === undefined) log.info('this member no longer meets a second cluster');
+    else {
+      const { keys, revision } = member.cluster.status();
+      log.error({ keys, revision }, `${second.reason}. ${second.mustYield ? YIELDING : STAYING}`);
+    }
+  }
+}
