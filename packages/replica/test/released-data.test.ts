@@ -1,16 +1,17 @@
 /**
- * Tests opening data folders written by version 0.1.0. Each file in `fixtures` holds one folder as a gzipped JSON object. The object maps
- * each file's path to its content in Base64.
+ * Tests opening data folders written by earlier releases. Each file in `fixtures` holds one folder as a gzipped JSON object. The object
+ * maps each file's path to its content in Base64.
  */
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { gunzipSync } from 'node:zlib';
 import { FileDisk } from '../src/adapters/file-disk.js';
 import { nodePlatform } from '../src/adapters/platform.js';
-import { open } from '../src/index.js';
+import { directDoor, type Member, open } from '../src/index.js';
 import { recoverWal } from '../src/wal/wal.js';
 
 // Tests run from dist, but the fixtures are in the source folder.
@@ -69,3 +70,46 @@ test('[D1] a log of version 0.1.0 opens when entries come before the hard state'
     await new Promise((resolve) => wal.close(resolve));
     await new Promise<void>((resolve) => disk.close(resolve));
   }));
+
+/**
+ * Authentication is enabled in this fixture. Its snapshot has anna's lease 1 with the key `leased`, lease 2 of the key `kept` with a TTL,
+ * and lease 3 of a key with a TTL that a range deletion removed. Its log adds anna's lease 4, lease 5 like lease 3, and an early expiry of
+ * leases 3 and 5, which had no effect.
+ */
+test('the leases of version 0.3.0 stay as they are until the cluster version rises', { timeout: 60_000 }, () =>
+  withFolder('leases-0.3.0.json.gz', async (dir) => {
+    const leasesOf = ({ door }: Member): string[] =>
+      directDoor(door)
+        .store()
+        .leases()
+        .map(({ lease, user = '' }) => `${lease}${user}`)
+        .toSorted();
+    const formats = (): number[] =>
+      readdirSync(dir, { recursive: true, encoding: 'utf8' })
+        .filter((name) => name.endsWith('.snap'))
+        .map((name) => readFileSync(join(dir, name)))
+        .map((bytes) => bytes[bytes.indexOf('QSTR') + 4] as number);
+    assert.deepEqual(formats(), [4]);
+    let member = await open({ dir, name: 'm', clusterVersionMax: 3 });
+    try {
+      assert.deepEqual(leasesOf(member), ['1', '2', '3', '4', '5']);
+      await member.close();
+      let snapshots = 0;
+      const trace = { event: (name: string) => void (snapshots += name === 'snapshot-end' ? 1 : 0) };
+      member = await open({ dir, name: 'm', snapshotLogBytesMin: 1, trace });
+      while (leasesOf(member).length > 3) await sleep(10);
+      const operation = { kind: 'lease-grant', lease: 6n, ttlSeconds: 1_000, timeMs: 0 } as const;
+      const command = { operation, limits: undefined, author: { user: 'anna', revision: 100 } };
+      await new Promise((resolve) => directDoor(member.door).execute(command, resolve));
+      for (const before = snapshots; snapshots < before + 2; await sleep(10))
+        await member.kv.put('more', 'x'.repeat(5_000));
+      await member.close();
+      assert.equal(formats().at(-1), 5);
+      member = await open({ dir, name: 'm' });
+      assert.deepEqual(leasesOf(member), ['1', '2', '4', '6anna']);
+      assert.deepEqual([(await member.kv.get('leased'))?.lease, (await member.kv.get('kept'))?.lease], [1n, 2n]);
+    } finally {
+      await member.close();
+    }
+  }),
+);

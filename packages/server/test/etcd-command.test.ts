@@ -325,6 +325,13 @@ it('refuses quotes that docker keeps from an env file, except for a member that 
   assert.ok(plan('', env, true).ok);
 });
 
+describe('QUORATE_USER_LEASES_MAX', () => {
+  it('is read, because etcd has no such limit', () => {
+    assert.equal(planned('', { QUORATE_USER_LEASES_MAX: '7' }).config.userLeasesMax, 7);
+    assert.match(refused('', { QUORATE_USER_LEASES_MAX: 'many' }), /QUORATE_USER_LEASES_MAX=many: allowed is /);
+  });
+});
+
 describe('QUORATE_AWAIT_DISK', () => {
   it('is read, because etcd has no flag for the setting', () => {
     assert.equal(planned('').config.awaitDisk, 'brief');

@@ -11,6 +11,7 @@
 import { totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
 import type { QuotaOptions } from '../replica/common/options.js';
+import { LEASE_OVERHEAD_BYTES } from '../store/index.js';
 
 const MiB = 1024 * 1024;
 /** Upper bound of the default quota. Matches etcd's default. */
@@ -27,6 +28,11 @@ const HEAP_SHARE = 0.45;
  * problem: memory runs short only if a snapshot arrives while memory is badly fragmented.
  */
 const GROWN_SHARE = 0.75;
+
+/** Upper bound of the default limit on a user's leases: a tenth of all leases that a store can have. */
+const USER_LEASES_MAX = 100_000;
+/** Fraction of the quota that the leases of one user may take by default. */
+const USER_LEASES_SHARE = 1 / 8;
 
 export interface Memory {
   /** The machine's memory or the container's memory limit, whichever is smaller. */
@@ -61,4 +67,11 @@ export function quotaOptions(quotaBytes: number, { totalBytes, heapBytes }: Memo
 /** Default of `historyBytesMax`: at most a quarter of the quota, so that history leaves room for current values. */
 export function historyBytesWithin(quotaBytes: number): number {
   return quotaBytes < 0 ? HISTORY_BYTES_MAX : Math.min(HISTORY_BYTES_MAX, Math.floor(quotaBytes / 4));
+}
+
+/** Default of `userLeasesMax`. Leases count towards both quotas, so the smaller quota decides. */
+export function userLeasesWithin({ quotaBytes, heapQuotaBytes = quotaBytes }: QuotaOptions): number {
+  if (quotaBytes < 0) return USER_LEASES_MAX;
+  const bytes = Math.min(quotaBytes, heapQuotaBytes) * USER_LEASES_SHARE;
+  return Math.min(USER_LEASES_MAX, Math.ceil(bytes / LEASE_OVERHEAD_BYTES));
 }

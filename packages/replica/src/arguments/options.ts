@@ -28,7 +28,7 @@ import {
   signal,
   text,
 } from './kinds.js';
-import { historyBytesWithin, memoryThere, quotaOptions } from './memory-quota.js';
+import { historyBytesWithin, memoryThere, quotaOptions, userLeasesWithin } from './memory-quota.js';
 import { type StaticCluster, staticCluster } from './static-cluster.js';
 
 export interface PeerOptions {
@@ -87,6 +87,11 @@ export interface Tuning {
    * - 0 selects the default: (memory of the machine or container - 256 MiB) / 2, but at least 32 MiB and at most 2 GiB.
    */
   readonly quotaBytes: number;
+  /**
+   * Limit on the leases of each user who lacks the role root. Keys with `ttlMs` do not count. Only the leader's setting applies. Default:
+   * 100,000, or as many as fit into an eighth of the quota, whichever is less.
+   */
+  readonly userLeasesMax: number;
   /**
    * Mode of automatic compaction.
    * - `periodic` (default): keeps history for the time given in `historyRetentionMs`.
@@ -190,7 +195,7 @@ export interface OpenOptions extends Partial<Tuning> {
 const KiB = 1024;
 const MiB = 1024 * KiB;
 
-const DEFAULTS: Omit<Tuning, 'historyBytesMax'> = {
+const DEFAULTS: Omit<Tuning, 'historyBytesMax' | 'userLeasesMax'> = {
   name: 'default',
   learnersMax: LEARNERS_MAX,
   heartbeatMs: 100,
@@ -216,7 +221,7 @@ const DEFAULTS: Omit<Tuning, 'historyBytesMax'> = {
 const TICKS_PER_HEARTBEAT_MIN = 5;
 
 /** Validated options with defaults filled in, plus the timeouts converted to Raft ticks. */
-export interface MemberSettings extends Omit<OpenOptions, keyof Tuning>, Tuning, QuotaOptions {
+export interface MemberSettings extends Omit<OpenOptions, keyof Tuning>, Tuning, Omit<QuotaOptions, keyof Tuning> {
   readonly tickMs: number;
   readonly heartbeatTicks: number;
   readonly electionTicks: number;
@@ -240,6 +245,7 @@ export function memberSettings(given: OpenOptions): MemberSettings {
     historyBytesMax: historyBytesWithin(quota.quotaBytes),
     ...options,
     ...quota,
+    userLeasesMax: options.userLeasesMax ?? userLeasesWithin(quota),
     tickMs,
     heartbeatTicks: Math.round(heartbeatMs / tickMs),
     electionTicks: Math.round(electionMs / tickMs),
@@ -320,6 +326,7 @@ const OPEN: Shape<OpenOptions> = {
   reads: optional(oneOf('safe', 'lease')),
   priority: optional(integer(0, 255)),
   quotaBytes: optional(integer(Number.MIN_SAFE_INTEGER)),
+  userLeasesMax: optional(integer(0)),
   historyMode: optional(oneOf('periodic', 'revision', 'off')),
   historyRetentionMs: optional(integer(1)),
   historyRetentionRevisions: optional(integer(0)),

@@ -5,7 +5,8 @@
  * so it stops while the whole cluster is down. The leader stamps commands with its estimate of the current time (stampTime).
  *
  * A lease's deadline is the cluster time of its last grant or renewal plus its TTL. The lease expires only when a `lease-expire` command
- * for it is applied after the deadline. A slow or deposed leader therefore cannot expire a lease that has since been renewed.
+ * for it is applied after the deadline, or when it is abandoned. A slow or deposed leader therefore cannot expire a lease that has since
+ * been renewed.
  *
  * A renewal grants a little more than the TTL; the extra time is called slack. For example, a 10 s lease gets 11 s. During the first
  * second it still has a full TTL left, so the server answers further renewals without proposing a command. Clients that renew in quick
@@ -13,7 +14,7 @@
  */
 import type { Authors } from './auth/authors.js';
 import type { Rights } from './auth/rights.js';
-import type { AuthState } from './auth/types.js';
+import { type Author, type AuthState, SYSTEM } from './auth/types.js';
 import { unreachable } from './bytes.js';
 import type { ControlOperation } from './control-codec.js';
 import type { FrozenGrants } from './grant-order.js';
@@ -38,6 +39,10 @@ export const ALARMS_MAX = 1024;
 export const RENEWAL_SLACK_MS_MAX = 1_000;
 /** First cluster version in which a renewal grants extra time on top of the TTL. */
 const RENEWAL_SLACK_VERSION = 3;
+/** First cluster version in which a lease records its user. */
+export const LEASE_USER_VERSION = 4;
+/** First cluster version in which an expiry ends an abandoned lease before its deadline. */
+const ABANDONED_LEASE_VERSION = 4;
 
 /** Extra milliseconds that a renewal grants on top of the TTL: 10% of the TTL, capped at RENEWAL_SLACK_MS_MAX. */
 export function renewalSlackMs(ttlSeconds: number): number {
@@ -87,7 +92,7 @@ export class Control {
   }
 
   /** Grants a lease, validating in the same order as etcd. The TTL is at least one second; the API enforces a higher minimum [E27]. */
-  grant(operation: LeaseGrantOperation): LeaseInfo | StoreErrorCode {
+  grant(operation: LeaseGrantOperation, author: Author | undefined): LeaseInfo | StoreErrorCode {
     const { lease } = operation;
     if (lease === NO_LEASE) return 'lease-not-found';
     if (operation.ttlSeconds > LEASE_TTL_SECONDS_MAX) return 'lease-ttl-too-large';
@@ -95,7 +100,8 @@ export class Control {
     if (this.leases.size >= LEASES_MAX) return 'no-space';
     const ttlSeconds = Math.max(1, operation.ttlSeconds);
     const info = { lease, ttlSeconds, deadlineMs: this.timeMs + 1000 * ttlSeconds };
-    this.leases.grant(info);
+    const isNamed = author !== undefined && author !== SYSTEM && this.clusterVersion >= LEASE_USER_VERSION;
+    this.leases.grant(isNamed ? { ...info, user: author.user } : info);
     return info;
   }
 
@@ -108,10 +114,19 @@ export class Control {
     return info;
   }
 
-  /** Whether the lease exists and its deadline has passed. */
+  /** Returns up to `max` leases of keys with a TTL whose keys a range deletion has removed. An expiry ends these leases at any time. */
+  abandoned(max: number): LeaseId[] {
+    return this.clusterVersion < ABANDONED_LEASE_VERSION ? [] : this.leases.abandoned(max);
+  }
+
+  /** Whether the lease exists, and either its deadline has passed or it is abandoned. */
   hasExpired(lease: LeaseId): boolean {
     const info = this.leases.get(lease);
-    return info !== undefined && info.deadlineMs <= this.timeMs;
+    if (info === undefined) return false;
+    if (info.deadlineMs <= this.timeMs) return true;
+    // keysOf() resolves lazy deletions, so all members agree however far each has come with them.
+    const mayBeAbandoned = info.ttlMs !== undefined && this.clusterVersion >= ABANDONED_LEASE_VERSION;
+    return mayBeAbandoned && this.leases.keysOf(lease).size === 0;
   }
 
   /**

@@ -11,6 +11,7 @@
  * of small puts.
  */
 import type { Platform } from '../seams/platform.js';
+import { SYSTEM } from './auth/types.js';
 import { commandIn } from './command-codec.js';
 import { LEASE_OVERHEAD_BYTES } from './leases.js';
 import { plainPutKeyBytes } from './plain-put.js';
@@ -37,6 +38,10 @@ export class Cost {
   heapBytes = 0;
   /** Bytes of work beyond reading the command. */
   workBytes = 0;
+  /** Number of leases that users ask for. */
+  userLeases = 0;
+  /** The user who asks for a lease in a single command. A sum of costs has none. */
+  leaseUser: string | undefined = undefined;
   /** Length of the longest value that is stored as it was sent. */
   sentValueBytes = 0;
   /** Bytes by which computed puts lengthen the value of each key; undefined without such puts. */
@@ -47,6 +52,7 @@ export class Cost {
     this.bytes += other.bytes;
     this.heapBytes += other.heapBytes;
     this.workBytes += other.workBytes;
+    this.userLeases += other.userLeases;
     this.#addValues(other);
   }
 
@@ -80,9 +86,14 @@ export function costOf(platform: Platform, data: Uint8Array, presentBytes: Prese
     cost.sentValueBytes = data.length;
     return cost;
   }
-  const operation = commandIn(platform, data)?.operation;
-  if (operation?.kind === 'lease-grant') addLease(cost);
-  else if (operation?.kind === 'put' || operation?.kind === 'txn') addOperation(cost, operation, presentBytes);
+  const { operation, author } = commandIn(platform, data) ?? {};
+  if (operation?.kind === 'put' || operation?.kind === 'txn') addOperation(cost, operation, presentBytes);
+  if (operation?.kind !== 'lease-grant') return cost;
+  addLease(cost);
+  if (author !== undefined && author !== SYSTEM) {
+    cost.userLeases = 1;
+    cost.leaseUser = author.user;
+  }
   return cost;
 }
 

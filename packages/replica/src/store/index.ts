@@ -18,7 +18,7 @@ export { Cost, costOf } from './cost.js';
 export { EVERY_KEY_FROM, isInRange } from './cursor.js';
 export type { HeldHistory } from './held-history.js';
 export { type HistoryOptions, type HistoryScan, historyScan, revisionInSlices } from './history-scan.js';
-export { LEASE_TTL_SECONDS_MAX, LEASES_MAX } from './leases.js';
+export { LEASE_OVERHEAD_BYTES, LEASE_TTL_SECONDS_MAX, LEASES_MAX } from './leases.js';
 export type { StoreLoader } from './loader.js';
 export { isUnread, type LongAnswer, unreadRange } from './long-answer.js';
 export type { StoreOptions } from './options.js';

@@ -120,7 +120,7 @@ export class Keyspace {
    * command, so that empty leases do not accumulate.
    *
    * Exception: a lease that a range deletion has emptied is not ended. Members detach the keys of a large range at different speeds, so
-   * they would disagree on when the lease ends.
+   * they would disagree on when the lease ends. The leader ends such a lease with a command instead (Control.abandoned()).
    */
   endLeft(): void {
     const { leases, tree } = this;

@@ -50,6 +50,10 @@ export class Leases {
   readonly #order: GrantOrder = new GrantOrder();
   /** Min-heap of leases, ordered by deadline. */
   readonly #heap: Lease[] = [];
+  /** The leases that were created for a key's TTL and have no key. */
+  readonly #abandoned: Set<LeaseId> = new Set();
+  /** Each user who has leases, and their number. All leases of a user share the string in `user`. */
+  readonly #holders: Map<string, { readonly user: string; leases: number }> = new Map();
   #attachments = 0;
   /** Total length of the attached keys that are short. The key table keeps such keys outside the heap, so a lease holds its own copy. */
   copiedBytes = 0;
@@ -136,9 +140,35 @@ export class Leases {
     return found.toSorted(compareByDeadline).map(({ lease }) => lease);
   }
 
+  /** Returns up to `max` leases that were created for a key's TTL and have no key. A lazy deletion adds to them as it detaches its keys. */
+  abandoned(max: number): LeaseId[] {
+    const found: LeaseId[] = [];
+    for (const lease of this.#abandoned) {
+      if (found.length >= max) break;
+      found.push(lease);
+    }
+    return found;
+  }
+
+  /** Returns the number of leases that `user` has asked for. */
+  countOf(user: string): number {
+    return this.#holders.get(user)?.leases ?? 0;
+  }
+
+  /** Changes a user's number of leases, and returns the shared copy of the name. */
+  #countFor(user: string, leases: number): string {
+    const holder = this.#holders.get(user) ?? { user, leases: 0 };
+    holder.leases += leases;
+    if (holder.leases === 0) this.#holders.delete(user);
+    else this.#holders.set(user, holder);
+    return holder.user;
+  }
+
   /** Adds a lease with a new id. */
-  grant(info: LeaseInfo): void {
-    if (this.#byId.has(info.lease)) throw new Error(`lease ${info.lease} is granted twice`);
+  grant(given: LeaseInfo): void {
+    if (this.#byId.has(given.lease)) throw new Error(`lease ${given.lease} is granted twice`);
+    const info = given.user === undefined ? given : { ...given, user: this.#countFor(given.user, 1) };
+    if (info.ttlMs !== undefined) this.#abandoned.add(info.lease);
     const lease = new Lease(info, this.#order.push(info), this.#heap.length);
     this.#byId.set(info.lease, lease);
     this.#heap.push(lease);
@@ -162,6 +192,8 @@ export class Leases {
       throw new Error(`lease ${id} cannot end: ${lease?.keys.size ?? 'not there'}`);
     }
     this.#byId.delete(id);
+    this.#abandoned.delete(id);
+    if (lease.info.user !== undefined) this.#countFor(lease.info.user, -1);
     this.#order.remove(lease.grant);
     const last = this.#heap.pop();
     if (last !== undefined && last !== lease) {
@@ -176,8 +208,9 @@ export class Leases {
   clear(id: LeaseId): void {
     const lease = this.#byId.get(id);
     if (lease === undefined) return;
-    this.#count(lease, -lease.keys.size, -lease.copiedBytes);
+    const { size } = lease.keys;
     lease.keys.clear();
+    this.#count(lease, -size, -lease.copiedBytes);
   }
 
   /** Detaches a key from its lease without ending the lease. */
@@ -205,6 +238,9 @@ export class Leases {
     this.#attachments += attachments;
     this.copiedBytes += copiedBytes;
     lease.copiedBytes += copiedBytes;
+    if (lease.info.ttlMs === undefined) return;
+    if (lease.keys.size === 0) this.#abandoned.add(lease.info.lease);
+    else this.#abandoned.delete(lease.info.lease);
   }
 
   #rise(lease: Lease): void {
@@ -257,6 +293,10 @@ export class Leases {
       if (this.#byId.get(info.lease)?.info !== info) {
         throw new Error(`lease ${info.lease} is outdated in the order of grants`);
       }
+    }
+    const abandoned = this.#heap.filter(({ info, keys }) => info.ttlMs !== undefined && keys.size === 0);
+    if (abandoned.length !== this.#abandoned.size || abandoned.some(({ info }) => !this.#abandoned.has(info.lease))) {
+      throw new Error(`${abandoned.length} leases are abandoned, and the list of ${this.#abandoned.size} differs`);
     }
     if (this.#order.freeze().size !== this.#heap.length) {
       throw new Error('the order of grants has not as many leases as there are');

@@ -3,15 +3,17 @@
  *
  *     header    "QSTR" | format version u8 | cluster version varint, from format 3 on | revision varint | compacted revision varint
  *               | cluster time varint | alarms: count varint, each as in control-codec.ts | number of leases varint
- *               | in format 4: users and roles, as length varint and the bytes of auth/codec.ts
+ *               | from format 4 on: users and roles, as length varint and the bytes of auth/codec.ts
  *                 | number of blocks varint, each a length varint and the bytes of auth/authors.ts
  *     leases    in the order of their grants, each: id int64 | TTL in seconds varint | deadline varint
  *               a lease that was made for a key has 0 as its TTL, then the TTL in milliseconds varint
+ *               in format 5, a lease that a user asked for has 0 | 0 | length of the name varint | name before its TTL in seconds
  *     entries   in ascending order of keys: length of the key varint, not 0 | key | its visible versions, newest first,
  *               each: modRevision varint | record as in record.ts, with the flags TOMBSTONE and MORE set as they apply
  *     trailer   0 | entries varint | live keys varint | CRC-32 of all bytes before, u32
  *
- * Cluster version 1 uses format 2, which release 0.1.0 can read. Cluster version 2 uses format 3, and later versions use format 4.
+ * Cluster version 1 uses format 2, which release 0.1.0 can read. Cluster version 2 uses format 3, version 3 uses format 4, and later
+ * versions use format 5.
  *
  * The encoding is canonical: equal states give equal bytes. Every number has only one encoding, and compacted versions are left out even
  * if the sweep has not freed them yet. A lease's keys are not written, because each key's newest version names its lease.
@@ -23,7 +25,7 @@ import type { Platform } from '../seams/platform.js';
 import { encodeAuthState } from './auth/codec.js';
 import { type AuthState, NO_AUTH } from './auth/types.js';
 import { ByteWriter, view } from './bytes.js';
-import type { ControlState } from './control.js';
+import { type ControlState, LEASE_USER_VERSION } from './control.js';
 import { alarmsBytesMax, writeAlarms } from './control-codec.js';
 import { Cursor, EVERY_KEY } from './cursor.js';
 import { readRange } from './range.js';
@@ -37,14 +39,17 @@ export const SNAPSHOT_MAGIC: readonly number[] = [0x51, 0x53, 0x54, 0x52];
 export const FIRST_SNAPSHOT_FORMAT = 2;
 /** Format of cluster version 2. */
 export const SECOND_SNAPSHOT_FORMAT = 3;
-/** Format for cluster version 3 and later. It adds users, roles, and lease TTLs in milliseconds. */
-export const SNAPSHOT_FORMAT = 4;
+/** Format of cluster version 3. It adds users, roles, and lease TTLs in milliseconds. */
+export const THIRD_SNAPSHOT_FORMAT = 4;
+/** Format for cluster version 4 and later. It adds the user of a lease. */
+export const SNAPSHOT_FORMAT = 5;
 /** The initial cluster version. */
 export const FIRST_CLUSTER_VERSION = 1;
 const THIRD_CLUSTER_VERSION = 3;
 export const CRC_BYTES = 4;
 const HEADER_BYTES_MAX = SNAPSHOT_MAGIC.length + 1 + 5 * VARINT_BYTES_MAX;
-const LEASE_BYTES_MAX = INT64_BYTES + 1 + 2 * VARINT_BYTES_MAX;
+/** Maximum size of a lease, without the name of its user. */
+const LEASE_BYTES_MAX = INT64_BYTES + 2 + 3 * VARINT_BYTES_MAX;
 const TRAILER_BYTES_MAX = 1 + 2 * VARINT_BYTES_MAX;
 /**
  * Maximum number of bytes that a version takes in a snapshot in addition to its record. Every version adds its revision. A tombstone also
@@ -202,7 +207,8 @@ export function encodeStateHeader(
   if (auth === undefined && header.clusterVersion === FIRST_CLUSTER_VERSION) {
     writer.byte(FIRST_SNAPSHOT_FORMAT);
   } else {
-    writer.byte(auth === undefined ? SECOND_SNAPSHOT_FORMAT : SNAPSHOT_FORMAT);
+    if (header.clusterVersion >= LEASE_USER_VERSION) writer.byte(SNAPSHOT_FORMAT);
+    else writer.byte(auth === undefined ? SECOND_SNAPSHOT_FORMAT : THIRD_SNAPSHOT_FORMAT);
     writer.varint(header.clusterVersion);
   }
   writer.varint(header.revision);
@@ -329,20 +335,27 @@ export class SnapshotChunks {
     return this.#summed(encodeStateHeader(this.#platform, header, control.auth, control.authors));
   }
 
-  /** Encodes as many leases as fit into `maxBytes`, but at least one. Returns undefined if no leases remain. */
+  /** Encodes the next leases, about `maxBytes` of them and at least one. Returns undefined if no leases remain. */
   #nextLeases(maxBytes: number): Uint8Array | undefined {
-    let next = this.#leases.next();
-    if (next.done === true) return undefined;
-    const count = Math.max(1, Math.floor(maxBytes / LEASE_BYTES_MAX));
-    const writer = new ByteWriter(this.#platform, count * LEASE_BYTES_MAX);
-    for (let left = count; next.done !== true; next = this.#leases.next()) {
-      const { lease, ttlSeconds, ttlMs, deadlineMs } = next.value;
+    const leases: LeaseInfo[] = [];
+    let bytesMax = 0;
+    while (bytesMax < maxBytes) {
+      const { value } = this.#leases.next();
+      if (value === undefined) break;
+      leases.push(value);
+      bytesMax += LEASE_BYTES_MAX + (value.user?.length ?? 0);
+    }
+    if (leases.length === 0) return undefined;
+    const writer = new ByteWriter(this.#platform, bytesMax);
+    for (const { lease, ttlSeconds, ttlMs, deadlineMs, user } of leases) {
       writer.int64(lease);
-      if (ttlMs !== undefined) writer.byte(0);
+      if (ttlMs !== undefined || user !== undefined) writer.byte(0);
+      if (user !== undefined) {
+        writer.byte(0);
+        writer.latin1(user);
+      }
       writer.varint(ttlMs ?? ttlSeconds);
       writer.varint(deadlineMs);
-      left--;
-      if (left === 0) break;
     }
     return this.#summed(writer.finish());
   }

@@ -9,7 +9,7 @@ import type { Platform } from '../seams/platform.js';
 import { readRights } from './auth/codec.js';
 import type { LoadedRights } from './auth/rights.js';
 import { ByteReader, StoreCodecError, StoreTruncatedError, StoreVersionError, view } from './bytes.js';
-import { ALARMS_MAX, compareAlarms, renewalSlackMs } from './control.js';
+import { ALARMS_MAX, compareAlarms, LEASE_USER_VERSION, renewalSlackMs } from './control.js';
 import { isTime, readAlarms } from './control-codec.js';
 import { LEASE_TTL_SECONDS_MAX, LEASES_MAX } from './leases.js';
 import { RECORD_LEASE, RECORD_MORE, RECORD_ORDER, RECORD_TOMBSTONE } from './record.js';
@@ -21,6 +21,7 @@ import {
   SNAPSHOT_FORMAT,
   SNAPSHOT_MAGIC,
   type StateHeader,
+  THIRD_SNAPSHOT_FORMAT,
 } from './snapshot.js';
 import { type Alarm, type Key, type LeaseId, type LeaseInfo, NO_LEASE } from './types.js';
 
@@ -81,6 +82,7 @@ const EMPTY: Uint8Array = new Uint8Array(0);
 export class StateReader {
   readonly #platform: Platform;
   readonly #sink: StateSink;
+  #format = SNAPSHOT_FORMAT;
   #revision = 1;
   #compactRevision = 0;
   #timeMs = 0;
@@ -242,7 +244,10 @@ export class StateReader {
       throw new StoreCodecError(`snapshot format ${format}, the first one is ${FIRST_SNAPSHOT_FORMAT}`);
     }
     const clusterVersion = format === FIRST_SNAPSHOT_FORMAT ? FIRST_CLUSTER_VERSION : reader.varint();
-    if (format === SECOND_SNAPSHOT_FORMAT && clusterVersion <= FIRST_CLUSTER_VERSION) {
+    const isTooEarly =
+      (format === SECOND_SNAPSHOT_FORMAT && clusterVersion <= FIRST_CLUSTER_VERSION) ||
+      (format === SNAPSHOT_FORMAT && clusterVersion < LEASE_USER_VERSION);
+    if (isTooEarly) {
       throw new StoreCodecError(`cluster version ${clusterVersion} in a snapshot of format ${format}`);
     }
     const revision = reader.varint();
@@ -255,13 +260,14 @@ export class StateReader {
     if (alarmCount > ALARMS_MAX) throw new StoreCodecError(`${alarmCount} alarms`);
     const alarms = readAlarms(reader, alarmCount);
     const leases = reader.varint();
-    const rights = format === SNAPSHOT_FORMAT ? readRights(reader, revision) : undefined;
+    const rights = format >= THIRD_SNAPSHOT_FORMAT ? readRights(reader, revision) : undefined;
     const isOrdered = alarms.every(
       (alarm, index) => index === 0 || compareAlarms(alarms[index - 1] as Alarm, alarm) < 0,
     );
     if (!isTime(timeMs) || !isOrdered || leases > LEASES_MAX) {
       throw new StoreCodecError(`time ${timeMs}, alarms out of order, or ${leases} leases`);
     }
+    this.#format = format;
     this.#revision = revision;
     this.#compactRevision = compactRevision;
     this.#timeMs = timeMs;
@@ -275,7 +281,9 @@ export class StateReader {
     const start = reader.position;
     const lease = reader.int64();
     const wholeSeconds = reader.varint();
-    const ttlMs = wholeSeconds === 0 ? reader.varint() : 1000 * wholeSeconds;
+    const exactMs = wholeSeconds === 0 ? reader.varint() : 0;
+    const user = wholeSeconds === 0 && exactMs === 0 && this.#format === SNAPSHOT_FORMAT ? reader.latin1() : undefined;
+    const ttlMs = exactMs + 1000 * (user === undefined ? wholeSeconds : reader.varint());
     const ttlSeconds = Math.ceil(ttlMs / 1000);
     const deadlineMs = reader.varint();
     const isLasting = ttlMs >= 1 && ttlSeconds <= LEASE_TTL_SECONDS_MAX;
@@ -284,7 +292,7 @@ export class StateReader {
       throw new StoreCodecError(`lease ${lease} of ${ttlMs} ms that ends at ${deadlineMs}`);
     }
     if (this.#sink.hasLease(lease)) throw new StoreCodecError(`lease ${lease} is there twice`);
-    const info = { lease, ttlSeconds, deadlineMs, ...(wholeSeconds === 0 && { ttlMs }) };
+    const info = { lease, ttlSeconds, deadlineMs, ...(exactMs > 0 && { ttlMs }), ...(user !== undefined && { user }) };
     this.#sink.lease(info, reader.source, start, reader.position);
     this.#leases--;
     this.#expected = this.#leases > 0 ? 'lease' : 'key';

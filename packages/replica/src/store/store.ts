@@ -223,6 +223,15 @@ export class Store {
     return this.#control.leases.size;
   }
 
+  leaseCountOf(user: string): number {
+    return this.#control.leases.countOf(user);
+  }
+
+  /** See Control.abandoned(). */
+  abandonedLeases(max: number): LeaseId[] {
+    return this.#control.abandoned(max);
+  }
+
   /** Returns all leases, sorted by deadline and then by id [E30]. O(n log n). */
   leases(): LeaseInfo[] {
     return [...this.#control.leases.freeze()].toSorted(compareByDeadline);
@@ -275,7 +284,7 @@ export class Store {
     return applied;
   }
 
-  #apply({ operation, limits }: Command, resultsMax: number, mayPostpone: boolean): Applied {
+  #apply({ operation, limits, author }: Command, resultsMax: number, mayPostpone: boolean): Applied {
     switch (operation.kind) {
       case 'put':
       case 'delete':
@@ -298,7 +307,7 @@ export class Store {
       case 'lease-revoke':
       case 'lease-expire':
       case 'alarm':
-        return this.#applyControl(operation);
+        return this.#applyControl(operation, author);
       default:
         return unreachable(operation);
     }
@@ -375,7 +384,7 @@ export class Store {
    * Applies a lease or alarm operation. While the `corrupt` alarm is active, only alarm operations and lease renewals succeed. This matches
    * etcd, where renewals bypass the log and so are not blocked by the alarm.
    */
-  #applyControl(operation: ControlOperation): Applied {
+  #applyControl(operation: ControlOperation, author: Author | undefined): Applied {
     const control = this.#control;
     control.advance(operation);
     if (operation.kind === 'alarm') {
@@ -386,7 +395,9 @@ export class Store {
     if (control.hasAlarm('corrupt')) return refused('corrupt');
     switch (operation.kind) {
       case 'lease-grant':
-        return control.hasAlarm('no-space') ? refused('no-space') : this.#leaseResponse(control.grant(operation));
+        return control.hasAlarm('no-space')
+          ? refused('no-space')
+          : this.#leaseResponse(control.grant(operation, author));
       case 'lease-revoke': {
         const { lease } = operation;
         return control.leases.has(lease) ? this.#endLeases([lease]) : refused('lease-not-found');

@@ -198,6 +198,8 @@ export interface LeaseRevokeOperation {
 /**
  * Expires the listed leases, except those whose deadline is after `timeMs`. A listed lease may have been renewed just before, for example.
  * Each expired lease has its keys deleted in a revision of its own. With an empty list, the operation only advances cluster time.
+ *
+ * From cluster version 4 on, a listed lease that was created for a key's TTL also ends if it has no key left.
  */
 export interface LeaseExpireOperation {
   readonly kind: 'lease-expire';
@@ -324,6 +326,8 @@ export interface LeaseInfo {
   readonly ttlMs?: number;
   /** End of the lease, in milliseconds of cluster time. */
   readonly deadlineMs: number;
+  /** The user who asked for the lease. Set from cluster version 4 on, and never on a lease created by a put with a TTL. */
+  readonly user?: string;
 }
 
 /** The response to a rejected command. Every member computes the same error, and the command has no effect. */

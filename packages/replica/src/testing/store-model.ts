@@ -191,7 +191,11 @@ export class StoreModel {
         this.#lease(operation.lease);
         return this.#end([operation.lease]);
       case 'lease-expire': {
-        const due = operation.leases.filter((lease) => (this.leases.get(lease)?.deadlineMs ?? Infinity) <= this.timeMs);
+        const due = operation.leases.filter((lease) => {
+          const { deadlineMs = Infinity, ttlMs } = this.leases.get(lease) ?? {};
+          const isAbandoned = this.clusterVersion >= 4 && ttlMs !== undefined && this.leaseKeys(lease).length === 0;
+          return deadlineMs <= this.timeMs || isAbandoned;
+        });
         return this.#end([...new Set(due)]);
       }
       default:

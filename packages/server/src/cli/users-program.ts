@@ -58,6 +58,17 @@ function addUser(user: Command, io: CliIo): void {
     .action(async (name: string, role: string, options: ClientOptions) =>
       (await import('./users.js')).revokeRole(io, name, role, options),
     );
+  clientCommand(user, 'leases', 'Count the leases of each user, or list those of one user.')
+    .argument('[name]', 'may be a deleted user')
+    .action(async (name: string | undefined, options: ClientOptions) =>
+      (await import('./user-leases.js')).showLeases(io, name, options),
+    );
+  const revoke = clientCommand(user, 'revoke-leases', 'Revoke all leases of a user, which deletes their keys.')
+    .argument('<name>', 'may be a deleted user')
+    .action(async (name: string, options: ClientOptions) =>
+      (await import('./user-leases.js')).revokeLeases(io, name, options),
+    );
+  examples(revoke, 'quorate user leases', 'quorate user revoke-leases guest');
 }
 
 function withKeys(command: Command): Command {

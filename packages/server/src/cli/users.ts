@@ -21,7 +21,7 @@ export interface Keys extends KeyFlags {
 
 const ACCESSES: readonly Access[] = ['read', 'write', 'readwrite'];
 
-async function run<Result>(
+export async function run<Result>(
   io: CliIo,
   options: ClientOptions,
   work: (client: Client) => Promise<Result>,
@@ -41,7 +41,7 @@ async function run<Result>(
   }
 }
 
-function print(io: CliIo, { json }: ClientOptions, value: unknown, text: string): void {
+export function print(io: CliIo, { json }: ClientOptions, value: unknown, text: string): void {
   io.out(json === true ? `${JSON.stringify(value)}\n` : text);
 }
 

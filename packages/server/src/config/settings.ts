@@ -65,6 +65,7 @@ export interface Config extends TlsConfig, AuthConfig {
   readonly clusterVersionMax: number | undefined;
   /** Storage quota. The default depends on the available memory. */
   readonly quotaBytes: number | undefined;
+  readonly userLeasesMax: number | undefined;
   readonly bodyBytesMax: number;
   readonly requestsMax: number;
   readonly connectionsMax: number;
@@ -215,6 +216,12 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
     'memory for keys, values and history in bytes, beyond which puts are refused; default: half of the memory of the machine or ' +
       'container beyond 256 MiB, at most 2 GiB',
     { option: 'quotaBytes' },
+  ),
+  userLeasesMax: setting(
+    'QUORATE_USER_LEASES_MAX',
+    integer('leases', 0, 1_000_000),
+    'most leases of a user without the role root; default: 100,000, or as many as fit into an eighth of the quota if that is less',
+    { option: 'userLeasesMax' },
   ),
   bodyBytesMax: setting(
     'QUORATE_HTTP_BODY_MAX_BYTES',

@@ -6,6 +6,7 @@ import { parseAddress } from '../config/address.js';
 import { formatDurationMs, parseDurationMs } from '../config/duration.js';
 import { boolean, hostList, originList } from '../config/kinds.js';
 import { meaningOf } from '../config/readings.js';
+import type { Setting } from '../config/setting.js';
 import { type Config, KEY_BYTES_CEILING, type LogLevel, settings, VALUE_BYTES_CEILING } from '../config/settings.js';
 import { type ListedMember, parseInitialCluster, type Url } from '../config/urls.js';
 import { ETCD_DEFAULTS, TXN_OPERATIONS_CEILING } from '../etcd/settings.js';
@@ -77,7 +78,8 @@ export function planServer(values: FlagValues, hasData: (dir: string) => boolean
   const limits = readLimits(reader);
   const origins = readOrigins(reader);
   const authToken = readTokens(reader);
-  const awaitDisk = readAwaitDisk(reader, env);
+  const awaitDisk = readVariable(reader, env, settings.awaitDisk) ?? keyApiDefaults().awaitDisk;
+  const userLeasesMax = readVariable(reader, env, settings.userLeasesMax);
   const level = LOG_LEVELS.get(reader.text('log-level'));
   if (level === undefined) reader.errors.push(`unrecognized log level ${JSON.stringify(reader.text('log-level'))}`);
   const format = reader.text('log-format');
@@ -99,6 +101,7 @@ export function planServer(values: FlagValues, hasData: (dir: string) => boolean
     origins,
     hosts: readHosts(reader),
     awaitDisk,
+    userLeasesMax,
     authToken,
     authTokenTtlMs: 1000 * reader.number('auth-token-ttl'),
     // Accept short passwords, as etcd does.
@@ -129,13 +132,12 @@ function readTokens(reader: Reader): string {
   return text;
 }
 
-/** Reads QUORATE_AWAIT_DISK, for which etcd has no flag. */
-function readAwaitDisk(reader: Reader, env: Environment): Config['awaitDisk'] {
-  const { name, kind } = settings.awaitDisk;
+/** Reads a QUORATE_* variable for which etcd has no flag. */
+function readVariable<T>(reader: Reader, env: Environment, { name, kind }: Setting<T>): T | undefined {
   const text = env[name] ?? '';
   const value = kind.parse(text);
   if (text !== '' && value === undefined) reader.errors.push(`${name}=${printable(text)}: allowed is ${kind.allowed}`);
-  return value ?? keyApiDefaults().awaitDisk;
+  return value;
 }
 
 /** Parses --host-whitelist. Returns undefined if the flag is not set, so that the default value of QUORATE_HTTP_HOSTS applies. */

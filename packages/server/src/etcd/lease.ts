@@ -4,6 +4,7 @@ import {
   type LeaseGrantResponse,
   type LeaseKeepAliveRequest,
   LeaseKeepAliveResponse,
+  type LeaseLeasesRequest,
   type LeaseLeasesResponse,
   type LeaseRevokeRequest,
   type LeaseRevokeResponse,
@@ -12,7 +13,8 @@ import {
   SERVICES,
 } from '@quorate/proto';
 import { type LeaseId, randomLeaseId } from '@quorate/replica/internal';
-import { etcdFailure, memberFailure, storeFailure } from './errors.js';
+import { textOf } from '../auth/callers.js';
+import { etcdFailure, memberFailure, storeFailure, writeFailure } from './errors.js';
 import type { EtcdOwner } from './owner.js';
 import { Renewals } from './renewals.js';
 import { type CallContext, type Duplex, type Reply, type RpcFailure, type Served, stream, unary } from './service.js';
@@ -41,7 +43,7 @@ export class LeaseService {
       unary(methods.LeaseGrant, (request, _call, reply) => this.#grant(request, reply)),
       unary(methods.LeaseRevoke, (request, _call, reply) => this.#revoke(request, reply)),
       unary(methods.LeaseTimeToLive, (request, _call, reply) => this.#timeToLive(request, reply)),
-      unary(methods.LeaseLeases, (_request, _call, reply) => this.#leases(reply)),
+      unary(methods.LeaseLeases, (request, _call, reply) => this.#leases(request, reply)),
       stream(methods.LeaseKeepAlive, (renewals, call) => new KeepAlive(this.#owner, this.#renewals, renewals, call)),
     ];
   }
@@ -57,7 +59,7 @@ export class LeaseService {
     // Leave `timeMs` at 0. The leader fills in the time when it proposes the command.
     const operation = { kind: 'lease-grant', lease, ttlSeconds, timeMs: 0 } as const;
     door.execute({ operation, limits: undefined }, (result) => {
-      if (!result.ok) reply.fail(memberFailure(result));
+      if (!result.ok) reply.fail(writeFailure(result));
       else if (result.value.kind === 'error') reply.fail(storeFailure(result.value.code));
       else reply.ok({ header: headers.now(), ID: lease, TTL: ttlSeconds, error: '' });
     });
@@ -97,15 +99,18 @@ export class LeaseService {
     });
   }
 
-  #leases(reply: Reply<LeaseLeasesResponse>): void {
+  #leases({ users }: LeaseLeasesRequest, reply: Reply<LeaseLeasesResponse>): void {
     const { door, headers } = this.#owner;
     door.read('linearizable', (result) => {
       if (!result.ok) {
         reply.fail(memberFailure(result));
         return;
       }
-      const leases = door.store().leases();
-      reply.ok({ header: headers.now(), leases: leases.map(({ lease }) => ({ ID: lease })) });
+      const leases = door
+        .store()
+        .leases()
+        .map(({ lease, user }) => ({ ID: lease, user: users && user !== undefined ? textOf(user) : '' }));
+      reply.ok({ header: headers.now(), leases });
     });
   }
 }

@@ -3,7 +3,13 @@
  *
  * docs/users.md documents the same permissions.
  */
-import type { AlarmRequest, AuthRoleGetRequest, AuthUserGetRequest, LeaseTimeToLiveRequest } from '@quorate/proto';
+import type {
+  AlarmRequest,
+  AuthRoleGetRequest,
+  AuthUserGetRequest,
+  LeaseLeasesRequest,
+  LeaseTimeToLiveRequest,
+} from '@quorate/proto';
 import type { Demand } from '@quorate/replica/internal';
 import { nameOf } from '../auth/callers.js';
 
@@ -33,7 +39,9 @@ const RIGHTS: Readonly<Record<string, Right>> = {
   '/etcdserverpb.Lease/LeaseTimeToLive': {
     answer: ({ ID, keys }: LeaseTimeToLiveRequest) => (keys ? { kind: 'lease-keys', lease: ID } : { kind: 'user' }),
   },
-  '/etcdserverpb.Lease/LeaseLeases': { answer: () => ({ kind: 'list-leases' }) },
+  '/etcdserverpb.Lease/LeaseLeases': {
+    answer: ({ users }: LeaseLeasesRequest) => ({ kind: users ? 'root' : 'list-leases' }),
+  },
   '/etcdserverpb.Cluster/MemberList': USER,
   '/etcdserverpb.Cluster/MemberAdd': ROOT,
   '/etcdserverpb.Cluster/MemberRemove': ROOT,

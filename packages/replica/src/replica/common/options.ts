@@ -24,6 +24,8 @@ export interface QuotaOptions {
   /** Limit of the store's share of the JavaScript heap, in bytes. Default: none. */
   readonly heapQuotaBytes?: number | undefined;
   readonly heapQuotaGrownBytes?: number | undefined;
+  /** Limit on the leases of each user who lacks the role root. Default: none. */
+  readonly userLeasesMax?: number | undefined;
 }
 
 export interface ReplicaOptions extends HistoryOptions, QuotaOptions {

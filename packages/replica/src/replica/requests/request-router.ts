@@ -18,7 +18,6 @@ import {
   carriesTime,
   commandIn,
   decodeResponse,
-  type ErrorResponse,
   encodeResponse,
   isRenewal,
   type Response,
@@ -102,8 +101,8 @@ export interface RequestRouterOwner {
    * term (see cluster-time.ts).
    */
   stampMs(): number | undefined;
-  /** Leader only. Returns an error response if the storage quota forbids the command, or `wait` if pending writes decide that. */
-  checkQuota(data: Uint8Array): ErrorResponse | 'wait' | undefined;
+  /** Leader only. Returns the refusal if a quota forbids the command, or `wait` if pending writes decide that. */
+  checkQuota(data: Uint8Array): Result<Response> | 'wait' | undefined;
   requestTurn(): void;
   faulted(error: unknown): void;
 }
@@ -396,7 +395,7 @@ export class RequestRouter {
       return;
     }
     if (refusal !== undefined) {
-      request.done(success(refusal));
+      request.done(refusal);
       return;
     }
     if (carriesTime(request.data)) {

@@ -1,10 +1,11 @@
 /**
- * Limits the size of users and roles, which live on the heap but are not part of the store's quota.
+ * Limits the size of users and roles, which live on the heap but are not part of the store's quota. Also limits the leases of each
+ * user, because a user needs no permission to ask for a lease.
  *
  * A member checks a change before submitting it. The leader checks the change again, together with the other changes in flight. The state
  * machine does not enforce the limit, because existing logs must replay with the same results.
  */
-import { type AuthChange, type AuthState, isSameRange } from '../../store/index.js';
+import { type AuthChange, type AuthState, isSameRange, ROOT, type Store } from '../../store/index.js';
 import { type Failure, failure } from '../common/failure.js';
 import type { QuotaOptions } from '../common/options.js';
 
@@ -18,10 +19,12 @@ const ITEM_BYTES = 100;
 
 export class AuthLimits {
   readonly #bytesMax: number;
+  readonly #leasesMax: number;
   /** The changes that this member has proposed as leader, and that may not be applied yet. */
   #proposed: { readonly index: number; readonly bytes: number }[] = [];
 
-  constructor({ heapQuotaBytes = Number.POSITIVE_INFINITY }: QuotaOptions) {
+  constructor({ heapQuotaBytes = Number.POSITIVE_INFINITY, userLeasesMax = Number.POSITIVE_INFINITY }: QuotaOptions) {
+    this.#leasesMax = userLeasesMax;
     this.#bytesMax = Math.floor(Math.min(STATE_BYTES_MAX, heapQuotaBytes * HEAP_QUOTA_SHARE));
   }
 
@@ -34,6 +37,16 @@ export class AuthLimits {
     const added = addedBytes(state, change);
     if (added === 0 || stateBytes(state) + added <= this.#bytesMax) return undefined;
     const message = `users and roles would take more than ${this.#bytesMax} bytes; delete some, or revoke permissions`;
+    return failure('configuration-refused', 'rejected', message);
+  }
+
+  /** Checks on the leader whether `user` may have another lease. Returns `wait` if the verdict depends on the `pending` grants of all users. */
+  checkLease(store: Store, user: string, pending: number): Failure | 'wait' | undefined {
+    const leases = store.leaseCountOf(user);
+    if (leases + pending < this.#leasesMax || store.auth.users.get(user)?.roles.includes(ROOT) === true)
+      return undefined;
+    if (leases < this.#leasesMax) return 'wait';
+    const message = `this user has ${leases} leases, and may have ${this.#leasesMax}: revoke some, or raise QUORATE_USER_LEASES_MAX (userLeasesMax)`;
     return failure('configuration-refused', 'rejected', message);
   }
 

@@ -6,6 +6,9 @@
  * - The leader was paused, as a long gap between ticks shows. Unread renewals may be waiting in its sockets [B71].
  * - The leader is new. Clients need time to find it.
  *
+ * The lease of a key with a TTL is abandoned when a range deletion removes the key. The leader expires abandoned leases whenever no other
+ * lease is due. The deletion itself thus need not visit each key.
+ *
  * A leader that was deposed during a pause does no harm, because its proposals cannot commit.
  *
  * Only one proposal is in flight at a time, because two would list the same leases. Each batch is proposed as soon as the previous batch is
@@ -79,9 +82,9 @@ export class Lessor {
     const deadlineMs = store.nextLeaseDeadline();
     if (deadlineMs === undefined) return;
     const nowMs = time.nowMs;
-    const isDue = deadlineMs <= nowMs;
-    if (!isDue && nowMs - store.timeMs < TIME_MARK_MS) return;
-    const due = isDue ? store.leasesDue(nowMs, EXPIRED_AT_ONCE_MAX) : [];
+    const due =
+      deadlineMs <= nowMs ? store.leasesDue(nowMs, EXPIRED_AT_ONCE_MAX) : store.abandonedLeases(EXPIRED_AT_ONCE_MAX);
+    if (due.length === 0 && nowMs - store.timeMs < TIME_MARK_MS) return;
     this.#isUnderWay = this.#owner.propose(due, () => this.#over(due));
   }
 

@@ -41,6 +41,10 @@ export class Reservations {
     return this.#older.workBytes + this.#newer.workBytes;
   }
 
+  get userLeases(): number {
+    return this.#older.userLeases + this.#newer.userLeases;
+  }
+
   /** Releases the cost of applied entries. In a new term, reserves the cost of the entries that earlier leaders have left. */
   follow(log: PendingLog, term: number): void {
     const isNew = term !== this.#term;

@@ -6,15 +6,8 @@
  */
 import { type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
 import type { Clock, Platform, Tracer } from '../../seams/index.js';
-import {
-  authChangeIn,
-  type Command,
-  type ErrorResponse,
-  encodeCommand,
-  type Store,
-  SYSTEM,
-} from '../../store/index.js';
-import { commandTooLarge, type Failure } from '../common/failure.js';
+import { authChangeIn, type Command, encodeCommand, type Response, type Store, SYSTEM } from '../../store/index.js';
+import { commandTooLarge, type Failure, type Result, success } from '../common/failure.js';
 import { COMMAND_BYTES_MAX } from '../common/limits.js';
 import { type HistoryOptions, type QuotaOptions } from '../common/options.js';
 import type { AdminOperation } from '../requests/admin.js';
@@ -143,25 +136,29 @@ export class StoreDuties {
 
   /**
    * Checks a command against the quota and reserves its cost, on the leader. Rejects a command that adds data while the no-space alarm is
-   * active, and a change to users or roles that exceeds their own memory limit.
+   * active, a change to users or roles that exceeds their own memory limit, and a lease beyond its user's limit.
    *
    * The first command to exceed the quota is not rejected here. Instead, this method proposes the alarm, which the state machine applies
    * before that command (see quota.ts).
    */
-  checkQuota(data: Uint8Array): ErrorResponse | 'wait' | undefined {
+  checkQuota(data: Uint8Array): Result<Response> | 'wait' | undefined {
     const { raft } = this.#owner;
     const store = this.#owner.store();
     const change = authChangeIn(this.#owner.platform, data);
     if (change !== undefined) {
       const { lastIndex, applied } = raft.core.log;
-      return this.#authLimits.reserve(store.auth, change, lastIndex + 1, applied) ? undefined : NO_SPACE;
+      return this.#authLimits.reserve(store.auth, change, lastIndex + 1, applied) ? undefined : success(NO_SPACE);
     }
     const reservations = this.#reservations;
     reservations.follow(raft.core.log, raft.term);
     const cost = reservations.costOf(data);
+    if (cost.leaseUser !== undefined) {
+      const refusal = this.#authLimits.checkLease(store, cost.leaseUser, reservations.userLeases);
+      if (refusal !== undefined) return refusal;
+    }
     const verdict = this.#quota.check(store, cost, reservations);
     if (verdict === 'wait') return verdict;
-    if (verdict === 'refused') return NO_SPACE;
+    if (verdict === 'refused') return success(NO_SPACE);
     if (verdict === 'full') this.#changeAlarm(store, 'activate', this.#options.memberId);
     reservations.reserve(cost);
     return undefined;
