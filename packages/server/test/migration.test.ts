@@ -34,6 +34,8 @@ function otherEtcd(door: MemberDoor): MemberDoor {
 interface Pair {
   /** The member that the `target` client is connected to. */
   readonly member: Member;
+  /** The member that the `source` client is connected to. */
+  readonly origin: Member;
   readonly source: Client;
   readonly target: Client;
   readonly migrate: (options?: Partial<MigrationOptions>) => ReturnType<typeof Migration.run>;
@@ -52,7 +54,13 @@ async function pair(t: TestContext): Promise<Pair> {
     onProgress: () => undefined,
     cutOver: new AbortController().signal,
   };
-  return { member: servers[1].member, source, target, migrate: (options) => Migration.run({ ...base, ...options }) };
+  return {
+    member: servers[1].member,
+    origin: servers[0].member,
+    source,
+    target,
+    migrate: (options) => Migration.run({ ...base, ...options }),
+  };
 }
 
 async function queue(client: Client, prefix: string): Promise<readonly KeyValue[]> {
@@ -61,7 +69,50 @@ async function queue(client: Client, prefix: string): Promise<readonly KeyValue[
 
 const names = (keyValues: readonly KeyValue[]): readonly string[] => keyValues.map(({ key }) => key.toString());
 
+const raiserOf =
+  ({ kv }: Member) =>
+  async (above: number): Promise<boolean> => {
+    await kv.execute({ operation: { kind: 'raise-revision', revision: above }, limits: undefined });
+    return true;
+  };
+
+async function assertNotLowered({ source, target }: Pair, keys: readonly string[]): Promise<void> {
+  for (const key of keys) {
+    const [before, after] = [await source.kv.get(key), await target.kv.get(key)];
+    assert.deepEqual(after?.value, before?.value);
+    assert.ok((after?.modRevision ?? 0) >= (before?.modRevision ?? Infinity), `${key}: ${after?.modRevision}`);
+  }
+}
+
 describe('a migration', () => {
+  test('lowers the revision of no key, whether the key is copied or followed', async (t) => {
+    const both = await pair(t);
+    const { source, member, origin, migrate } = both;
+    for (let n = 0; n < 20; n += 1) await source.kv.put('copied', String(n));
+    const cutOver = new AbortController();
+    // Raising the source's revision stands for a million writes, which leave the first raise of the target behind.
+    const write = async (): Promise<void> => {
+      await raiserOf(origin)(1_000_000);
+      await source.kv.put('followed', 'x');
+      cutOver.abort();
+    };
+    let writing: Promise<void> | undefined;
+    const onProgress: MigrationOptions['onProgress'] = ({ phase }) => {
+      if (phase === 'follow') writing ??= write();
+    };
+    await migrate({ raiseRevision: raiserOf(member), untilSynced: false, cutOver: cutOver.signal, onProgress });
+    await assertNotLowered(both, ['copied', 'followed']);
+  });
+
+  test('writes the keys again that an interrupted run left with a lower revision', async (t) => {
+    const both = await pair(t);
+    for (let n = 0; n < 20; n += 1) await both.source.kv.put('a', String(n));
+    const onProgress: MigrationOptions['onProgress'] = ({ phase }) => assert.notEqual(phase, 'verify');
+    await assert.rejects(both.migrate({ onProgress }), { code: 'ERR_ASSERTION' });
+    await both.migrate({ raiseRevision: raiserOf(both.member) });
+    await assertNotLowered(both, ['a']);
+  });
+
   test('keeps who leads an election, also from a source whose lists of keys say nothing of leases', async (t) => {
     const { source, target, migrate } = await pair(t);
     const lease = await source.leases.grant(60);
@@ -132,8 +183,8 @@ const difference = (
   copiedRevision: number,
 ): readonly (readonly string[])[] => {
   const there = new Map<string, TargetKey>();
-  for (const [name, createRevision, lease = 1n] of target) there.set(name, { createRevision, lease });
-  const found = new Difference(there, copiedRevision);
+  for (const [name, createRevision, lease = 1n] of target) there.set(name, { createRevision, modRevision: 0, lease });
+  const found = new Difference(there, copiedRevision, false);
   for (const key of keys) found.add(key);
   const { deleted, leased, others } = found.finish();
   return [[...deleted], leased.map(({ name }) => name), others.map(({ name }) => name)];
@@ -205,10 +256,7 @@ describe('the difference of two clusters', () => {
     const { member, source, target, migrate } = await pair(t);
     for (let n = 0; n < 20; n += 1) await source.kv.put('a', String(n));
     const { revision: known } = await source.kv.range({ countOnly: true });
-    const raiseRevision = async (above: number): Promise<void> => {
-      await member.kv.execute({ operation: { kind: 'raise-revision', revision: above }, limits: undefined });
-    };
-    const { targetRevision } = await migrate({ raiseRevision });
+    const { targetRevision } = await migrate({ raiseRevision: raiserOf(member) });
     assert.ok(targetRevision > known);
     const gone = target.watch({ key: 'a', startRevision: known + 1 })[Symbol.asyncIterator]();
     await assert.rejects(gone.next(), { etcdName: 'Compacted' });

@@ -10,6 +10,7 @@ import { printable } from '../common/printable.js';
 import { MigrationFailure } from '../migrate/failure.js';
 import { Migration, type Progress } from '../migrate/migration.js';
 import type { Replacement } from '../migrate/replacement.js';
+import { persistently } from '../migrate/target.js';
 import { copyUsers } from '../migrate/users.js';
 import { authorizationOf } from './credentials.js';
 import { DEFAULT_TIMEOUT_MS, Endpoints, messageOf } from './endpoints.js';
@@ -100,29 +101,25 @@ async function migrateUsers(io: CliIo, source: Client, target: Client, file: str
 /**
  * Returns a callback that raises the target cluster's revision.
  *
- * A failure only prints a warning, and the keys are still copied. This allows migrating to etcd, which cannot raise its revision.
+ * A refusal only prints a warning, and the keys are still copied. This allows migrating to etcd, which cannot raise its revision.
  */
-function raiser(io: CliIo, target: Endpoints): (above: number) => Promise<void> {
+function raiser(io: CliIo, target: Endpoints): (above: number) => Promise<boolean> {
   return async (above) => {
-    const call = {
-      method: 'POST',
-      path: '/cluster/raise-revision',
-      body: { above },
-      // The request is idempotent, so it can be retried like a read.
-      isRead: true,
-    } as const;
-    let reason: string;
-    try {
-      const answer = await target.call(call);
-      if (answer.status === 200) return;
-      reason = messageOf(answer);
-    } catch (error) {
-      if (!(error instanceof CliFailure)) throw error;
-      reason = error.message;
-    }
+    // The request is safe to repeat, so it can be retried like a read.
+    const call = { method: 'POST', path: '/cluster/raise-revision', body: { above }, isRead: true } as const;
+    const answer = await persistently(
+      () => target.call({ ...call, judge: ({ status }) => (status >= 500 || status === 429 ? 'elsewhere' : 'final') }),
+      (error) => error instanceof CliFailure && error.exitCode === EXIT.unavailable,
+    ).catch((cause: unknown) => {
+      throw new MigrationFailure(
+        `the target's revision cannot be raised through its HTTP API: ${(cause as Error).message}`,
+      );
+    });
+    if (answer.status === 200) return true;
     io.err(
-      `the target's revisions could not be raised above the source's (${reason}): restart all clients that watched the source, or they may wait for ever\n`,
+      `the target's revisions cannot be raised above the source's (${messageOf(answer)}): restart all clients of the source, or their watches may wait for ever and a stale compare-and-set may succeed\n`,
     );
+    return false;
   };
 }
 

@@ -19,17 +19,23 @@ export interface SourceKey {
 
 export interface TargetKey {
   readonly createRevision: number;
+  readonly modRevision: number;
   readonly lease: bigint;
 }
 
 export class Difference {
   readonly #copiedRevision: number;
+  readonly #isRaised: boolean;
   readonly #target: Map<string, TargetKey>;
   readonly #leased: SourceKey[] = [];
   readonly #others: SourceKey[] = [];
 
-  /** `target` holds the target cluster's keys by name. An earlier run has already copied the source's changes up to `copiedRevision`. */
-  constructor(target: Map<string, TargetKey>, copiedRevision: number) {
+  /**
+   * `target` holds the target cluster's keys by name. An earlier run has already copied the source's changes up to `copiedRevision`. If the
+   * target's revision `isRaised` above the source's, the keys to which an earlier run gave a lower revision are written again.
+   */
+  constructor(target: Map<string, TargetKey>, copiedRevision: number, isRaised: boolean) {
+    this.#isRaised = isRaised;
     this.#target = target;
     this.#copiedRevision = copiedRevision;
   }
@@ -71,7 +77,8 @@ export class Difference {
   }
 
   #isCopied({ modRevision, lease }: SourceKey, found: TargetKey | undefined): boolean {
-    return found?.lease === lease && modRevision <= this.#copiedRevision;
+    if (found?.lease !== lease || modRevision > this.#copiedRevision) return false;
+    return !this.#isRaised || found.modRevision >= modRevision;
   }
 }
 

@@ -9,6 +9,9 @@
  *
  * 3. Cut over once clients have stopped writing to the source: apply the remaining changes, then compare the two clusters.
  *
+ * The target's revision stays above that of every key that it receives, so no key gets a revision that an older value had at the source.
+ * Otherwise a client's compare-and-set with that old revision would succeed.
+ *
  * A failed migration can always be restarted. A progress marker (target.ts) records the last fully copied revision. A restart skips keys
  * that are already in the target and unchanged since that revision, and deletes keys that exist only in the target. The migration also
  * resynchronizes this way if the source compacts unread revisions or the target loses a lease.
@@ -59,9 +62,9 @@ export interface MigrationOptions {
   /**
    * Raises the target's revision to more than `above`, and marks all earlier history as compacted. This protects clients that move from the
    * source to the target. If such a client resumes a watch at a source revision, it gets a compaction error instead of silently missing
-   * changes.
+   * changes. Resolves with false if the target cannot do this.
    */
-  readonly raiseRevision?: (above: number) => Promise<void>;
+  readonly raiseRevision?: (above: number) => Promise<boolean>;
 }
 
 export interface MigrationResult extends Contents {
@@ -79,6 +82,8 @@ const LOOK_MS = 500;
  * seen slightly newer source revisions than the migration has.
  */
 const REVISION_MARGIN = 1_000;
+/** Extra revisions of each raise during the copy, so that a busy source needs few raises. */
+const REVISION_HEADROOM = 100_000;
 /**
  * The migration gives up after this many consecutive restarts without progress. It restarts when the source compacts unread revisions or
  * the target loses a lease.
@@ -92,6 +97,8 @@ export class Migration {
   #mustCompare: boolean;
   #changes = 0;
   #sourceRevision = 0;
+  /** Revision that the target is known to exceed, or Infinity if the target cannot raise its revision. */
+  #raisedAbove = 0;
 
   private constructor(options: MigrationOptions, target: Target) {
     this.#options = options;
@@ -148,6 +155,7 @@ export class Migration {
     await this.#leases.look();
     const { revision } = await persistently(() => source.kv.range({ countOnly: true }));
     this.#sourceRevision = revision;
+    await this.#stayAbove(revision);
     const batch = new Batch(this.#target);
     const { leased, others } = await this.#list(revision, batch);
     const pace = {
@@ -196,12 +204,12 @@ export class Migration {
     const there = new Map<string, TargetKey>();
     if (this.#mustCompare) {
       for await (const keyValue of target.kv.scan({ keysOnly: true })) {
-        const { createRevision, lease } = keyValue;
-        if (!isMark(keyValue)) there.set(keyValue.key.toString('latin1'), { createRevision, lease });
+        const { createRevision, modRevision, lease } = keyValue;
+        if (!isMark(keyValue)) there.set(keyValue.key.toString('latin1'), { createRevision, modRevision, lease });
       }
     }
     const leases = await this.#leases.attachments();
-    const difference = new Difference(there, this.#target.revision);
+    const difference = new Difference(there, this.#target.revision, this.#raisedAbove !== Infinity);
     for await (const keyValue of source.kv.scan({ keysOnly: true, revision })) {
       if (isMark(keyValue)) throw new MigrationFailure('the source is itself being filled by a migration');
       const { createRevision, modRevision } = keyValue;
@@ -229,7 +237,16 @@ export class Migration {
     return results.flatMap((result) => (result.kind === 'range' ? result.keyValues : []));
   }
 
-  async #put(batch: Batch, { key, value, lease: id }: KeyValue, revision: number): Promise<void> {
+  /** Makes sure that all later writes to the target get a revision above `revision`. */
+  async #stayAbove(revision: number): Promise<void> {
+    if (revision <= this.#raisedAbove) return;
+    const above = revision + REVISION_HEADROOM;
+    const isRaised = await this.#options.raiseRevision?.(above);
+    this.#raisedAbove = isRaised === true ? above : Infinity;
+  }
+
+  async #put(batch: Batch, { key, value, modRevision, lease: id }: KeyValue, revision: number): Promise<void> {
+    await this.#stayAbove(modRevision);
     const lease = await this.#leases.leaseFor(id);
     const operation = op.put(key, value, { lease });
     await batch.add({ key, operation, bytes: key.length + value.length, revision, isOrdered: id !== 0n });
@@ -322,7 +339,7 @@ export class Migration {
     await this.#leases.look();
     const { revision } = await persistently(() => source.kv.range({ countOnly: true }));
     await this.#target.finish();
-    await this.#options.raiseRevision?.(revision + REVISION_MARGIN);
+    if (this.#raisedAbove !== Infinity) await this.#options.raiseRevision?.(revision + REVISION_MARGIN);
     const { revision: targetRevision } = await persistently(() => target.kv.range({ countOnly: true }));
     const leases = this.#leases.size;
     return { ...here, sourceRevision: end, targetRevision, leases, writtenSince: revision > end };

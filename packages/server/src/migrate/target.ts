@@ -125,18 +125,23 @@ export class Target {
 }
 
 /** Retries idempotent work after transient errors. Keeps trying for about 30 s or more, long enough for an election or a restart. */
-export async function persistently<T>(work: () => Promise<T>): Promise<T> {
+export async function persistently<T>(
+  work: () => Promise<T>,
+  isTransient: (error: unknown) => boolean = isPassing,
+): Promise<T> {
   for (let attempt = 1; ; attempt += 1) {
     try {
       return await work();
     } catch (error) {
-      if (!(error instanceof ClientError) || !isPassing(error) || attempt >= ATTEMPTS_MAX) throw error;
+      if (!isTransient(error) || attempt >= ATTEMPTS_MAX) throw error;
       await delay(ATTEMPT_PAUSE_MS);
     }
   }
 }
 
-function isPassing({ grpcName, etcdName, outcome }: ClientError): boolean {
+function isPassing(error: unknown): boolean {
+  if (!(error instanceof ClientError)) return false;
+  const { grpcName, etcdName, outcome } = error;
   if (etcdName === 'TooManyRequests') return true;
   return outcome !== 'invalid' && ['UNAVAILABLE', 'DEADLINE_EXCEEDED', 'INTERNAL'].includes(grpcName);
 }
