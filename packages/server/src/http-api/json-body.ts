@@ -5,9 +5,13 @@
  * - A missing or null field is undefined. Any other value that is not a string is an error.
  * - A body that is neither an object nor null is an error.
  * - Text after the first value is ignored.
- * - Invalid UTF-8 and lone surrogates become U+FFFD.
+ * - Lone surrogates become U+FFFD.
+ *
+ * Unlike Go, this decoder skips a byte order mark and refuses invalid UTF-8, which would be stored garbled.
  */
+import { isUtf8 } from 'node:buffer';
 import { endOfString, isNestedTooDeep } from '@quorate/proto';
+import { isDecoded } from '../config/text-file.js';
 
 export type StringFields<Name extends string> = Partial<Record<Name, string>>;
 
@@ -18,6 +22,7 @@ export function decodeStringFields<Name extends string>(
 ): StringFields<Name> | undefined {
   if (body === undefined || body.length === 0) return undefined;
   const text = asText(body);
+  if (!isDecoded(text) && !isUtf8(body)) return undefined;
   // Limit the nesting depth, as Go's JSON decoder does.
   const value = isNestedTooDeep(text) ? undefined : parseFirstValue(text);
   if (value === null) return {};
@@ -37,7 +42,8 @@ export function decodeStringFields<Name extends string>(
 
 function asText(body: Uint8Array): string {
   const buffer = Buffer.isBuffer(body) ? body : Buffer.from(body.buffer, body.byteOffset, body.byteLength);
-  return buffer.toString('utf8');
+  const text = buffer.toString('utf8');
+  return text.startsWith('\ufeff') ? text.slice(1) : text;
 }
 
 function matching<Name extends string>(name: string, names: readonly Name[]): Name | undefined {

@@ -8,6 +8,7 @@
  * - A body without a key counts as invalid JSON.
  * - A missing value defaults to ''.
  */
+import { isUtf8 } from 'node:buffer';
 import {
   type Consistency,
   type Kv,
@@ -56,7 +57,7 @@ export class KeyCalls {
 
   async create(body: Uint8Array | undefined): Promise<HttpResponse> {
     const fields = decodeStringFields(body, CREATE_FIELDS);
-    if (fields?.key === undefined) return answers.BAD_BODY;
+    if (fields?.key === undefined) return badBody(body);
     const value = fields.value ?? '';
     const refusal = this.#refusal(fields.key, value);
     if (refusal !== undefined) return refusal;
@@ -72,7 +73,7 @@ export class KeyCalls {
     const key = decodeKeySegment(segment);
     if (key === undefined) return answers.BAD_KEY_ENCODING;
     const value = decodeStringFields(body, PUT_FIELDS)?.value;
-    if (value === undefined) return answers.BAD_BODY;
+    if (value === undefined) return badBody(body);
     const refusal = this.#refusal(key, value);
     if (refusal !== undefined) return refusal;
     try {
@@ -154,6 +155,10 @@ export class KeyCalls {
     if (error.code === 'value-too-long') return this.#valueTooLong;
     return error.code === 'too-many-keys' ? this.#tooManyKeys : undefined;
   }
+}
+
+function badBody(body: Uint8Array | undefined): HttpResponse {
+  return body === undefined || isUtf8(body) ? answers.BAD_BODY : answers.BODY_NOT_UTF8;
 }
 
 function readable(door: ServedDoor, consistency: Consistency): Promise<void> {

@@ -38,6 +38,7 @@ export const REGISTERED: HttpResponse = text(200, 'registered');
 export const KEY_EXISTS: HttpResponse = textError(409, 'key already exists');
 export const KEY_EMPTY: HttpResponse = textError(400, 'key is empty');
 export const BAD_BODY: HttpResponse = textError(400, 'Unable to decode body');
+export const BODY_NOT_UTF8: HttpResponse = textError(400, 'Unable to decode body: it is not UTF-8');
 /** This message starts with a lower-case letter, unlike BAD_BODY. Do not change that, because clients match the exact text. */
 export const BAD_REGISTRATION_BODY: HttpResponse = textError(400, 'unable to decode body');
 export const REGISTRATION_FAILED: HttpResponse = textError(500, 'Registration of Follower failed');

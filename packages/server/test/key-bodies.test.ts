@@ -1,0 +1,20 @@
+/** Tests the encodings of request bodies at /key. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { runEtcd } from './etcd/support.js';
+
+test('a body that is not UTF-8 is refused with the cause, and a byte order mark is skipped', async (t) => {
+  const { address, member } = await runEtcd(t);
+  const send = async (method: string, path: string, body: Buffer): Promise<unknown> => {
+    const response = await fetch(`http://${address}${path}`, { method, body });
+    return [response.status, await response.text()];
+  };
+  const json = '{"key":"city","value":"Zürich"}';
+  const refusal = [400, 'Unable to decode body: it is not UTF-8\n'];
+  for (const body of [Buffer.from(json, 'latin1'), Buffer.from(`\ufeff${json}`, 'utf16le')]) {
+    assert.deepEqual([await send('POST', '/key', body), await send('PUT', '/key/city', body)], [refusal, refusal]);
+  }
+  assert.equal(await member.kv.get('city'), undefined);
+  await send('POST', '/key', Buffer.from('\ufeff{"key":"city","value":"Zürich \ufffd"}'));
+  assert.equal((await member.kv.get('city'))?.value.toString(), 'Zürich \ufffd');
+});
