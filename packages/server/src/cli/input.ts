@@ -1,10 +1,24 @@
 /** Reads the files and the standard input of commands. Every failure names the source. */
-import { readFileSync } from 'node:fs';
+import { createReadStream, openSync, readFileSync, statSync } from 'node:fs';
 import { decodeSecret, TextFileError } from '../config/text-file.js';
 import { CliFailure, EXIT } from './io.js';
 
 /** Stops a command whose input never ends. */
 const SECRET_BYTES_MAX = 64 * 1024;
+
+/** Opens the file at once, so that a wrong name is reported before the command connects. */
+export function streamOfFile(file: string): AsyncIterable<Uint8Array> {
+  try {
+    if (statSync(file).isDirectory()) throw new Error('it is a directory');
+    return createReadStream(file, { fd: openSync(file, 'r') });
+  } catch (cause) {
+    throw unreadable(file, cause);
+  }
+}
+
+function unreadable(source: string, cause: unknown): CliFailure {
+  return new CliFailure(EXIT.usage, `${source} cannot be read: ${(cause as Error).message}`, { cause });
+}
 
 /** Returns the secret in the file that the variable `origin` names. */
 export function secretOfFile(file: string, origin: string): string {
@@ -13,7 +27,7 @@ export function secretOfFile(file: string, origin: string): string {
   try {
     bytes = readFileSync(file);
   } catch (cause) {
-    throw new CliFailure(EXIT.usage, `${source} cannot be read: ${(cause as Error).message}`, { cause });
+    throw unreadable(source, cause);
   }
   return secretOf(bytes, source);
 }

@@ -1,11 +1,8 @@
-/** `quorate ls`, `get --prefix`, `watch`, `export` and `import`: many keys at once. */
-import { createReadStream, openSync } from 'node:fs';
-import { createInterface } from 'node:readline/promises';
-import { Readable } from 'node:stream';
+/** `quorate ls`, `get --prefix`, `watch` and `export`: many keys at once. */
 import { type ClientStore, type KeyValue, StoreError } from '@quorate/client';
 import { printable } from '../common/printable.js';
 import { bytesOfArgument } from './argument-bytes.js';
-import { Batches, type Entry } from './batches.js';
+import type { Entry } from './batches.js';
 import type { ClientOptions } from './client-command.js';
 import { CliFailure, type CliIo, EXIT } from './io.js';
 import { named } from './keys.js';
@@ -121,58 +118,6 @@ async function printLines<Item>(
     if (error instanceof StoreError) throw error;
   }
   return count;
-}
-
-/** Imports keys in the format of `quorate export`, from a file or standard input. */
-export async function importKeys(io: CliIo, file: string | undefined, options: ClientOptions): Promise<void> {
-  const input = file === undefined || file === '-' ? io.input?.() : linesOf(file);
-  if (input === undefined) throw new CliFailure(EXIT.usage, 'give a file, or lines on standard input');
-  await withStore(io, options, async (store) => {
-    const batches = new Batches(store);
-    let number = 0;
-    for await (const line of createInterface({ input: Readable.from(input), crlfDelay: Infinity })) {
-      number += 1;
-      if (line.trim() !== '') await batches.add(entryOf(line, number));
-    }
-    const count = await batches.end();
-    io.out(options.json === true ? `${JSON.stringify({ imported: count })}\n` : `imported ${count} keys\n`);
-  });
-}
-
-function linesOf(file: string): AsyncIterable<Uint8Array> {
-  try {
-    return createReadStream(file, { fd: openSync(file, 'r') });
-  } catch (error) {
-    throw new CliFailure(EXIT.usage, error instanceof Error ? error.message : String(error));
-  }
-}
-
-/** Reads one exported line. */
-function entryOf(line: string, number: number): Entry {
-  let fields: Readonly<Record<string, unknown>> = {};
-  try {
-    fields = Object(JSON.parse(line)) as Readonly<Record<string, unknown>>;
-  } catch {
-    // Ignore invalid JSON here: the field checks below reject the line.
-  }
-  const [key, value] = ['key', 'value'].map((name) => {
-    const [text, base64] = [fields[name], fields[`${name}Base64`]];
-    if (typeof text === 'string') return Buffer.from(text);
-    return typeof base64 === 'string' ? Buffer.from(base64, 'base64') : undefined;
-  });
-  if (key !== undefined && key.length > 0 && value !== undefined) return { key, value, ...expiryOf(fields, number) };
-  const message = `line ${number} is not {"key":"…","value":"…"} as \`quorate export\` writes it; keys before it may have been imported`;
-  throw new CliFailure(EXIT.failed, message);
-}
-
-function expiryOf({ ttlMs, lease }: Readonly<Record<string, unknown>>, number: number): Pick<Entry, 'ttlMs' | 'lease'> {
-  if (ttlMs === undefined && lease === undefined) return {};
-  if (typeof ttlMs === 'number' && Number.isSafeInteger(ttlMs) && ttlMs > 0) {
-    if (lease === undefined) return { ttlMs };
-    if (typeof lease === 'string' && /^-?[1-9]\d{0,19}$/.test(lease)) return { ttlMs, lease: BigInt(lease) };
-  }
-  const message = `line ${number} needs a positive whole number as "ttlMs", and a decimal string as "lease" if it has one; keys before it may have been imported`;
-  throw new CliFailure(EXIT.failed, message);
 }
 
 function pair(key: Buffer, value: Buffer): Readonly<Record<string, string>> {

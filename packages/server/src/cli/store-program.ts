@@ -1,4 +1,4 @@
-/** Defines the options and help text for the commands in listing.ts, holding.ts and transaction.ts. */
+/** Defines the options and help text for the commands in listing.ts, import.ts, holding.ts and transaction.ts. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { type ClientOptions, clientCommand, examples, parseDuration } from './client-command.js';
 import type { ElectOptions, HoldOptions } from './holding.js';
@@ -43,13 +43,23 @@ function addListing(program: Command, io: CliIo): void {
     'after',
     '\nA key that expires has "lease" and "ttlMs": its remaining time, rounded up to seconds and counted from the import.',
   );
-  const imported = clientCommand(program, 'import', 'Write the keys of exported lines.')
+  const imported = clientCommand(program, 'import', 'Write the keys that quorate, etcdctl or Consul has exported.')
     .argument('[file]', 'default, and for -: standard input')
     .action(async (file: string | undefined, options: ClientOptions) => {
-      const listing = await import('./listing.js');
-      await listing.importKeys(io, file, options);
+      const { importKeys } = await import('./import.js');
+      await importKeys(io, file, options);
     });
-  examples(imported, 'quorate import everything.jsonl', 'quorate export -e old:2379 | quorate import -e new:2379');
+  examples(
+    imported,
+    'quorate import everything.jsonl',
+    'quorate export -e old:2379 | quorate import -e new:2379',
+    "etcdctl get --prefix '' -w json | quorate import",
+    'consul kv export | quorate import',
+  );
+  imported.addHelpText(
+    'after',
+    "\nThe input is JSON in UTF-8 or UTF-16. Keys of etcd's leases and Consul's sessions are left out.",
+  );
 }
 
 function parseRevision(value: string): number {
@@ -132,6 +142,7 @@ function addTxn(program: Command, io: CliIo, exit: Exit): void {
 Conditions: "key = value", also with != < >; "version key = 1", "created key > 5" and "changed key < 9" compare
 revisions; "exists key", "absent key". Operations: "put key value", "get key", "del key"; "increment key" or
 "increment key by", "append key value" and "merge key json" change the present value and print the new one.
+A condition may be spelled as in etcdctl, 'mod("key") > "0"'; put, get and del then take its quotes too.
 The exit code is 1 if a condition was false.`,
   );
 }

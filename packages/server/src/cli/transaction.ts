@@ -2,6 +2,7 @@
 import { type Condition, type Operation, type OperationResult, op, when } from '@quorate/recipes';
 import { printable } from '../common/printable.js';
 import type { ClientOptions } from './client-command.js';
+import { etcdctlCondition, etcdctlOperation, isOfEtcdctl } from './etcdctl-txn.js';
 import { CliFailure, type CliIo, EXIT } from './io.js';
 import { named } from './keys.js';
 import { withStore } from './with-store.js';
@@ -16,6 +17,7 @@ const CONDITION = /^(?:(exists|absent) ([^]+)|(?:(version|created|changed) )?([^
 
 /** Reads `key = value`, `version key > 3`, `exists key` and the like. */
 export function conditionOf(text: string): Condition {
+  if (isOfEtcdctl(text)) return etcdctlCondition(text);
   const [, presence, only = '', target, key = '', comparison, operand = ''] = CONDITION.exec(text) ?? [];
   if (presence !== undefined) return presence === 'exists' ? when.exists(only) : when.absent(only);
   if (comparison !== '=' && comparison !== '!=' && comparison !== '<' && comparison !== '>') {
@@ -48,7 +50,10 @@ export function operationOf(text: string): Operation {
 /** Runs the transaction and returns the exit code, which is EXIT.failed if a condition was false. */
 export async function txn(io: CliIo, options: TxnOptions): Promise<number> {
   const conditions = options.if.map(conditionOf);
-  const [success, failure] = [options.then.map(operationOf), options.else.map(operationOf)];
+  // Quotes are part of a value, unless the transaction was written for etcdctl.
+  const isQuoted = options.if.some(isOfEtcdctl);
+  const read = (text: string): Operation => (isQuoted ? etcdctlOperation(text) : undefined) ?? operationOf(text);
+  const [success, failure] = [options.then.map(read), options.else.map(read)];
   if (success.length + failure.length === 0) throw new CliFailure(EXIT.usage, 'a transaction needs --then or --else');
   return await withStore(io, options, async (store) => {
     const { succeeded, revision, results } = await store

@@ -19,6 +19,8 @@ export class TextFileError extends Error {
 const LINE_FEED = 0x0a;
 /** Bytes at the start of a file that reveal its encoding. */
 const HEAD_BYTES = 4;
+/** Longest line. V8's strings end at 512 MiB. */
+const LINE_BYTES_MAX = 400_000_000;
 const SAVE_AS_UTF8 = 'save the file as UTF-8';
 
 /** Files that people mistake for text, by their first bytes in hexadecimal. */
@@ -73,10 +75,12 @@ export function decodeSecret(bytes: Buffer): string {
  */
 export async function* decodeLines(source: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   let begun: Buffer[] = [];
+  let begunBytes = 0;
   let number = 0;
   const lineOf = (end: Buffer): string => {
     const bytes = begun.length === 0 ? end : Buffer.concat([...begun, end]);
     begun = [];
+    begunBytes = 0;
     number += 1;
     if (!isUtf8(bytes)) throw new TextFileError(`is not UTF-8 in line ${number}: ${SAVE_AS_UTF8}`);
     // Any line may begin with a byte order mark, because people concatenate files.
@@ -89,6 +93,9 @@ export async function* decodeLines(source: AsyncIterable<Uint8Array>): AsyncGene
       from = end + 1;
     }
     if (from < piece.length) begun.push(piece.subarray(from));
+    begunBytes += piece.length - from;
+    if (begunBytes > LINE_BYTES_MAX)
+      throw new TextFileError(`has more than ${LINE_BYTES_MAX} bytes in line ${number + 1}`);
   }
   if (begun.length > 0) yield lineOf(Buffer.alloc(0));
 }
