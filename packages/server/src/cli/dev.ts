@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { withPort } from '@quorate/replica/internal';
 import { parseConfig } from '../config/parse.js';
+import { DEV_DIRECTORY_PREFIX, noteDevAddress } from './dev-address.js';
 import { CliFailure, type CliIo, EXIT } from './io.js';
 import { runServer, type ServeModules } from './serve.js';
 
@@ -13,7 +14,7 @@ const ETCD_PORT = 2379;
 
 export async function dev(io: CliIo, port: string | undefined, load: () => Promise<ServeModules>): Promise<void> {
   const clientPort = port ?? `${(await isFree(ETCD_PORT)) ? ETCD_PORT : 0}`;
-  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-dev-'));
+  const dir = mkdtempSync(path.join(tmpdir(), DEV_DIRECTORY_PREFIX));
   try {
     const result = parseConfig({
       flags: {
@@ -29,7 +30,11 @@ export async function dev(io: CliIo, port: string | undefined, load: () => Promi
       readFile: () => undefined,
     });
     if (!result.ok) throw new CliFailure(EXIT.usage, result.errors.join('\nquorate: '));
-    await runServer(result.config, load, { onServing: (address) => io.out(linesFor(address)) });
+    const onServing = (address: string): void => {
+      noteDevAddress(dir, address);
+      io.out(linesFor(address));
+    };
+    await runServer(result.config, load, { onServing });
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }

@@ -1,7 +1,8 @@
-/** Accepts `--endpoint` both after the subcommand and before it, where etcdctl users tend to put it. */
+/** The `--endpoint` option: after the subcommand, or before it, where etcdctl users tend to put it. */
 import { type Command, Option } from 'commander';
+import { devInPlaceOf } from './dev-address.js';
 import { DEFAULT_ENDPOINT } from './endpoints.js';
-import { CliFailure, EXIT } from './io.js';
+import { CliFailure, type CliIo, EXIT } from './io.js';
 
 export function endpointOption(description = 'member to ask; may be repeated'): Option {
   return new Option('-e, --endpoint <host:port>', `${description} [QUORATE_ENDPOINTS]`)
@@ -21,6 +22,17 @@ export function takeEndpointsInFront(program: Command): void {
       if (behind === undefined) throw new CliFailure(EXIT.usage, `${command.name()} takes no --endpoint`);
       command.setOptionValue('endpoint', [...inFront, ...behind]);
     });
+}
+
+/** Sends a command without an endpoint to a running `quorate dev`, if no member listens at the default endpoint. */
+export function fallBackToDev(program: Command, io: CliIo): void {
+  program.hook('preAction', async (_program, command) => {
+    if (endpointsOf(command)?.length !== 0 || (io.env['QUORATE_ENDPOINTS'] ?? '') !== '') return;
+    const address = await devInPlaceOf(DEFAULT_ENDPOINT);
+    if (address === undefined) return;
+    io.err(`quorate: using \`quorate dev\` at ${address}\n`);
+    command.setOptionValue('endpoint', [address]);
+  });
 }
 
 /** The command's --endpoint values, or undefined if it has no such option. */

@@ -7,7 +7,7 @@ import { addBackups } from './backup-program.js';
 import { addCertificates } from './certificates-program.js';
 import { type ClientOptions, clientCommand, contextOf, examples } from './client-command.js';
 import * as commands from './commands.js';
-import { takeEndpointsInFront } from './endpoint-option.js';
+import { fallBackToDev, takeEndpointsInFront } from './endpoint-option.js';
 import { neighbours } from './endpoints.js';
 import { CliFailure, type CliIo, EXIT } from './io.js';
 import { chooseLoginFirst } from './login.js';
@@ -79,6 +79,7 @@ function buildProgram(io: CliIo, loadServe: () => Promise<ServeModules>): Comman
       '\nExamples:\n  quorate serve --env-file .env1\n  quorate put colour blue\n  quorate get colour\n  quorate status',
     );
   takeEndpointsInFront(program);
+  fallBackToDev(program, io);
   program.hook('preAction', (_program, command) => {
     if (!TAKES_BYTES.has(command.name())) requireText(command);
   });
