@@ -215,6 +215,8 @@ export interface MemberStatus {
   readonly commitIndex: number;
   readonly appliedIndex: number;
   readonly lastIndex: number;
+  /** Term of the log entry at `lastIndex`. Releases before 0.4.0 do not send this field. */
+  readonly lastTerm?: number;
   readonly firstIndex: number;
   readonly persistedIndex: number;
   readonly revision: number;

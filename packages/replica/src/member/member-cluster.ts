@@ -44,6 +44,7 @@ export class MemberCluster implements Cluster {
       commitIndex: status.commit,
       appliedIndex: state.appliedIndex,
       lastIndex: status.lastIndex,
+      lastTerm: status.lastTerm,
       firstIndex: status.firstIndex,
       persistedIndex: status.persistedIndex,
       revision: state.store.revision,

@@ -17,6 +17,7 @@ interface SaveFlags extends JsonOption, TlsFlags, UserFlag {
   readonly endpoint: readonly string[];
   readonly timeout: number;
   readonly overwrite?: boolean;
+  readonly stale?: boolean;
 }
 
 interface StatusFlags extends JsonOption {
@@ -98,23 +99,24 @@ function addMigrate(program: Command, io: CliIo): void {
 
 function addSave(snapshot: Command, io: CliIo): void {
   addUserOption(addTlsOptions(snapshot.command('save')))
-    .description('Save the state of a cluster at one moment to a file.')
+    .description('Save the current state of a cluster to a file.')
     .argument('<file>', '- is standard output; pipes and devices are written directly')
-    .addOption(endpointOption())
+    .addOption(endpointOption('member to ask; may be repeated: the first one that is current is taken'))
     .addOption(durationOption('--timeout <duration>', 'time limit', SAVE_TIMEOUT_MS, '1h'))
     .option('--overwrite', 'replace an existing file')
+    .option('--stale', 'save what the member has, even without a leader: for a lost majority (docs/lost-majority.md)')
     .option('--json', 'answer as JSON')
     .addHelpText(
       'after',
       '\nExamples:\n  quorate snapshot save backup.db -e localhost:8888\n  quorate snapshot save - | gzip > backup.db.gz',
     )
-    .action(async (file: string, { endpoint, timeout: timeoutMs, overwrite, json, ...flags }: SaveFlags) => {
+    .action(async (file: string, { endpoint, timeout: timeoutMs, overwrite, stale, json, ...flags }: SaveFlags) => {
       const { snapshotSave } = await import('./snapshot.js');
       const variable = io.env['QUORATE_ENDPOINTS'];
       const endpoints = endpointsFrom(endpoint, variable);
       const tls = commandTls(flags, io, endpoint.length > 0 ? endpoint : [variable ?? '']);
       const credentials = credentialsOf(flags, io);
-      const choices = { overwrite: overwrite === true, json: json === true };
+      const choices = { overwrite: overwrite === true, stale: stale === true, json: json === true };
       await snapshotSave(io, file, { endpoints, tls, credentials, timeoutMs, ...choices });
     });
 }

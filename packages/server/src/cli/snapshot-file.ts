@@ -118,6 +118,9 @@ export function isBolt(head: Uint8Array): boolean {
   return new DataView(head.buffer, head.byteOffset, head.byteLength).getUint32(BOLT_MARK_AT, true) === BOLT_MARK;
 }
 
+/** Throws if a complete backup must not be kept. */
+type Check = (summary: SnapshotSummary) => void;
+
 /**
  * Saves a backup stream, which ends with its own SHA-256 checksum. The file has a temporary name until it is complete, verified and
  * durable, and is deleted on failure. If the destination is a device or a pipe, the stream is written to it directly.
@@ -125,10 +128,11 @@ export function isBolt(head: Uint8Array): boolean {
 export async function saveStream(
   pieces: AsyncIterable<Buffer>,
   given: string,
-  options: { readonly overwrite: boolean; readonly onProgress?: (bytes: number) => void },
+  options: { readonly overwrite: boolean; readonly check: Check },
 ): Promise<SnapshotSummary> {
   const present = await stat(given).catch(() => undefined);
-  if (present !== undefined && !present.isFile() && !present.isDirectory()) return writeToDevice(pieces, given);
+  if (present !== undefined && !present.isFile() && !present.isDirectory())
+    return writeToDevice(pieces, given, options.check);
   requireReplaceable(given, present, options.overwrite);
   // Resolve symlinks, so that the backup replaces the linked file and not the link itself.
   const file = present === undefined ? given : await realpath(given);
@@ -136,8 +140,9 @@ export async function saveStream(
   await requireFolder(folder);
   const temporary = path.join(folder, `.${path.basename(file)}.${process.pid}.part`);
   try {
-    await understood(file, writeDurably(pieces, temporary, options.onProgress ?? (() => undefined)));
+    await understood(file, writeDurably(pieces, temporary));
     const summary = await inspectFile(temporary, false);
+    options.check(summary);
     await understood(file, rename(temporary, file));
     await syncFolder(folder);
     return summary;
@@ -146,10 +151,10 @@ export async function saveStream(
   }
 }
 
-async function writeToDevice(pieces: AsyncIterable<Buffer>, file: string): Promise<SnapshotSummary> {
+async function writeToDevice(pieces: AsyncIterable<Buffer>, file: string, check: Check): Promise<SnapshotSummary> {
   const handle = await understood(file, open(file, 'w'));
   try {
-    return await passOn(pieces, file, (piece) => handle.writeFile(piece));
+    return await passOn(pieces, file, (piece) => handle.writeFile(piece), check);
   } finally {
     await handle.close();
   }
@@ -160,6 +165,7 @@ export async function passOn(
   pieces: AsyncIterable<Buffer>,
   name: string,
   write: (piece: Buffer) => Promise<void>,
+  check: Check,
 ): Promise<SnapshotSummary> {
   async function* written(): AsyncGenerator<Buffer> {
     let isFirst = true;
@@ -171,8 +177,11 @@ export async function passOn(
     }
   }
   const summary = await understood(name, inspectSnapshot(written()));
-  if (summary.hasDigest) return summary;
-  throw new CliFailure(EXIT.failed, `${name}: the SHA-256 at the end is missing: the backup is incomplete`);
+  if (!summary.hasDigest) {
+    throw new CliFailure(EXIT.failed, `${name}: the SHA-256 at the end is missing: the backup is incomplete`);
+  }
+  check(summary);
+  return summary;
 }
 
 function refuseBolt(piece: Buffer): void {
@@ -202,11 +211,7 @@ function requireReplaceable(file: string, present: Stats | undefined, overwrite:
   }
 }
 
-async function writeDurably(
-  pieces: AsyncIterable<Buffer>,
-  file: string,
-  onProgress: (bytes: number) => void,
-): Promise<void> {
+async function writeDurably(pieces: AsyncIterable<Buffer>, file: string): Promise<void> {
   const digest = createHash('sha256');
   let tail: Buffer = Buffer.alloc(0);
   let bytes = 0;
@@ -217,7 +222,6 @@ async function writeDurably(
       if (bytes === 0) refuseBolt(piece);
       await handle.writeFile(piece);
       bytes += piece.length;
-      onProgress(bytes);
       const unhashed = Buffer.concat([tail, piece]);
       const end = Math.max(0, unhashed.length - DIGEST_BYTES);
       digest.update(unhashed.subarray(0, end));

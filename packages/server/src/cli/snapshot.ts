@@ -1,9 +1,12 @@
 /** `quorate snapshot save`, `status` and `restore`. */
 import { fstatSync, statSync } from 'node:fs';
 import path from 'node:path';
-import { Client, ClientError, type Credentials } from '@quorate/client';
+import { ClientError } from '@quorate/client';
 import { restore, type SnapshotSummary } from '@quorate/replica';
 import { memberIdText } from '../common/member-id.js';
+import { printable } from '../common/printable.js';
+import { chooseSource, type SourceOptions } from './backup-source.js';
+import type { Endpoints } from './endpoints.js';
 import { CliFailure, type CliIo, EXIT, type ExitCode, table } from './io.js';
 import { planRestore, type RestoreFlags } from './restore-plan.js';
 import {
@@ -15,38 +18,45 @@ import {
   saveStream,
   understood,
 } from './snapshot-file.js';
-import { type CommandTls, clientOptions } from './tls-options.js';
+import { askStatus } from './status.js';
+import { backupWarning } from './survivor.js';
 
-export interface SaveOptions {
-  readonly endpoints: readonly string[];
-  readonly tls?: CommandTls;
-  readonly credentials?: Credentials | undefined;
-  /** Time limit for the whole backup. */
-  readonly timeoutMs: number;
+export interface SaveOptions extends SourceOptions {
   readonly overwrite: boolean;
   readonly json: boolean;
 }
 
 export async function snapshotSave(io: CliIo, file: string, options: SaveOptions): Promise<void> {
-  const { endpoints, tls, credentials, timeoutMs, overwrite, json } = options;
-  const client = new Client({ ...clientOptions(endpoints, tls), ...(credentials && { auth: credentials }) });
+  const { timeoutMs, overwrite, json, stale } = options;
+  const { address, client, http, revision } = await chooseSource(options);
+  // A proxy at the endpoint may send the proof and the backup to different members.
+  const check = (summary: SnapshotSummary): void => {
+    if (summary.revision >= revision) return;
+    const message = `${address}: the backup has revision ${summary.revision}, but the cluster has ${revision}: try again, or name a member as the endpoint`;
+    throw new CliFailure(EXIT.unavailable, message);
+  };
   try {
-    // Request the status first, so that an unreachable cluster is reported quickly instead of after the backup's long timeout.
-    await client.maintenance.status();
     const pieces = client.maintenance.snapshot({ deadlineMs: timeoutMs });
     const isOutput = isStandardOutput(file);
     const summary = isOutput
-      ? await passOn(pieces, 'standard output', (piece) => outputOf(io)(piece))
-      : await saveStream(pieces, file, { overwrite });
+      ? await passOn(pieces, 'standard output', (piece) => outputOf(io)(piece), check)
+      : await saveStream(pieces, file, { overwrite, check });
     const text = json ? `${JSON.stringify({ path: file, ...summary })}\n` : `saved ${file}\n${summaryTable(summary)}`;
     // Print the summary to standard error if standard output carries the backup.
     if (isOutput) io.err(text);
     else io.out(text);
+    if (stale) await warnOfLog(io, http, address, summary);
   } catch (error) {
     throw clientFailure(error);
   } finally {
     await client.close();
   }
+}
+
+async function warnOfLog(io: CliIo, http: Endpoints, address: string, summary: SnapshotSummary): Promise<void> {
+  const view = await askStatus(http, address);
+  const warning = backupWarning(summary, typeof view !== 'string' && view.id === summary.memberId ? view : undefined);
+  if (warning !== undefined) io.err(`quorate: warning: ${printable(warning)}\n`);
 }
 
 function outputOf({ outBytes }: CliIo): (bytes: Uint8Array) => Promise<void> {

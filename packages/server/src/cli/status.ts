@@ -5,7 +5,9 @@ import { printable } from '../common/printable.js';
 import { RequestFailure } from '../http-api/client.js';
 import { withAdvice } from './advice.js';
 import type { Context } from './commands.js';
+import type { Endpoints } from './endpoints.js';
 import { CliFailure, EXIT, table } from './io.js';
+import { bestSurvivor, survivorRemark } from './survivor.js';
 
 /** Timeout for a status request. Members answer from memory, and a short timeout keeps a dead member from delaying the output. */
 const MEMBER_TIMEOUT_MS = 2000;
@@ -24,12 +26,14 @@ export interface MemberRow {
 interface Report {
   readonly rows: readonly MemberRow[];
   readonly remarks: readonly string[];
+  /** Name of the member to keep, if neither a leader nor a majority answers. */
+  readonly survivor?: string | undefined;
 }
 
 /** Prints the status table. If no endpoint responds, queries the fallback addresses in `neighbours`. */
 export async function status(context: Context, neighbours: readonly string[]): Promise<void> {
-  const { rows, remarks } = await collect(context, neighbours);
-  if (context.json) context.io.out(`${JSON.stringify({ members: rows.map(jsonRow), remarks })}\n`);
+  const { rows, remarks, survivor } = await collect(context, neighbours);
+  if (context.json) context.io.out(`${JSON.stringify({ members: rows.map(jsonRow), remarks, survivor })}\n`);
   else context.io.out(statusTable(rows) + remarks.map((remark) => `${printable(remark)}\n`).join(''));
 }
 
@@ -50,14 +54,21 @@ async function collect(context: Context, neighbours: readonly string[]): Promise
     ...strangers.map(({ name }) => `${name} belongs to another cluster than ${first.name}`),
     ...problemsOf(rows),
   ];
-  return { rows, remarks };
+  const answering = rows.flatMap(({ status: view }) => view ?? []);
+  // A follower still names a dead leader until its election timeout, so only a leader's own word counts.
+  const isLed = answering.some(({ role }) => role === 'leader');
+  const voters = newest.members.filter(({ voter }) => voter);
+  const hasMajority = 2 * voters.filter(({ id }) => answering.some((view) => view.id === id)).length > voters.length;
+  if (isLed || hasMajority || answering.length === 0) return { rows, remarks };
+  const best = bestSurvivor(answering);
+  return { rows, remarks: [...remarks, survivorRemark(best)], survivor: best?.name };
 }
 
 async function askAll(
   context: Context,
   addresses: readonly string[],
 ): Promise<{ readonly views: readonly MemberStatus[]; readonly problems: readonly string[] }> {
-  const answers = await Promise.all(addresses.map((address) => ask(context, address)));
+  const answers = await Promise.all(addresses.map((address) => askStatus(context.endpoints, address)));
   return {
     views: answers.filter((answer) => typeof answer !== 'string'),
     problems: answers.filter((answer) => typeof answer === 'string'),
@@ -84,16 +95,17 @@ async function row(context: Context, member: MemberInfo, views: readonly MemberS
   const known = views.find((view) => view.id === id);
   if (known !== undefined) return { id, name, address, status: known, problem: undefined };
   if (address === '') return { id, name, address, status: undefined, problem: 'its address is not known' };
-  const answer = await ask(context, address);
+  const answer = await askStatus(context.endpoints, address);
   if (typeof answer === 'string') return { id, name, address, status: undefined, problem: answer };
   if (answer.id !== id)
     return { id, name, address, status: undefined, problem: `${address}: member ${memberIdText(answer.id)} is there` };
   return { id, name, address, status: answer, problem: undefined };
 }
 
-async function ask(context: Context, address: string): Promise<MemberStatus | string> {
+/** Resolves with a member's status, or with the reason why there is none. */
+export async function askStatus(endpoints: Endpoints, address: string): Promise<MemberStatus | string> {
   try {
-    const answer = await context.endpoints.ask(address, '/cluster/status', MEMBER_TIMEOUT_MS);
+    const answer = await endpoints.ask(address, '/cluster/status', MEMBER_TIMEOUT_MS);
     const value = JSON.parse(answer.body) as MemberStatus & { readonly message?: string };
     if (answer.status === 200 && Array.isArray(value.members)) return value;
     return `${address}: ${value.message ?? `HTTP ${answer.status}`}`;
@@ -133,6 +145,8 @@ function jsonRow(one: MemberRow, _index: number, rows: readonly MemberRow[]): un
     term,
     commitIndex,
     appliedIndex,
+    lastTerm: view.lastTerm,
+    lastIndex: view.lastIndex,
     lag: lag(rows, view),
     leaderId,
     storeBytes,

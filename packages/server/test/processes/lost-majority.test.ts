@@ -61,7 +61,7 @@ describe('the last of three members', () => {
     assert.equal(put.code, 4, put.err);
     assert.match(put.err, /no leader: .* save a snapshot .* or let that member .*docs\/lost-majority\.md/);
     const backup = path.join(cluster.folder, 'backup.db');
-    const saved = await quorate(['snapshot', 'save', backup, '-e', survivor.address]);
+    const saved = await quorate(['snapshot', 'save', backup, '--stale', '-e', survivor.address]);
     assert.equal(saved.code, 0, saved.err);
     await survivor.kill('SIGTERM');
     const folder = path.join(cluster.folder, 'restored');
