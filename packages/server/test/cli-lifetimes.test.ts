@@ -4,18 +4,12 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
-import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { connect } from '@quorate/client';
-import { quorate } from './command-line.js';
-import { runEtcd } from './etcd/support.js';
+import { testModes } from './modes.js';
 
 const BIN = fileURLToPath(new URL('../programs/quorate.js', import.meta.url));
 const skip = process.platform !== 'linux' && 'needs /proc';
-
-function load(address: string, lines: string) {
-  return quorate(['import', '-e', address], {}, { input: () => Readable.from([Buffer.from(lines)]) });
-}
 
 function isRunning(pid: number): boolean {
   try {
@@ -30,25 +24,38 @@ for (const [command, cause, code] of [
   ['lock', 'a lost lock', 1],
   ['lock', 'the exit of the shell', 0],
 ] as const) {
-  test(`${command} ${code === 0 ? 'leaves' : 'ends'} children and orphans after ${cause}`, { skip }, async (t) => {
-    const { address } = await runEtcd(t);
-    const script = 'orphan=$(sleep 100 >/dev/null & echo $!); sleep 100 & echo $QUORATE_LOCK_KEY $orphan $!; read line';
-    const holder = spawn(process.execPath, [BIN, command, '-e', address, 'job', '--', 'sh', '-c', script]);
-    const exited = once(holder, 'exit');
-    const [key = '', ...pids] = String(await once(holder.stdout, 'data')).split(' ');
-    if (cause === 'SIGTERM') holder.kill();
-    else if (cause === 'a lost lock') await quorate(['del', key, '-e', address]);
-    else holder.stdin.write('\n');
-    const [exitCode] = await exited;
-    const left = pids.map(Number).filter(isRunning);
-    for (const pid of left) process.kill(pid);
-    assert.deepEqual([exitCode, left.length], [code, code === 0 ? 2 : 0]);
-  });
+  testModes(
+    `${command} ${code === 0 ? 'leaves' : 'ends'} children and orphans after ${cause}`,
+    async (t, { env, quorate, runEtcd }) => {
+      const { address } = await runEtcd(t);
+      const script =
+        'orphan=$(sleep 100 >/dev/null & echo $!); sleep 100 & echo $QUORATE_LOCK_KEY $orphan $!; read line';
+      const holder = spawn(process.execPath, [BIN, command, '-e', address, 'job', '--', 'sh', '-c', script], {
+        env: { ...process.env, ...env },
+      });
+      const exited = once(holder, 'exit');
+      const [key = '', ...pids] = String(await once(holder.stdout, 'data')).split(' ');
+      if (cause === 'SIGTERM') holder.kill();
+      else if (cause === 'a lost lock') await quorate(['del', key, '-e', address]);
+      else holder.stdin.write('\n');
+      const [exitCode] = await exited;
+      const left = pids.map(Number).filter(isRunning);
+      for (const pid of left) process.kill(pid);
+      assert.deepEqual([exitCode, left.length], [code, code === 0 ? 2 : 0]);
+    },
+    { skip },
+  );
 }
 
-test('export and import keep leases and their remaining time', async (t) => {
+testModes('export and import keep leases and their remaining time', async (t, mode) => {
+  const { quorate, runEtcd } = mode;
+  const load = (address: string, lines: string) =>
+    quorate(['import', '-e', address], {}, { input: () => Readable.from([Buffer.from(lines)]) });
   const [from, to] = [await runEtcd(t), await runEtcd(t)];
-  const [source, target] = [await connect(from.address), await connect(to.address)];
+  const [source, target] = [
+    await connect(mode.clientOptions([from.address])),
+    await connect(mode.clientOptions([to.address])),
+  ];
   try {
     await source.kv.put('plain', '');
     await source.kv.put('session', '', { ttlMs: 900_000 });

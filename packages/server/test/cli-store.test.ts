@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { quorate, type Ran } from './command-line.js';
-import { runEtcd } from './etcd/support.js';
+import { quorate as plainQuorate, type Ran } from './command-line.js';
+import { testModes } from './modes.js';
 
 const BIN = fileURLToPath(new URL('../programs/quorate.js', import.meta.url));
 const folder = mkdtempSync(path.join(tmpdir(), 'quorate-cli-'));
@@ -22,7 +22,7 @@ async function* pieces(...texts: readonly string[]): AsyncGenerator<Buffer> {
   for (const text of texts) yield Buffer.from(text);
 }
 
-test('listings, exports and imports keep every byte', async (t) => {
+testModes('listings, exports and imports keep every byte', async (t, { quorate, runEtcd }) => {
   const { address } = await runEtcd(t);
   const run = (...argv: readonly string[]): Promise<Ran> => quorate([...argv, '-e', address]);
   await quorate(['put', 'a/1', '-', '-e', address], {}, { input: () => pieces('from ', 'input') });
@@ -55,7 +55,7 @@ test('listings, exports and imports keep every byte', async (t) => {
   assert.equal((await run('import', path.join(folder, 'nothing'))).code, 2);
 });
 
-test('transactions', async (t) => {
+testModes('transactions', async (t, { quorate, runEtcd }) => {
   const { address } = await runEtcd(t);
   const run = (...argv: readonly string[]): Promise<Ran> => quorate(['txn', ...argv, '-e', address]);
   const first = ['--if', 'absent owner', '--then', 'put owner the first one', '--else', 'get owner'];
@@ -69,9 +69,34 @@ test('transactions', async (t) => {
   assert.equal((await run('--if', 'exists a')).code, 2);
 });
 
-test('a command runs while the lock is held, and its exit code is passed on', async (t) => {
+testModes('transactions as etcdctl spells them', async (t, { quorate, runEtcd }) => {
+  const { address, member } = await runEtcd(t);
+  const run = (...argv: readonly string[]): Promise<Ran> => quorate(['txn', ...argv, '-e', address]);
+  await run('--if', 'create("a key") = "0"', '--then', String.raw`put "a key" "say \"\303\xbc\u00df\"\n"`);
+  assert.equal((await member.kv.get('a key'))?.value.toString(), 'say "üß"\n');
+  for (const [condition, code] of [
+    [String.raw`value("a key") = "say \"üß\"\n"`, 0],
+    ['val("a key") = "other"', 1],
+    ['mod("a key") > "1"', 0],
+    ['m("a key") < "2"', 1],
+    ['c("a key")=2', 0],
+    ['ver("a key") != "1"', 1],
+    ['version("a key") = "1"', 0],
+    ['value(a) = b', 2],
+    ['mod("a") = "x"', 2],
+    ['mod("a") >= "1"', 2],
+    ['lease("a") = "1"', 2],
+    [String.raw`value("a") = "C:\dir"`, 2],
+  ] as const) {
+    assert.equal((await run('--if', condition, '--then', 'get a')).code, code, condition);
+  }
+  assert.equal((await run('--if', 'mod("a") = "0"', '--then', 'put a b --lease=1')).code, 2);
+  assert.equal((await run('--then', 'put json "text"', '--then', 'get json')).out, 'then\nput\n"text"\n');
+});
+
+testModes('a command runs while the lock is held, and its exit code is passed on', async (t, { quorate, runEtcd }) => {
   const { address } = await runEtcd(t);
-  const file = path.join(folder, 'order');
+  const file = path.join(mkdtempSync(path.join(folder, 'lock-')), 'order');
   const script = `const { appendFileSync } = require('node:fs');
     appendFileSync(${JSON.stringify(file)}, 'begin ');
     setTimeout(() => { appendFileSync(${JSON.stringify(file)}, 'end '); process.exit(Number(process.env.QUORATE_LOCK_REVISION) > 0 ? 7 : 1); }, 50);`;
@@ -87,34 +112,37 @@ test('a command runs while the lock is held, and its exit code is passed on', as
   assert.deepEqual([missing.code, /\/no\/such\/program/.test(missing.err)], [2, true]);
 });
 
-test('without a command the lock is held until a signal, and who leads can be seen', async (t) => {
-  const { address } = await runEtcd(t);
-  const start = (...argv: readonly string[]): ChildProcess =>
-    spawn(process.execPath, [BIN, ...argv, '-e', address], { stdio: ['ignore', 'pipe', 'inherit'] });
-  const watching = start('elect', 'boss', '--listen');
-  assert.equal(await firstLine(watching), 'nobody leads\n');
-  watching.kill('SIGKILL');
-  const leading = start('elect', 'boss', '--as', 'me');
-  assert.match(await firstLine(leading), /^boss\/[0-9a-f]+\n$/);
-  const busy = await quorate(['lock', 'boss', '--wait', '0s', '-e', address]);
-  assert.deepEqual([busy.code, /held by others/.test(busy.err)], [1, true]);
-  const ended = new Promise((resolve) => leading.once('exit', resolve));
-  leading.kill('SIGINT');
-  assert.equal(await ended, 0);
-  assert.equal((await quorate(['ls', 'boss', '-e', address])).out, '');
-});
+testModes(
+  'without a command the lock is held until a signal, and who leads can be seen',
+  async (t, { env, quorate, runEtcd }) => {
+    const { address } = await runEtcd(t);
+    const start = (...argv: readonly string[]): ChildProcess =>
+      spawn(process.execPath, [BIN, ...argv, '-e', address], { env, stdio: ['ignore', 'pipe', 'inherit'] });
+    const watching = start('elect', 'boss', '--listen');
+    assert.equal(await firstLine(watching), 'nobody leads\n');
+    watching.kill('SIGKILL');
+    const leading = start('elect', 'boss', '--as', 'me');
+    assert.match(await firstLine(leading), /^boss\/[0-9a-f]+\n$/);
+    const busy = await quorate(['lock', 'boss', '--wait', '0s', '-e', address]);
+    assert.deepEqual([busy.code, /held by others/.test(busy.err)], [1, true]);
+    const ended = new Promise((resolve) => leading.once('exit', resolve));
+    leading.kill('SIGINT');
+    assert.equal(await ended, 0);
+    assert.equal((await quorate(['ls', 'boss', '-e', address])).out, '');
+  },
+);
 
 test('completion knows every command, and bash accepts the script', async () => {
   for (const shell of ['bash', 'zsh', 'fish']) {
-    const { out } = await quorate(['completion', shell]);
+    const { out } = await plainQuorate(['completion', shell]);
     for (const word of ['lock', 'member', 'promote', 'consistency']) assert.ok(out.includes(word), `${shell}: ${word}`);
   }
-  const { out } = await quorate(['completion', 'bash']);
+  const { out } = await plainQuorate(['completion', 'bash']);
   const asked = `${out}
     for line in 'quorate lo' 'quorate member pro' 'quorate get --cons' 'quorate get colour --ra'; do
       COMP_WORDS=($line); COMP_CWORD=$((\${#COMP_WORDS[@]} - 1)); _quorate; echo "\${COMPREPLY[@]}"
     done`;
   const answered = spawnSync('bash', ['-c', asked], { encoding: 'utf8' });
   assert.equal(answered.stdout, 'lock\npromote\n--consistency\n--raw\n', answered.stderr);
-  assert.equal((await quorate(['completion', 'tcsh'])).code, 2);
+  assert.equal((await plainQuorate(['completion', 'tcsh'])).code, 2);
 });

@@ -3,7 +3,10 @@ import assert from 'node:assert/strict';
 import { type SpawnSyncReturns, spawnSync } from 'node:child_process';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { Endpoints, neighbours } from '../src/cli/endpoints.js';
+import { directDoor } from '@quorate/replica';
+import { Callers } from '../src/auth/callers.js';
+import { contextOf } from '../src/cli/client-command.js';
+import { neighbours } from '../src/cli/endpoints.js';
 import { status } from '../src/cli/status.js';
 import { formatAddress } from '../src/config/address.js';
 import { settingKeys, settings } from '../src/config/settings.js';
@@ -11,20 +14,25 @@ import { HttpApi } from '../src/http-api/api.js';
 import { HttpServer } from '../src/listen/server.js';
 import { nobodyAt, quorate } from './command-line.js';
 import { FakeMember, info } from './fake-member.js';
+import { type Mode, testModes } from './modes.js';
 
 async function run(
   t: TestContext,
+  mode: Mode,
   member: FakeMember = new FakeMember(),
 ): Promise<{ member: FakeMember; address: string }> {
   const limits = { keyBytesMax: 100, valueBytesMax: 200, keysMax: 1000 };
-  const server = new HttpServer(new HttpApi(member, { limits, version: {} }), {
+  await mode.addRoot(directDoor(member.door));
+  const callers = new Callers(() => member.door.rights());
+  const server = new HttpServer(new HttpApi(member, { limits, version: {}, callers }), {
+    tls: await mode.tls(t),
     bodyBytesMax: 10_000,
     requestTimeoutMs: 30_000,
     writeTimeoutMs: 30_000,
     requestsMax: 100,
     connectionsMax: 100,
   });
-  const address = formatAddress(await server.listen('localhost:0'));
+  const address = formatAddress(await server.listen('localhost:0', { tls: true }));
   t.after(() => {
     server.destroyConnections();
     return server.drain();
@@ -32,12 +40,12 @@ async function run(
   return { member, address };
 }
 
-test('status shows every member, also those that do not answer', async (t) => {
+testModes('status shows every member, also those that do not answer', async (t, mode) => {
   const member = new FakeMember();
-  const { address } = await run(t, member);
+  const { address } = await run(t, mode, member);
   const nobody = await nobodyAt();
   member.members = [info(1, 'node1', 'p:1', address), info(2, 'node2', 'p:2', nobody), info(3, 'node3', 'p:3', '')];
-  const shown = await quorate(['status', '-e', nobody, '-e', address]);
+  const shown = await mode.quorate(['status', '-e', nobody, '-e', address]);
   assert.equal(shown.code, 0);
   const lines = shown.out.split('\n');
   assert.match(lines[0] ?? '', /^ID +NAME +ADDRESS +ROLE +TERM +COMMIT +APPLIED +LAG +LEADER$/);
@@ -46,7 +54,7 @@ test('status shows every member, also those that do not answer', async (t) => {
   assert.match(lines[3] ?? '', /^3 +node3 +- +unreachable/);
   assert.equal(lines[4], `node2: ${nobody}: connection refused`);
   assert.equal(lines[5], 'node3: its address is not known');
-  const json = JSON.parse((await quorate(['status', '--json', '-e', address])).out) as { members: unknown[] };
+  const json = JSON.parse((await mode.quorate(['status', '--json', '-e', address])).out) as { members: unknown[] };
   assert.deepEqual(json.members[1], {
     id: 2,
     name: 'node2',
@@ -54,94 +62,112 @@ test('status shows every member, also those that do not answer', async (t) => {
     reachable: false,
     problem: `${nobody}: connection refused`,
   });
-  assert.equal((await quorate(['status', '-e', nobody])).code, 4);
+  assert.equal((await mode.quorate(['status', '-e', nobody])).code, 4);
 });
 
-test('status says what is wrong with a cluster', async (t) => {
+testModes('status says what is wrong with a cluster', async (t, mode) => {
   const member = new FakeMember();
-  const { address } = await run(t, member);
+  const { address } = await run(t, mode, member);
   member.alarms = [{ member: 1, alarm: 'no-space' }];
-  const full = await quorate(['status', '-e', address]);
+  const full = await mode.quorate(['status', '-e', address]);
   assert.match(full.out, /^alarm NOSPACE at node1: .*: delete keys or compact, or raise QUORATE_QUOTA_BYTES/m);
   member.alarms = [];
   member.trouble = 'no-leader';
-  assert.match((await quorate(['status', '-e', address])).out, /^no leader: less than a majority /m);
+  assert.match((await mode.quorate(['status', '-e', address])).out, /^no leader: less than a majority /m);
   member.trouble = 'none';
-  const { remarks } = JSON.parse((await quorate(['status', '--json', '-e', address])).out) as { remarks: unknown };
+  const { remarks } = JSON.parse((await mode.quorate(['status', '--json', '-e', address])).out) as { remarks: unknown };
   assert.deepEqual(remarks, []);
 });
 
-test('status without an endpoint asks the members that this one would join', async (t) => {
+testModes('status names the member to keep when the majority is missing', async (t, mode) => {
+  const [deposed, best] = [new FakeMember(), new FakeMember()];
+  const addresses = [(await run(t, mode, deposed)).address, (await run(t, mode, best)).address, '', '', ''];
+  const members = addresses.map((address, index) => info(index + 1, `node${index + 1}`, 'p:1', address));
+  for (const [member, log] of [
+    [deposed, { id: 1, name: 'node1', lastTerm: 2, lastIndex: 50 }],
+    [best, { id: 2, name: 'node2', lastTerm: 3, lastIndex: 16 }],
+  ] as const) {
+    const view = { ...member.cluster.status(), ...log, members, role: 'follower', leaderId: 0 } as const;
+    t.mock.method(member.cluster, 'status', () => view);
+  }
+  const endpoint = ['-e', addresses[0] ?? ''];
+  assert.match((await mode.quorate(['status', ...endpoint])).out, /lost for good, keep node2: /);
+  assert.match((await mode.quorate(['status', '--json', ...endpoint])).out, /"survivor":"node2"/);
+  members.splice(3);
+  assert.doesNotMatch((await mode.quorate(['status', ...endpoint])).out, /keep node/);
+});
+
+testModes('status without an endpoint asks the members that this one would join', async (t, mode) => {
   const member = new FakeMember('node2');
-  const { address } = await run(t, member);
+  const { address } = await run(t, mode, member);
   const env = { SERVICE_RAFT_JOIN_ADDR: `"${address}"` };
   const nobody = await nobodyAt();
   // Pass an unused address as the endpoint, because another program on this machine may be listening on the default port.
-  const told = await quorate(['status'], { ...env, QUORATE_ENDPOINTS: nobody });
+  const told = await mode.quorate(['status'], { ...env, QUORATE_ENDPOINTS: nobody });
   assert.deepEqual([told.code, told.out], [4, ''], 'only whom it was told to ask');
   assert.deepEqual(neighbours(env), [address, 'localhost:8889', 'localhost:8890']);
-  const io = { env: {}, out: (text: string) => void (shown += text), err: () => {} };
+  const io = { env: mode.env, out: (text: string) => void (shown += text), err: () => {} };
   let shown = '';
-  await status({ io, endpoints: new Endpoints([nobody], 1000), json: false }, [address]);
+  await status(contextOf(io, { endpoint: [nobody], timeout: 1000 }), [address]);
   assert.match(shown, /^1 +node2 /m);
   assert.match(shown, new RegExp(`^${nobody}: connection refused$`, 'm'));
 });
 
-test('status tells members of two clusters apart', async (t) => {
+testModes('status tells members of two clusters apart', async (t, mode) => {
   const [one, other] = [new FakeMember('node1'), new FakeMember('node2')];
   other.clusterId = 78;
-  const [{ address }, { address: elsewhere }] = [await run(t, one), await run(t, other)];
-  const { out } = await quorate(['status', '-e', address, '-e', elsewhere]);
+  const [{ address }, { address: elsewhere }] = [await run(t, mode, one), await run(t, mode, other)];
+  const { out } = await mode.quorate(['status', '-e', address, '-e', elsewhere]);
   assert.match(out, /^node2 belongs to another cluster than node1$/m);
 });
 
-test('ids are hexadecimal, as in the metrics, and taken as they were written before', async (t) => {
+testModes('ids are hexadecimal, as in the metrics, and taken as they were written before', async (t, mode) => {
   const member = new FakeMember();
-  const { address } = await run(t, member);
+  const { address } = await run(t, mode, member);
   member.members = [...member.members, info(1720785456898623, 'node2', 'p:2', ''), info(0xabc, 'node3', 'p:3', '')];
-  const list = (await quorate(['member', 'list', '-e', address])).out;
+  const list = (await mode.quorate(['member', 'list', '-e', address])).out;
   assert.match(list, /^61d0b95e4a23f +node2 /m);
   assert.equal(
-    (await quorate(['member', 'remove', '1720785456898623', '-e', address])).out,
+    (await mode.quorate(['member', 'remove', '1720785456898623', '-e', address])).out,
     'removed node2 (61d0b95e4a23f)\n',
   );
-  assert.equal((await quorate(['member', 'remove', 'abc', '-e', address])).out, 'removed node3 (abc)\n');
+  assert.equal((await mode.quorate(['member', 'remove', 'abc', '-e', address])).out, 'removed node3 (abc)\n');
 });
 
-test('names of members cannot break out of a table or a line', async (t) => {
+testModes('names of members cannot break out of a table or a line', async (t, mode) => {
   const member = new FakeMember();
-  const { address } = await run(t, member);
+  const { address } = await run(t, mode, member);
   for (const name of ['a\nb', '\x1b[31mred', 'a b', '']) {
-    const { code, err } = await quorate(['member', 'add', name, 'localhost:1', '-e', address]);
+    const { code, err } = await mode.quorate(['member', 'add', name, 'localhost:1', '-e', address]);
     assert.equal(code, 2, JSON.stringify(name));
     assert.match(err, /^quorate: ".*" is not a valid member name; allowed: 1 to 128 printable characters/);
   }
   member.members = [info(1, '\x1b[2J\nnode1', 'p:1', '')];
   for (const command of [['status'], ['member', 'list']]) {
-    const { out } = await quorate([...command, '-e', address]);
+    const { out } = await mode.quorate([...command, '-e', address]);
     assert.match(out, /^1 +\\x1b\[2J\\nnode1 /m);
   }
 });
 
-test('members are listed, added, promoted, removed, and lead', async (t) => {
-  const { address } = await run(t);
-  const added = await quorate(['member', 'add', 'node2', 'localhost:21002', '-e', address]);
+testModes('members are listed, added, promoted, removed, and lead', async (t, mode) => {
+  const { address } = await run(t, mode);
+  const added = await mode.quorate(['member', 'add', 'node2', 'localhost:21002', '-e', address]);
   assert.deepEqual(added, { code: 0, out: 'added node2 as 2\n', err: '' });
-  const list = await quorate(['member', 'list', '-e', address]);
+  const list = await mode.quorate(['member', 'list', '-e', address]);
   assert.match(
     list.out,
     /^ID +NAME +PEER ADDRESS +CLIENT ADDRESS +KIND\n1 +node1 .*voter\n2 +node2 +localhost:21002 +- +learner\n$/,
   );
-  assert.equal((await quorate(['member', 'promote', 'node2', '-e', address])).out, 'promoted node2 (2)\n');
-  assert.equal((await quorate(['transfer-leadership', 'node2', '-e', address])).out, 'the leader is node2 (2)\n');
-  assert.equal((await quorate(['transfer-leadership', '--json', '-e', address])).out, '{"leaderId":2}\n');
-  assert.equal((await quorate(['member', 'remove', '2', '-e', address])).out, 'removed node2 (2)\n');
-  const missing = await quorate(['member', 'remove', 'node2', '-e', address]);
+  assert.equal((await mode.quorate(['member', 'promote', 'node2', '-e', address])).out, 'promoted node2 (2)\n');
+  assert.equal((await mode.quorate(['transfer-leadership', 'node2', '-e', address])).out, 'the leader is node2 (2)\n');
+  assert.equal((await mode.quorate(['transfer-leadership', '--json', '-e', address])).out, '{"leaderId":2}\n');
+  assert.equal((await mode.quorate(['member', 'remove', '2', '-e', address])).out, 'removed node2 (2)\n');
+  const missing = await mode.quorate(['member', 'remove', 'node2', '-e', address]);
   assert.deepEqual(
     [missing.code, missing.err],
     [3, 'quorate: there is no member "node2"; the members are node1 (1)\n'],
   );
-  const refused = await quorate(['member', 'remove', 'node1', '-e', address]);
+  const refused = await mode.quorate(['member', 'remove', 'node1', '-e', address]);
   assert.deepEqual([refused.code, refused.err], [1, 'quorate: the last member cannot be removed\n']);
 });
 

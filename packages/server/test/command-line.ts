@@ -1,7 +1,8 @@
 /** Test helpers that run the CLI in this process and provide endpoints that never answer. */
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import { createServer } from 'node:net';
 import type { TestContext } from 'node:test';
+import { createServer as createTlsServer, type TlsOptions } from 'node:tls';
 import type { CliIo } from '../src/cli/io.js';
 import { runCli } from '../src/cli/program.js';
 
@@ -24,11 +25,12 @@ export async function quorate(
 }
 
 /** Starts a server that closes each connection as soon as data arrives, without answering. */
-export async function runHangingUp(t: TestContext): Promise<string> {
-  const server = createServer((socket) => {
+export async function runHangingUp(t: TestContext, tls?: TlsOptions): Promise<string> {
+  const hangUp = (socket: Socket): void => {
     socket.on('error', () => {});
     socket.once('data', () => socket.destroy());
-  });
+  };
+  const server = tls === undefined ? createServer(hangUp) : createTlsServer(tls, hangUp);
   await new Promise<void>((resolve) => server.listen(0, 'localhost', resolve));
   t.after(() => new Promise((resolve) => server.close(resolve)));
   return `localhost:${(server.address() as AddressInfo).port}`;

@@ -20,44 +20,27 @@ import { after, before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Client } from '@quorate/client';
-import { EtcdServers, QUORATE_ETCD, skipWithoutEtcd } from '@quorate/replica/testing';
-import { runCli } from '../src/index.js';
+import { EtcdServers, skipWithoutEtcd } from '@quorate/replica/testing';
+import type { Ran } from './command-line.js';
+import { PASSWORD } from './etcd/guarded-server.js';
+import { type Mode, PROCESS_MODES } from './modes.js';
 
 const QUORATE = fileURLToPath(new URL('../programs/quorate.js', import.meta.url));
 const CI = process.env['CI'] === 'true';
 const etcdctlSkip = CI || spawnSync('etcdctl', ['version']).status === 0 ? false : 'etcdctl is not installed';
 
-interface Run {
-  readonly code: number;
-  readonly out: string;
-  readonly err: string;
-}
+for (const mode of PROCESS_MODES) describe(`quorate snapshot (${mode.name})`, () => suite(mode));
 
-async function quorate(...argv: readonly string[]): Promise<Run> {
-  let out = '';
-  let err = '';
-  const io = {
-    env: {},
-    out: (text: string) => {
-      out += text;
-    },
-    err: (text: string) => {
-      err += text;
-    },
-  };
-  const code = await runCli(argv, io, () => Promise.reject(new Error('no member is opened here')));
-  return { code, out, err };
-}
-
-describe('quorate snapshot', () => {
+function suite(mode: Mode): void {
+  const quorate = (...argv: readonly string[]): Promise<Ran> => mode.quorate(argv);
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-snapshot-'));
   const backup = path.join(folder, 'backup.db');
   let servers: EtcdServers;
   let client: Client;
 
   before(async () => {
-    servers = await EtcdServers.start({ command: QUORATE_ETCD });
-    client = new Client({ endpoints: servers.endpoints });
+    servers = await mode.startServers();
+    client = new Client(mode.clientOptions(servers.endpoints));
     for (let index = 0; index < 50; index += 1) await client.kv.put(`k${index % 40}`, `v${index}`);
     const lease = await client.leases.grant(600, { keepAlive: false });
     await client.kv.put('leased', 'x', { lease: lease.id });
@@ -117,7 +100,9 @@ describe('quorate snapshot', () => {
     assert.equal(existsSync(missing), false);
   });
 
-  test('reports soon that no member answers, however long the backup may take', async () => {
+  test('reports soon that no member answers, however long the backup may take', {
+    skip: mode.login !== 'none' && 'the wait is the same in every mode',
+  }, async () => {
     const { code, err } = await quorate('snapshot', 'save', path.join(folder, 'none.db'), '-e', '127.0.0.1:1');
     assert.equal(code, 4, err);
     assert.match(err, /127\.0\.0\.1:1/);
@@ -152,7 +137,7 @@ describe('quorate snapshot', () => {
     const etcd = await EtcdServers.start({ command: ['etcd'] });
     try {
       const file = path.join(folder, 'etcd.db');
-      const saved = await quorate('snapshot', 'save', file, '-e', etcd.endpoints[0] as string);
+      const saved = await quorate('snapshot', 'save', file, '-e', `http://${etcd.endpoints[0]}`);
       assert.equal(saved.code, 1);
       assert.match(saved.err, /is an etcd: its snapshot is a bolt file.*quorate migrate/);
       const source = new Client({ endpoints: etcd.endpoints });
@@ -171,9 +156,15 @@ describe('quorate snapshot', () => {
 
   test('takes the file that etcdctl saved', { skip: etcdctlSkip }, async () => {
     const file = path.join(folder, 'etcdctl.db');
-    await promisify(execFile)('etcdctl', ['--endpoints', servers.endpoints[0] as string, 'snapshot', 'save', file], {
-      env: { ...process.env, ETCDCTL_API: '3' },
-    });
+    const login =
+      mode.login === 'none' ? [] : ['--cacert', mode.env['QUORATE_CACERT'] ?? '', '--user', `root:${PASSWORD}`];
+    await promisify(execFile)(
+      'etcdctl',
+      [...login, '--endpoints', servers.endpoints[0] as string, 'snapshot', 'save', file],
+      {
+        env: { ...process.env, ETCDCTL_API: '3' },
+      },
+    );
     const { code, out } = await quorate('snapshot', 'status', file, '--json');
     assert.equal(code, 0);
     assert.equal((JSON.parse(out) as { readonly keys: number }).keys, 41);
@@ -185,6 +176,7 @@ describe('quorate snapshot', () => {
       [QUORATE, 'snapshot', 'save', ...argv, '-e', servers.endpoints[0] as string],
       {
         encoding: 'buffer',
+        env: mode.env,
       },
     );
 
@@ -229,8 +221,7 @@ describe('quorate snapshot', () => {
 
   test('three members restore the same file, each for itself, into a new cluster with raised revisions', async () => {
     const before = await client.maintenance.status();
-    const restored = await EtcdServers.start({
-      command: QUORATE_ETCD,
+    const restored = await mode.startServers({
       members: 3,
       prepare: async (name, dir, list) => {
         const flags = ['--name', name, '--initial-cluster', list, '--bump-revision', '1000', '--mark-compacted'];
@@ -238,7 +229,7 @@ describe('quorate snapshot', () => {
         assert.deepEqual([code, err], [0, '']);
       },
     });
-    const reader = new Client({ endpoints: restored.endpoints });
+    const reader = new Client(mode.clientOptions(restored.endpoints));
     try {
       for (const endpoint of restored.endpoints) {
         const { count } = await reader.kv.range({ endpoint });
@@ -305,4 +296,4 @@ describe('quorate snapshot', () => {
       assert.match(err, expected);
     }
   });
-});
+}

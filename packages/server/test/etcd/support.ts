@@ -23,7 +23,7 @@ import { formatAddress } from '../../src/config/address.js';
 import { ETCD_DEFAULTS, type EtcdSettings } from '../../src/etcd/settings.js';
 import { EtcdEndpoint } from '../../src/etcd-transport/endpoint.js';
 import { HttpApi } from '../../src/http-api/api.js';
-import { HttpServer } from '../../src/listen/server.js';
+import { HttpServer, type HttpTlsOptions } from '../../src/listen/server.js';
 
 export interface RunningEtcd {
   readonly member: Member & { readonly door: ServedDoor };
@@ -47,6 +47,8 @@ export interface EtcdOptions extends Partial<EtcdSettings> {
   readonly unreadMs?: number;
   readonly isAudited?: boolean;
   readonly limits?: (callers: Callers) => RequestLimits;
+  /** Serves TLS too. `client` stays plain. */
+  readonly tls?: HttpTlsOptions | undefined;
 }
 
 export async function runEtcd(t: TestContext, options: EtcdOptions = {}): Promise<RunningEtcd> {
@@ -58,6 +60,7 @@ export async function runEtcd(t: TestContext, options: EtcdOptions = {}): Promis
     unreadMs,
     isAudited = false,
     limits,
+    tls,
     ...settings
   } = options;
   const alone = openStandalone();
@@ -94,10 +97,11 @@ export async function runEtcd(t: TestContext, options: EtcdOptions = {}): Promis
     writeTimeoutMs: 30_000,
     requestsMax: 100,
     connectionsMax: 100,
+    tls,
     http2: (socket, head) => etcd.accept(socket, head),
     gateway: (incoming, outgoing) => etcd.gateway.handle(incoming, outgoing),
   });
-  const address = formatAddress(await http.listen('localhost:0'));
+  const address = formatAddress(await http.listen('localhost:0', { tls: true }));
   etcd.attach(member);
   const client = new Client(address, credentials.createInsecure());
   t.after(async () => {
