@@ -372,7 +372,7 @@ test('questions for the status of other members carry a token derived from the j
   const tokens: unknown[] = [];
   const other = createServer(({ url, headers }, outgoing) => {
     if (url === '/cluster/status') tokens.push(headers['quorate-join-token']);
-    outgoing.writeHead(503).end();
+    outgoing.writeHead(503).end(JSON.stringify({ error: 'no-leader', message: 'no leader' }));
   });
   await new Promise<void>((resolve) => other.listen(0, 'localhost', resolve));
   t.after(() => other.close());
