@@ -65,6 +65,7 @@ testModes('import reads its own export again, also after Windows has saved it', 
     const loaded = await load(encode(out.replace('\n', '\r\n')));
     assert.deepEqual(loaded, { code: 0, out: 'imported 1 keys\n', err: '', stored: { city: value } });
   }
+  assert.deepEqual((await load(`[${out},{"key":"b","value":"blue"}]`)).stored, { b: 'blue', city: value });
 });
 
 testModes('import decodes the exports of etcdctl and Consul', async (t, mode) => {

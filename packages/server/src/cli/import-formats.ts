@@ -5,7 +5,7 @@
  * - `etcdctl get -w json`: an object with `header` and `kvs`. An entry has revisions, and its key and value are base64.
  * - `consul kv export` and Consul's HTTP API: an array. An entry has `flags`, and its value is base64.
  *
- * Entries of the last two are also read one by one, as `jq` prints them.
+ * Entries of the last two are also read one by one, as `jq` prints them. An array of the first is read unless all its values may be base64.
  */
 import { endOfString } from '@quorate/proto';
 import { TextFileError } from '../config/text-file.js';
@@ -88,7 +88,9 @@ class JsonValues {
     try {
       return JSON.parse(this.#text);
     } catch (error) {
-      throw wrong(`line ${this.#firstLine}`, `is not valid JSON: ${(error as Error).message}`);
+      const place =
+        this.#firstLine === this.#line ? `line ${this.#line}` : `the text of lines ${this.#firstLine} to ${this.#line}`;
+      throw wrong(place, `is not valid JSON: ${(error as Error).message}`);
     } finally {
       this.#text = '';
     }
@@ -104,7 +106,13 @@ function isOfEtcd(fields: Fields): boolean {
 }
 
 function isOfConsul(fields: Fields): boolean {
-  return typeof (fields['flags'] ?? fields['Flags']) === 'number';
+  const flags = fields['flags'] ?? fields['Flags'];
+  return typeof flags === 'number' || (typeof flags === 'string' && /^\d+$/.test(flags));
+}
+
+/** Whether Consul cannot have written the entry. Consul also imports entries without flags, so their absence proves nothing. */
+function isOwn({ value }: Fields): boolean {
+  return typeof value !== 'string' || value.length % 4 !== 0 || /[^A-Za-z\d+/=]/.test(value);
 }
 
 /** Splits a document into its entries, each with its place for messages. */
@@ -118,10 +126,12 @@ function partsOf(value: unknown, place: string): readonly (readonly [Fields, str
   if (isAnswer && parts.length > 0 && parts.every(([fields]) => !('value' in fields))) {
     throw wrong(place, 'has no values: export without --keys-only');
   }
-  const unmarked = parts.find(([fields]) => !isOfEtcd(fields) && !isOfConsul(fields));
-  if (unmarked === undefined) return parts;
+  const unmarked = parts.filter(([fields]) => !isOfEtcd(fields) && !isOfConsul(fields));
+  const [first] = unmarked;
+  if (first === undefined || (unmarked.length === parts.length && parts.some(([fields]) => isOwn(fields))))
+    return parts;
   const advice = `give it Consul's "flags":0 if it is base64, or write one object a line if it is text (jq -c '.[]')`;
-  throw wrong(unmarked[1], `does not show how its value is encoded: ${advice}`);
+  throw wrong(first[1], `does not show how its value is encoded: ${advice}`);
 }
 
 /** Returns undefined for an entry that is left out. */
@@ -140,7 +150,7 @@ function entryOf(fields: Fields, place: string, omissions: Omissions): Entry | u
       'Flags' in fields ? (['Key', 'Value', 'Flags'] as const) : (['key', 'value', 'flags'] as const);
     entry = { key: read(key, false), value: read(value, true, '') };
     holder = fields['Session'] || undefined;
-    if (holder === undefined && fields[flags] !== 0) omissions.flagged += 1;
+    if (holder === undefined && Number(fields[flags]) !== 0) omissions.flagged += 1;
   } else {
     entry = { key: own('key'), value: own('value'), ...expiryOf(fields, place) };
   }
