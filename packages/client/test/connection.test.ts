@@ -124,7 +124,10 @@ describe('a repeated call', () => {
       ['backoffMs is \\[Object: null prototype]', { endpoints, backoffMs: Object.create(null) }],
       ["Client has no option 'callTimeoutsMs'; did you mean callTimeoutMs", { endpoints, callTimeoutsMs: 5 }],
       ["tls has no option 'caa'", { endpoints, tls: { caa: 5 } }],
-      ['tls: .*no start line', { endpoints, tls: { cert: 'no certificate' } }],
+      [
+        'tls: the option cert cannot be used: it holds no certificate in PEM',
+        { endpoints, tls: { cert: 'no certificate' } },
+      ],
     ];
     for (const [message, options] of wrong) {
       const construct = (): Client => new Client(options as ConstructorParameters<typeof Client>[0]);

@@ -1,5 +1,7 @@
 /** The client rereads its certificates for each new connection. */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { createPrivateKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { createSecureServer } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
@@ -53,13 +55,44 @@ test('errors of certificates say what to do', async (t) => {
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   t.after(() => server.close());
   const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const { certFile, keyFile } = ca.issue('client', 'client');
+  const { certFile, keyFile, key } = ca.issue('client', 'client');
+  const pem = { type: 'pkcs8', format: 'pem' } as const;
+  const locked = createPrivateKey(key).export({ ...pem, cipher: 'aes-256-cbc', passphrase: 'secret' });
+  const forServers = ca.write('web.crt', '');
+  const signer = ['-CA', ca.caFile, '-CAkey', ca.write('ca.key', ca.pair.key)];
+  const request = ['req', '-x509', '-key', keyFile, '-subj', '/CN=web', '-addext', 'extendedKeyUsage=serverAuth'];
+  execFileSync('openssl', [...request, ...signer, '-out', forServers], { stdio: 'pipe' });
   const rows: readonly (readonly [string, TlsOptions, RegExp])[] = [
     [`https://${address}`, { caFile: ca.caFile }, /it may need a certificate/],
     [`https://${address}`, { caFile: other.caFile, certFile, keyFile }, /of an unknown CA \(tls.caFile\)/],
     [address, {}, /if the server uses TLS, the endpoint begins with https/],
-    [address, { certFile: keyFile, keyFile: certFile }, /client.key, .*client.crt: no start line/],
+    [
+      address,
+      { certFile: keyFile, keyFile: certFile },
+      /client.key cannot be used: it holds a private key in place of a certificate/,
+    ],
     [address, { certFile, keyFile: other.issue('x', 'client').keyFile }, /the key does not belong to the certificate/],
+    [address, { certFile, key: generateKeyPairSync('ed25519').privateKey.export(pem) }, /the key does not belong/],
+    [address, { certFile, keyFile: ca.write('locked.key', String(locked)) }, /locked.key .* the key has a passphrase/],
+    [address, { certFile, key: locked, passphrase: 'other' }, /the option key .* the passphrase is wrong/],
+    [address, { ca: new X509Certificate(ca.pair.cert).raw }, /the option ca cannot be used: it is in DER/],
+    [`https://${address}`, { caFile: ca.caFile, certFile: forServers, keyFile }, /web.crt is not for clients/],
   ];
   for (const [endpoint, tls, expected] of rows) await assert.rejects(dial(endpoint, tls), expected);
+});
+
+test('an intermediate alone is a CA for its own servers, and not for those of a sister CA', async (t) => {
+  const root = new TestCa(t, 'root');
+  const [ours, sister] = [new TestCa(t, 'ours', root), new TestCa(t, 'sister', root)];
+  const server = createSecureServer(ours.issue('server', 'server'));
+  server.on('stream', (stream) => succeed(stream));
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  t.after(() => server.close());
+  const endpoint = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  for (const tls of [{ caFile: ours.caFile }, { ca: [sister.pair.cert, Buffer.from(ours.pair.cert)] }]) {
+    const client = new Client({ endpoints: [endpoint], tls });
+    t.after(() => client.close());
+    assert.equal(await client.kv.get('a'), undefined);
+  }
+  await assert.rejects(dial(endpoint, { caFile: sister.caFile }), /of an unknown CA/);
 });

@@ -8,6 +8,7 @@ export { idsOf, restoredToken, type StaticIds } from './adapters/member-ids.js';
 export { hashPassword, isPassword, PasswordsBusyError } from './adapters/passwords.js';
 export { nodePlatform } from './adapters/platform.js';
 export { RareReports } from './adapters/rare-reports.js';
+export { readRevocations, revocationIdOf } from './adapters/revocations.js';
 export { systemClock, systemRandom } from './adapters/system.js';
 export { type Memory, memoryThere } from './arguments/memory-quota.js';
 export { readVarint, varintBytes, writeVarint } from './codec/integers.js';

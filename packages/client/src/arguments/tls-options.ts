@@ -1,6 +1,7 @@
 /** TLS connection options. */
 import { readFileSync } from 'node:fs';
 import { type ConnectionOptions, createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
+import { anchorsIn, certificatesIn, checkPair, type TlsFile, unfitness } from '@quorate/recipes/tls-files';
 import { invalidRequest } from '../common/errors.js';
 import { flag, shown, text, wrong } from './kinds.js';
 import type { Table } from './options.js';
@@ -73,13 +74,21 @@ function guarded(verify: Verify): Verify {
   };
 }
 
+export interface Security extends ConnectionOptions {
+  /** A fault of the client's certificate, which explains why a server closes the connection. */
+  readonly unfitness?: string | undefined;
+}
+
 /** Builds the TLS connection options. Loads the certificate and key eagerly, so that invalid files fail in the Client constructor. */
-export function securityOf(options: TlsOptions): ConnectionOptions {
+export function securityOf(options: TlsOptions): Security {
   const { rejectUnauthorized, servername, checkServerIdentity, caFile, certFile, keyFile, ...material } = options;
   const context = new FreshContext(material, { ca: caFile, cert: certFile, key: keyFile });
   return {
     get secureContext(): SecureContext {
       return context.get();
+    },
+    get unfitness(): string | undefined {
+      return context.unfitness;
     },
     ...(rejectUnauthorized === undefined ? {} : { rejectUnauthorized }),
     ...(servername === undefined ? {} : { servername }),
@@ -87,23 +96,11 @@ export function securityOf(options: TlsOptions): ConnectionOptions {
   };
 }
 
-/** Clearer messages to show instead of OpenSSL's errors when the user has mixed up certificates and keys. */
-const TEXTS: ReadonlyMap<string, string> = new Map([
-  [
-    'ERR_OSSL_PEM_NO_START_LINE',
-    'no start line: the certificate or the key is not in PEM, or one is given in place of the other',
-  ],
-  ['ERR_OSSL_X509_KEY_VALUES_MISMATCH', 'the key does not belong to the certificate'],
-]);
-
-function codeOf(error: unknown): string {
-  return String((error as NodeJS.ErrnoException | undefined)?.code);
-}
-
 type Files = Readonly<Record<'ca' | 'cert' | 'key', string | undefined>>;
 
 /** A TLS context that reloads when its files change. If the files are invalid (half-written, say), the last good context is kept. */
 class FreshContext {
+  unfitness: string | undefined;
   readonly #material: SecureContextOptions;
   readonly #files: readonly (readonly [name: string, file: string])[];
   #contents: readonly Buffer[] = [];
@@ -116,13 +113,7 @@ class FreshContext {
       this.#contents = this.#read();
       this.#context = this.#make(this.#contents);
     } catch (error) {
-      const message = error instanceof Error ? error.message : String(error);
-      const text = TEXTS.get(codeOf(error));
-      const names = this.#files.map(([, file]) => file).join(', ');
-      throw invalidRequest(
-        `tls: ${text === undefined ? message : [names, text].filter((part) => part !== '').join(': ')}`,
-        error,
-      );
+      throw invalidRequest(`tls: ${error instanceof Error ? error.message : String(error)}`, error);
     }
   }
 
@@ -146,6 +137,24 @@ class FreshContext {
 
   #make(contents: readonly Buffer[]): SecureContext {
     const fromFiles = Object.fromEntries(this.#files.map(([name], index) => [name, contents[index]]));
-    return createSecureContext({ ...this.#material, ...fromFiles });
+    const material: SecureContextOptions = { ...this.#material, ...fromFiles };
+    const [ca, cert, key] = (['ca', 'cert', 'key'] as const).map((option) => this.#named(option, material[option]));
+    const leaf = cert && (key ? checkPair(cert, key, material.passphrase) : certificatesIn(cert))[0];
+    const context = createSecureContext({
+      ...material,
+      ...(ca && { ca: anchorsIn(ca) }),
+      allowPartialTrustChain: true,
+    });
+    this.unfitness = cert && leaf && unfitness(cert.name, leaf, 'clientAuth');
+    return context;
+  }
+
+  /** Pairs an option's content with its file or its name. Returns undefined for the forms that are left to Node.js, such as several keys. */
+  #named(option: keyof Files, value: unknown): TlsFile | undefined {
+    const file = this.#files.find(([name]) => name === option)?.[1];
+    const parts: readonly unknown[] = option === 'ca' && Array.isArray(value) ? value : [value];
+    if (!parts.every((part) => typeof part === 'string' || Buffer.isBuffer(part))) return undefined;
+    const content = parts.map((part) => part.toString('latin1')).join('\n');
+    return content === '' && file === undefined ? undefined : { name: file ?? `the option ${option}`, content };
   }
 }

@@ -8,6 +8,7 @@ import { type ClientHttp2Session, type ClientHttp2Stream, connect, type Outgoing
 import { connect as connectPlainly, isIP, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectSecurely, type TLSSocket } from 'node:tls';
 import type { Settings } from '../arguments/client-options.js';
+import type { Security } from '../arguments/tls-options.js';
 import { Gate } from './gate.js';
 import { Heartbeat } from './heartbeat.js';
 import { afterListening } from './patience.js';
@@ -22,7 +23,7 @@ const TCP_KEEP_ALIVE_MS = 15_000;
 
 export interface SessionOwner {
   readonly settings: Settings;
-  readonly security: ConnectionOptions;
+  readonly security: Security;
   readonly leaseClock: LeaseClock;
 }
 
@@ -112,7 +113,8 @@ export class Session {
       this.#socket.once(isSecure ? 'secureConnect' : 'connect', () => {
         // With TLS 1.3, the server verifies the client's certificate only after the `secureConnect` event, and disconnects if the
         // certificate is bad. Store an error now that explains such a disconnect.
-        if (isSecure) this.#problem = new Error(`it closed the connection: ${CERTIFICATE_ADVICE}`);
+        if (isSecure)
+          this.#problem = new Error(`it closed the connection: ${security.unfitness ?? CERTIFICATE_ADVICE}`);
         this.#begin(() => {
           stop();
           resolve();
@@ -165,7 +167,9 @@ export class Session {
   /** Replaces cryptic handshake errors with advice on how to fix them. */
   #explained(error: Error): Error {
     const { code = '' } = error as NodeJS.ErrnoException;
-    const advice = this.#isReady ? undefined : ADVICE.get(code);
+    // A server that refuses the client's certificate sends an alert or resets the connection.
+    const unfitness = /ALERT|ECONNRESET|EPIPE/.test(code) ? this.#owner.security.unfitness : undefined;
+    const advice = this.#isReady ? undefined : (unfitness ?? ADVICE.get(code));
     if (advice === undefined) return error;
     return new Error(advice, { cause: error });
   }
@@ -225,6 +229,7 @@ const ADVICE: ReadonlyMap<string, string> = new Map([
   ['ERR_HTTP2_ERROR', `this is no HTTP/2; ${HTTPS_ADVICE}`],
   ['ERR_SSL_WRONG_VERSION_NUMBER', 'this server does not use TLS: the endpoint begins with http://'],
   ['ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED', CERTIFICATE_ADVICE],
+  ['INVALID_PURPOSE', 'the certificate of this server is not for servers: its extended key usage lacks serverAuth'],
   ['SELF_SIGNED_CERT_IN_CHAIN', UNKNOWN_CA],
   ['UNABLE_TO_GET_ISSUER_CERT_LOCALLY', UNKNOWN_CA],
   ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', UNKNOWN_CA],

@@ -34,6 +34,13 @@ export function elementsOf(der: Buffer): readonly Element[] {
   return elements;
 }
 
+/** Returns the fields that the signature of a certificate or a revocation list covers; none if `der` has another shape. */
+export function signedFieldsOf(der: Buffer): readonly Element[] {
+  const [whole] = elementsOf(der);
+  const [signed] = whole?.tag === SEQUENCE ? elementsOf(whole.body) : [];
+  return signed?.tag === SEQUENCE ? elementsOf(signed.body) : [];
+}
+
 export function element(tag: number, ...parts: readonly Uint8Array[]): Buffer {
   const body = Buffer.concat(parts);
   const length: number[] = [];

@@ -13,7 +13,8 @@ import { forget, later } from './timers.js';
 import { TlsAcceptor } from './tls-acceptor.js';
 import type { TlsCredentials } from './tls-credentials.js';
 import { tlsReason } from './tls-errors.js';
-import { REVOKED, serialsOf } from './tls-rules.js';
+import { RevocableConnections } from './tls-revocable.js';
+import { judgeServer, REVOKED } from './tls-rules.js';
 
 /** Maximum number of concurrent handshakes. A limit is needed although there are few peers, because anyone can connect to the port. */
 const HANDSHAKES_MAX = 32;
@@ -27,6 +28,9 @@ export interface TlsTransportEvents {
   failed(address: string, reason: string): void;
 }
 
+/** The error of a dialled connection that this member has ended because of the server's certificate. */
+class Refusal extends Error {}
+
 export class TlsTransport implements Transport {
   readonly isSecure = true;
   readonly #credentials: TlsCredentials;
@@ -39,11 +43,13 @@ export class TlsTransport implements Transport {
    * TCP.
    */
   readonly #plain = new Set<string>();
+  readonly #dialled: RevocableConnections;
   readonly #reports = new RareReports(() => performance.now());
 
   constructor(credentials: TlsCredentials, events: TlsTransportEvents) {
     this.#credentials = credentials;
     this.#events = events;
+    this.#dialled = new RevocableConnections({ credentials }, (socket) => socket.destroy(new Refusal(REVOKED)));
   }
 
   dial(address: string): Socket {
@@ -64,9 +70,9 @@ export class TlsTransport implements Transport {
     });
     socket.setNoDelay(true);
     socket.once('secureConnect', () => {
-      const { revoked } = this.#credentials;
-      if (revoked.size > 0 && serialsOf(socket).some((serial) => revoked.has(serial)))
-        socket.destroy(new Error(REVOKED));
+      const admitted = judgeServer(socket, { credentials: this.#credentials });
+      if (typeof admitted === 'string') socket.destroy(new Refusal(admitted));
+      else this.#dialled.add(socket, admitted.revocationIds);
     });
     let isConnected = false;
     socket.once('connect', () => {
@@ -74,8 +80,9 @@ export class TlsTransport implements Transport {
       resetIfOwn(socket, address);
     });
     socket.once('error', (error) => {
-      if (!isConnected || (socket.authorized && error.message !== REVOKED)) return;
-      if (options.plain === 'allowed' && error.message !== REVOKED) this.#plain.add(address);
+      const isRefused = error instanceof Refusal;
+      if (!isConnected || (socket.authorized && !isRefused)) return;
+      if (options.plain === 'allowed' && !isRefused) this.#plain.add(address);
       // Report the error even if plain TCP still works, because the same error will break the connection when TLS becomes mandatory.
       const reason = tlsReason(error);
       if (isAboutTls(error) && this.#reports.passes(`${address} ${reason}`)) this.#events.failed(address, reason);
@@ -98,6 +105,11 @@ export class TlsTransport implements Transport {
       if (this.#credentials.options.plain === 'allowed') servePlainToo(socket, acceptor, onSocket);
       else acceptor.accept(socket);
     }, connectionsMax);
+  }
+
+  /** Stops watching the revocation lists for the dialled connections. */
+  close(): void {
+    this.#dialled.close();
   }
 
   closeGreeting(): void {

@@ -4,27 +4,17 @@
  * A handshake blocks the main thread for about two milliseconds, and after a restart all clients reconnect at once. So only a limited
  * number of handshakes run concurrently, and the rest are queued. A stalled handshake stops counting toward that limit after one second.
  */
-import type { X509Certificate } from 'node:crypto';
+import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
-import { createServer, rootCertificates, type Server, type TLSSocket } from 'node:tls';
+import { createServer, rootCertificates, type Server, type TLSSocket, type TlsOptions } from 'node:tls';
+import { anchorOf } from '@quorate/recipes/tls-files';
 import { RareReports } from './rare-reports.js';
 import { forget, later } from './timers.js';
-import type { TlsCredentials } from './tls-credentials.js';
 import { tlsReason } from './tls-errors.js';
-import { commonNameOf, isIssuedFor, mayComeFrom, REVOKED, refusalOf, serialsOf } from './tls-rules.js';
+import { RevocableConnections } from './tls-revocable.js';
+import { type Certified, judgeClient, mayComeFrom, REVOKED, type Trust } from './tls-rules.js';
 
-/** The verified certificate of a client or another member. */
-export interface Certified {
-  /** The certificate's common name; undefined without a certificate or a name. */
-  readonly name: string | undefined;
-  /** True if the certificate would also be accepted for connections between members. */
-  readonly isMember: boolean;
-}
-
-export interface TlsAcceptorOptions {
-  readonly credentials: TlsCredentials;
-  /** Credentials for connections between members. A certificate that is valid for those connections is accepted on this port too. */
-  readonly members?: TlsCredentials | undefined;
+export interface TlsAcceptorOptions extends Trust {
   /** Time limit for a handshake in milliseconds, counted from when the connection is accepted. */
   readonly handshakeTimeoutMs: number;
   /** Maximum number of concurrent handshakes. */
@@ -51,8 +41,7 @@ export class TlsAcceptor {
   /** Handshakes in progress, by client address. Each value is a function that releases the handshake's slot. */
   readonly #underWay = new Map<string, () => void>();
   readonly #waiting = new Set<Waiting>();
-  /** The live connections whose certificates must be checked again when the revocation list changes. */
-  readonly #revocable = new Map<TLSSocket, () => boolean>();
+  readonly #revocable: RevocableConnections;
   readonly #reports = new RareReports(() => performance.now());
 
   constructor(options: TlsAcceptorOptions) {
@@ -61,7 +50,7 @@ export class TlsAcceptor {
     this.#server = createServer({
       ...this.#material(),
       handshakeTimeout,
-      requestCert: credentials.requiresCertificate || members?.requiresCertificate === true,
+      requestCert: this.#asksForCertificate,
       // Reject bad certificates in this class rather than in Node.js, so that each rejection is reported with its reason.
       rejectUnauthorized: false,
       ...(chooseProtocol && {
@@ -74,18 +63,26 @@ export class TlsAcceptor {
       if ((error as NodeJS.ErrnoException).code !== 'ECONNRESET') this.#report(tlsReason(error), acceptedFrom(socket));
       socket.destroy();
     });
-    const renew = (): void => {
-      this.#server.setSecureContext(this.#material());
-      for (const [socket, isRevoked] of this.#revocable) if (isRevoked()) this.#refuse(socket, REVOKED);
-    };
-    this.#stopListening = [credentials, members].flatMap((one) => one?.listen({ changed: renew }) ?? []);
+    const changed = (): void => this.#server.setSecureContext(this.#material());
+    this.#stopListening = [credentials, members].flatMap((one) => one?.listen({ changed }) ?? []);
+    this.#revocable = new RevocableConnections(options, (socket) => this.#refuse(socket, REVOKED));
   }
 
-  #material(): TlsCredentials['server'] {
+  get #asksForCertificate(): boolean {
     const { credentials, members } = this.#options;
-    if (members === undefined || members.authorities.length === 0) return credentials.server;
-    const own = credentials.authorities.length > 0 ? credentials.authorities : rootCertificates;
-    return { ...credentials.server, ca: [...own, ...members.authorities] };
+    return credentials.requiresCertificate || members?.requiresCertificate === true;
+  }
+
+  #material(): TlsOptions {
+    const { credentials, members } = this.#options;
+    const own = credentials.authorities.length > 0 ? credentials.authorities.map(anchorOf) : rootCertificates;
+    const ofMembers = members?.authorities.map(anchorOf) ?? [];
+    return {
+      ...credentials.server,
+      ...(ofMembers.length > 0 && { ca: [...own, ...ofMembers] }),
+      // A resumed session has no chain to check, and would outlive its certificate. Without tickets, every handshake is a full one.
+      ...(this.#asksForCertificate && { secureOptions: constants.SSL_OP_NO_TICKET }),
+    };
   }
 
   /** Starts or queues the handshake. Any bytes already read from the socket must have been put back with unshift(). */
@@ -106,6 +103,7 @@ export class TlsAcceptor {
 
   close(): void {
     for (const stop of this.#stopListening) stop();
+    this.#revocable.close();
     for (const { socket } of this.#waiting) socket.destroy();
   }
 
@@ -137,31 +135,25 @@ export class TlsAcceptor {
   #secured(socket: TLSSocket): void {
     const remote = remoteOf(socket);
     this.#underWay.get(remote)?.();
-    const { credentials } = this.#options;
-    const certificate = socket.getPeerX509Certificate();
-    const judged = judge(socket, certificate, this.#options);
-    if (typeof judged === 'string') this.#refuse(socket, judged);
-    else if (credentials.options.checkSource !== true || certificate === undefined) this.#handOn(socket, judged);
-    else {
-      socket.on('error', ignore);
-      void mayComeFrom(certificate, socket.remoteAddress ?? '').then((isAllowed) => {
-        if (socket.destroyed) return;
-        socket.off('error', ignore);
-        if (isAllowed) this.#handOn(socket, judged);
-        else this.#refuse(socket, `its certificate is not for ${String(socket.remoteAddress)}`);
-      });
+    const { credentials, onSecure } = this.#options;
+    const admitted = judgeClient(socket, this.#options);
+    if (typeof admitted === 'string') {
+      this.#refuse(socket, admitted);
+      return;
     }
-  }
-
-  #handOn(socket: TLSSocket, who: Certified): void {
-    const { credentials, members, onSecure } = this.#options;
-    const issuedFor = who.isMember && members !== undefined ? members : credentials;
-    if (issuedFor.options.crlFile !== undefined) {
-      const serials = serialsOf(socket);
-      this.#revocable.set(socket, () => serials.some((serial) => issuedFor.revoked.has(serial)));
-      socket.once('close', () => this.#revocable.delete(socket));
+    const { who, leaf, revocationIds } = admitted;
+    this.#revocable.add(socket, revocationIds);
+    if (credentials.options.checkSource !== true || leaf === undefined) {
+      onSecure(socket, who);
+      return;
     }
-    onSecure(socket, who);
+    socket.on('error', ignore);
+    void mayComeFrom(leaf, socket.remoteAddress ?? '').then((isAllowed) => {
+      if (socket.destroyed) return;
+      socket.off('error', ignore);
+      if (isAllowed) onSecure(socket, who);
+      else this.#refuse(socket, `its certificate is not for ${String(socket.remoteAddress)}`);
+    });
   }
 
   #refuse(socket: TLSSocket, reason: string): void {
@@ -174,39 +166,6 @@ export class TlsAcceptor {
     if (this.#reports.passes(`${socket.remoteAddress} ${reason}`)) this.#options.onRefused(reason, remoteOf(socket));
   }
 }
-
-/** Verifies the remote certificate. Returns its identity, or a string with the reason for rejecting it. */
-function judge(
-  socket: TLSSocket,
-  certificate: X509Certificate | undefined,
-  { credentials, members }: Pick<TlsAcceptorOptions, 'credentials' | 'members'>,
-): Certified | string {
-  const ofMembers = members !== undefined && socket.authorized && isIssuedFor(socket, members);
-  const isMember = ofMembers && mayServe(certificate) && refusalOf(socket, certificate, members) === undefined;
-  // `isForeign` means that the certificate's CA is trusted for connections between members, but not for clients. If the CA is trusted for
-  // both, the certificate is checked like any client certificate.
-  const isForeign = ofMembers && !isIssuedFor(socket, credentials);
-  if (isForeign) return isMember || !credentials.requiresCertificate ? { name: undefined, isMember } : ONLY_CLIENTS;
-  return (
-    refusalOf(socket, certificate, credentials) ?? {
-      name: socket.authorized ? commonNameOf(socket) : undefined,
-      isMember,
-    }
-  );
-}
-
-/**
- * Whether the certificate may be used by a TLS server. If one CA signs all certificates, this check tells a member's certificate from a
- * client's.
- */
-function mayServe(certificate: X509Certificate | undefined): boolean {
-  // Node.js calls the extended key usage `keyUsage`. A certificate without that extension may be used for any purpose.
-  const purposes = certificate?.keyUsage as readonly string[] | undefined;
-  return purposes?.includes(SERVER_AUTH) ?? true;
-}
-
-const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
-const ONLY_CLIENTS = 'its certificate is for the port between members';
 
 function remoteOf(socket: Socket): string {
   return `${socket.remoteAddress ?? '?'}:${socket.remotePort ?? '?'}`;

@@ -2,24 +2,14 @@
  * Loads a port's certificate, key, CAs and revocation list, and reloads them when the files change. If the new files are unreadable or do
  * not match, for example halfway through an update, the previous credentials stay in use.
  */
-import { X509Certificate } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
-import { createSecureContext, type SecureContext, type SecureContextOptions, type SecureVersion } from 'node:tls';
-import { type Revocations, readRevocations } from './revocations.js';
-import { opensslCiphers } from './tls-ciphers.js';
+import type { X509Certificate } from 'node:crypto';
+import type { SecureContext, SecureContextOptions } from 'node:tls';
+import { isDeepStrictEqual } from 'node:util';
+import type { Purpose } from '@quorate/recipes/tls-files';
+import type { Revocations } from './revocations.js';
+import { contentsOf, filesOf, type Material, materialOf } from './tls-material.js';
 import type { TlsOptions } from './tls-options.js';
 import { WatchedFiles } from './watched-files.js';
-
-interface Loaded {
-  /** Contents of all files, kept to detect changes. */
-  readonly files: readonly Buffer[];
-  readonly server: SecureContextOptions;
-  readonly dialling: SecureContext;
-  readonly client: SecureContextOptions;
-  readonly authorities: readonly string[];
-  readonly revocations: Revocations | undefined;
-  readonly expiry: { readonly file: string; readonly atMs: number };
-}
 
 export interface TlsListener {
   /** Called after changed files have been reloaded. */
@@ -37,14 +27,14 @@ export class TlsCredentials {
   reloadFailures = 0;
   readonly #listeners = new Set<TlsListener>();
   readonly #watched: WatchedFiles;
-  #loaded: Loaded;
+  #loaded: Material;
   #reloading: Promise<void> = Promise.resolve();
   /** Message of the last reload error, kept to avoid reporting it twice. */
   #problem = '';
 
   #users = 0;
 
-  private constructor(options: TlsOptions, loaded: Loaded) {
+  private constructor(options: TlsOptions, loaded: Material) {
     this.options = options;
     this.#loaded = loaded;
     this.#watched = new WatchedFiles(filesOf(options), () => void this.reload());
@@ -54,7 +44,7 @@ export class TlsCredentials {
   static async load(options: TlsOptions): Promise<TlsCredentials> {
     const key = JSON.stringify(options, Object.keys(options).toSorted());
     const contents = OPEN.has(key) ? undefined : await contentsOf(options);
-    const credentials = OPEN.get(key) ?? new TlsCredentials(options, readAll(options, contents ?? []));
+    const credentials = OPEN.get(key) ?? new TlsCredentials(options, materialOf(options, contents ?? new Map()));
     OPEN.set(key, credentials);
     credentials.#users += 1;
     return credentials;
@@ -80,27 +70,32 @@ export class TlsCredentials {
     return this.#loaded.dialling;
   }
 
-  /** The trusted CAs in PEM. If empty, the system's CAs are used. */
-  get authorities(): readonly string[] {
+  /** The trusted CAs. If empty, the system's CAs are used. */
+  get authorities(): readonly X509Certificate[] {
     return this.#loaded.authorities;
   }
 
-  get revoked(): ReadonlySet<string> {
-    return this.#loaded.revocations?.serials ?? NONE;
+  get revoked(): Revocations['revoked'] {
+    return this.#loaded.revocations.revoked;
   }
 
-  /** The earliest certificate expiry time, and the file containing that certificate. */
-  get expiry(): Loaded['expiry'] {
+  /** The earliest expiry of the port's certificates and CAs, and the file that holds that certificate. */
+  get expiry(): Material['expiry'] {
     return this.#loaded.expiry;
   }
 
   /** Time at which the loaded certificate revocation list is due to be replaced by a newer one, in milliseconds since 1970. */
   get revocationsUntilMs(): number | undefined {
-    return this.#loaded.revocations?.nextUpdateMs;
+    return this.#loaded.revocations.nextUpdateMs;
   }
 
   get requiresCertificate(): boolean {
     return this.options.requireCertificate ?? this.options.caFile !== undefined;
+  }
+
+  /** Explains for which of the purposes others will refuse this port's certificate. */
+  unfitFor(...purposes: readonly Purpose[]): readonly string[] {
+    return purposes.flatMap((purpose) => this.#loaded.unfit[purpose] ?? []);
   }
 
   /** Subscribes `listener` to file changes. Returns a function that unsubscribes it. */
@@ -117,10 +112,10 @@ export class TlsCredentials {
 
   async #reload(): Promise<void> {
     try {
-      const files = await contentsOf(this.options);
-      const isSame = files.every((content, index) => content.equals(this.#loaded.files[index] ?? content));
+      const [before, contents] = [this.#loaded.contents, await contentsOf(this.options)];
+      const isSame = filesOf(this.options).every((file) => isDeepStrictEqual(before.get(file), contents.get(file)));
       if (!isSame) {
-        this.#loaded = readAll(this.options, files);
+        this.#loaded = materialOf(this.options, contents);
         for (const listener of this.#listeners) listener.changed?.();
       }
       this.#problem = '';
@@ -139,90 +134,5 @@ export class TlsCredentials {
     if (this.#users > 0) return;
     this.#watched.close();
     for (const [key, credentials] of OPEN) if (credentials === this) OPEN.delete(key);
-  }
-}
-
-const NONE: ReadonlySet<string> = new Set();
-
-/** Lists the paths of the configured TLS files, in the order that readAll() expects. */
-function filesOf({ certFile, keyFile, clientCertFile, clientKeyFile, caFile, crlFile }: TlsOptions): readonly string[] {
-  return [certFile, keyFile, clientCertFile ?? certFile, clientKeyFile ?? keyFile, caFile ?? '', crlFile ?? ''].filter(
-    (file) => file !== '',
-  );
-}
-
-function contentsOf(options: TlsOptions): Promise<readonly Buffer[]> {
-  return Promise.all(
-    filesOf(options).map(async (file) => {
-      try {
-        return await readFile(file);
-      } catch (cause) {
-        throw new Error(`${file} cannot be read: ${(cause as Error).message}`, { cause });
-      }
-    }),
-  );
-}
-
-function readAll(options: TlsOptions, files: readonly Buffer[]): Loaded {
-  const { certFile, keyFile, caFile, crlFile, minVersion = 'TLSv1.2', maxVersion, cipherSuites } = options;
-  const { clientCertFile = certFile, clientKeyFile = keyFile } = options;
-  const [cert, key, clientCert, clientKey, ...lists] = files;
-  const expiries = [expiryOf(certFile, cert), expiryOf(clientCertFile, clientCert)];
-  const authorities = caFile === undefined ? [] : certificatesIn(caFile, lists.shift());
-  const [crl] = lists;
-  const common = {
-    ...(authorities.length > 0 && { ca: [...authorities] }),
-    minVersion: minVersion as SecureVersion,
-    ...(maxVersion && { maxVersion }),
-    ...(cipherSuites && cipherSuites.length > 0 && { ciphers: opensslCiphers(cipherSuites), honorCipherOrder: true }),
-  };
-  const server = { ...common, cert, key };
-  const client = { ...common, cert: clientCert, key: clientKey };
-  pairOf(certFile, keyFile, server);
-  return {
-    files,
-    server,
-    client,
-    dialling: pairOf(clientCertFile, clientKeyFile, client),
-    authorities,
-    revocations: crl && named(crlFile ?? '', () => readRevocations(crl)),
-    expiry: expiries.reduce((first, one) => (one.atMs < first.atMs ? one : first)),
-  };
-}
-
-function expiryOf(file: string, content: Buffer | undefined): Loaded['expiry'] {
-  const times = certificatesIn(file, content).map((pem) => Date.parse(new X509Certificate(pem).validTo));
-  return { file, atMs: Math.min(...times) };
-}
-
-/** Creates a secure context. Throws if the key does not match the certificate. */
-function pairOf(certFile: string, keyFile: string, material: SecureContextOptions): SecureContext {
-  return named(`${certFile} with ${keyFile}`, () => {
-    try {
-      return createSecureContext(material);
-    } catch (error) {
-      const isForeign = (error as NodeJS.ErrnoException).code === 'ERR_OSSL_X509_KEY_VALUES_MISMATCH';
-      throw isForeign ? new Error('the key does not belong to the certificate', { cause: error }) : error;
-    }
-  });
-}
-
-/** Splits a PEM file into certificates and validates each, because Node.js would silently skip malformed ones. */
-function certificatesIn(file: string, content: Buffer | undefined): readonly string[] {
-  const text = content?.toString('latin1') ?? '';
-  const certificates = text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
-  return named(file, () => {
-    if (certificates.length === 0 || certificates.length !== text.split('-----BEGIN CERTIFICATE-----').length - 1) {
-      throw new Error('there is no certificate in PEM, or one is cut off');
-    }
-    return certificates.filter((certificate) => new X509Certificate(certificate).raw.length > 0);
-  });
-}
-
-function named<T>(file: string, read: () => T): T {
-  try {
-    return read();
-  } catch (cause) {
-    throw new Error(`${file} cannot be used: ${(cause as Error).message}`, { cause });
   }
 }

@@ -16,12 +16,31 @@ const REASONS: ReadonlyMap<string, string> = new Map([
   ['ERR_SSL_NO_SHARED_CIPHER', 'both sides have no cipher suite in common'],
   ['ERR_TLS_HANDSHAKE_TIMEOUT', 'it did not finish the handshake in time'],
   ['ERR_TLS_CERT_ALTNAME_INVALID', 'its certificate is for other names'],
+  ['INVALID_PURPOSE', 'its certificate is not for servers: its extended key usage lacks serverAuth'],
   ['CERT_HAS_EXPIRED', 'its certificate has expired'],
   ['SELF_SIGNED_CERT_IN_CHAIN', 'its certificate is of an unknown CA'],
   ['DEPTH_ZERO_SELF_SIGNED_CERT', 'its certificate is of no CA'],
   ['UNABLE_TO_GET_ISSUER_CERT_LOCALLY', 'its certificate is of an unknown CA'],
   ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', 'its certificate is of an unknown CA'],
 ]);
+
+const UNKNOWN_CA = 'its CA is not in the CA file, or an intermediate certificate is missing';
+
+const CERTIFICATE_REASONS: ReadonlyMap<string, string> = new Map([
+  ['INVALID_PURPOSE', 'it is not for clients: its key usage lacks clientAuth or digitalSignature'],
+  ['CERT_HAS_EXPIRED', 'it has expired, or its CA has'],
+  ['CERT_NOT_YET_VALID', 'its validity has not begun: compare the clocks'],
+  ['CERT_SIGNATURE_FAILURE', 'another CA of the same name has signed it'],
+  ['DEPTH_ZERO_SELF_SIGNED_CERT', 'it is self-signed, and not in the CA file'],
+  ['SELF_SIGNED_CERT_IN_CHAIN', UNKNOWN_CA],
+  ['UNABLE_TO_GET_ISSUER_CERT_LOCALLY', UNKNOWN_CA],
+  ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', UNKNOWN_CA],
+]);
+
+/** Explains the code with which OpenSSL has refused a client's certificate. */
+export function certificateReason(code: string): string {
+  return CERTIFICATE_REASONS.get(code) ?? code;
+}
 
 export function tlsReason(error: Error): string {
   const { code = '', reason } = error as NodeJS.ErrnoException & { readonly reason?: unknown };

@@ -9,12 +9,14 @@ export interface TlsOptions {
   readonly clientCertFile?: string;
   /** Private key of `clientCertFile`. */
   readonly clientKeyFile?: string;
-  /** PEM file with the trusted CAs. If set, clients must present a certificate by default. If not set, the system's CAs are trusted. */
+  /** PEM file with the trusted CAs, root or intermediate. If set, clients need a certificate by default. Default: the system's CAs. */
   readonly caFile?: string;
   /** Whether inbound connections must present a certificate. Default: true if `caFile` is set. */
   readonly requireCertificate?: boolean;
   /** File with revoked certificates, in PEM or DER. */
   readonly crlFile?: string;
+  /** A further file with revoked certificates, which need not exist yet. `quorate certificates --revoke` writes one. */
+  readonly optionalCrlFile?: string;
   /** Allowed common names. A certificate must have one of them. Default: any name. */
   readonly allowedNames?: readonly string[];
   /** Allowed host names. A certificate must be valid for one of them. Default: any host. */

@@ -296,6 +296,7 @@ const TLS: Shape<TlsOptions> = {
   caFile: optional(file),
   requireCertificate: optional(flag),
   crlFile: optional(file),
+  optionalCrlFile: optional(file),
   allowedNames: optional(listOf(text, 'a list of common names')),
   allowedHosts: optional(listOf(text, 'a list of host names')),
   checkSource: optional(flag),

@@ -31,6 +31,7 @@ export async function peerTransport(options: TlsOptions | undefined, trace: Trac
     refused: ({ message: reason }) => trace.event('certificates-refused', { reason }),
   });
   const stopWarning = watchExpiry(credentials, (expiry) => trace.event('certificate-expires', { ...expiry }));
+  for (const reason of credentials.unfitFor('serverAuth', 'clientAuth')) trace.event('certificate-unfit', { reason });
   const transport = new TlsTransport(credentials, {
     refused: (remote, reason) => trace.event('tls-refused', { remote, reason }),
     failed: (address, reason) => trace.event('tls-failed', { address, reason }),
@@ -38,6 +39,7 @@ export async function peerTransport(options: TlsOptions | undefined, trace: Trac
   const close = (): void => {
     stopListening();
     stopWarning();
+    transport.close();
     credentials.close();
   };
   return { transport, close };

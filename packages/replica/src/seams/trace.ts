@@ -55,6 +55,8 @@ export interface TraceEvents {
   'certificates-changed': { expireAt: string };
   /** A certificate expires in less than two weeks, or has already expired. */
   'certificate-expires': { file: string; expireAt: string; isOver: boolean };
+  /** Other members will refuse this member's certificate because of its key usage. */
+  'certificate-unfit': { reason: string };
   /** Reloading the certificate files failed. The old certificates remain in use. */
   'certificates-refused': { reason: string };
   /** An incoming connection was rejected because of its certificate. */

@@ -16,10 +16,11 @@ export class TestCa {
   readonly pair: KeyPair;
   readonly caFile: string;
 
-  constructor(t: { after(cleanUp: () => void): void }, commonName = 'test CA') {
+  /** Creates a root, or with `issuer` an intermediate CA. */
+  constructor(t: { after(cleanUp: () => void): void }, commonName = 'test CA', issuer?: TestCa) {
     this.dir = mkdtempSync(path.join(tmpdir(), 'quorate-tls-'));
     t.after(() => rmSync(this.dir, { recursive: true, force: true }));
-    this.pair = makeCertificate({ commonName, use: 'ca', days: 2 });
+    this.pair = makeCertificate({ commonName, use: 'ca', days: 2 }, issuer?.pair);
     this.caFile = this.write('ca.crt', this.pair.cert);
   }
 
@@ -34,7 +35,7 @@ export class TestCa {
   }
 
   /** Creates a revocation list with OpenSSL, as an operator would. */
-  revoke(...revoked: readonly Issued[]): string {
+  revoke(...revoked: readonly Pick<Issued, 'certFile'>[]): string {
     const dir = mkdtempSync(path.join(this.dir, 'list-'));
     const file = (name: string, content: string): string => {
       writeFileSync(path.join(dir, name), content);

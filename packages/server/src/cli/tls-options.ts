@@ -3,8 +3,12 @@
  * folder created by `quorate certificates`.
  */
 import { existsSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import path from 'node:path';
+import type * as nodeTls from 'node:tls';
 import type { TlsOptions } from '@quorate/client';
+import { anchorsIn, checkPair, type TlsFile, unfitness } from '@quorate/recipes/tls-files';
+import { readRevocations, revocationIdOf } from '@quorate/replica/internal';
 import { type Command, Option } from 'commander';
 import { meaningOf } from '../config/readings.js';
 import type { CallSecurity } from '../tls/call-security.js';
@@ -33,8 +37,8 @@ export function addTlsOptions(command: Command): Command {
  * Determines a command's TLS options. `endpoints` must still include their schemes, because `https://` enables TLS. If certificate files
  * are configured, endpoints without a scheme also use TLS.
  */
-export function commandTls(flags: TlsFlags, { env }: Pick<CliIo, 'env'>, endpoints: readonly string[]): CommandTls {
-  const variable = (name: string): string | undefined => meaningOf(env[name] ?? '') || undefined;
+export function commandTls(flags: TlsFlags, io: Pick<CliIo, 'env' | 'err'>, endpoints: readonly string[]): CommandTls {
+  const variable = (name: string): string | undefined => meaningOf(io.env[name] ?? '') || undefined;
   const dir = variable('QUORATE_TLS_DIR');
   const inFolder = (file: string): string | undefined => {
     const full = dir === undefined ? undefined : path.join(dir, file);
@@ -49,18 +53,50 @@ export function commandTls(flags: TlsFlags, { env }: Pick<CliIo, 'env'>, endpoin
   if (!given.includes('https://') && (!hasFiles || given.includes('http://'))) return undefined;
   if ((cert === undefined) !== (key === undefined))
     throw new CliFailure(EXIT.usage, '--cert and --key need each other');
-  return {
-    ...(ca !== undefined && { ca: read(ca) }),
-    ...(cert !== undefined && key !== undefined && { cert: read(cert), key: read(key) }),
-    ...(isInsecure && { rejectUnauthorized: false }),
-  };
+  const list = inFolder(FOLDER_FILES.revoked);
+  try {
+    return {
+      ...(ca !== undefined && { ca: anchorsIn(read(ca)) }),
+      ...(cert !== undefined && key !== undefined && pairIn(read(cert), read(key), io)),
+      ...(list !== undefined && { checkServerIdentity: refusingRevoked(read(list)) }),
+      ...(isInsecure && { rejectUnauthorized: false }),
+    };
+  } catch (cause) {
+    throw new CliFailure(EXIT.usage, (cause as Error).message, { cause });
+  }
 }
 
-function read(file: string): Buffer {
+interface ReadFile extends TlsFile {
+  readonly content: Buffer;
+}
+
+function read(name: string): ReadFile {
   try {
-    return readFileSync(file);
+    return { name, content: readFileSync(name) };
   } catch (cause) {
-    throw new CliFailure(EXIT.usage, `${file} cannot be read: ${(cause as Error).message}`, { cause });
+    throw new Error(`${name} cannot be read: ${(cause as Error).message}`, { cause });
+  }
+}
+
+function pairIn(cert: ReadFile, key: ReadFile, io: Pick<CliIo, 'err'>): Pick<TlsOptions, 'cert' | 'key'> {
+  // An unfit certificate is only a warning, because a server may not ask for any.
+  const warning = unfitness(cert.name, checkPair(cert, key)[0], 'clientAuth');
+  if (warning !== undefined) io.err(`warning: ${warning}\n`);
+  return { cert: cert.content, key: key.content };
+}
+
+/** Adds the folder's revocation list to the usual check of a server, so that a revoked member gets no password or value. */
+function refusingRevoked({ name, content }: ReadFile): typeof nodeTls.checkServerIdentity {
+  // Loaded here, because node:tls would add several milliseconds to every command.
+  const { checkServerIdentity } = createRequire(import.meta.url)('node:tls') as typeof nodeTls;
+  try {
+    const { revoked } = readRevocations(content);
+    return (host, certificate) =>
+      revoked.has(revocationIdOf(certificate.raw))
+        ? new Error('its certificate is revoked')
+        : checkServerIdentity(host, certificate);
+  } catch (cause) {
+    throw new Error(`${name} cannot be used: ${(cause as Error).message}`, { cause });
   }
 }
 
@@ -68,7 +104,7 @@ function read(file: string): Buffer {
 export async function callSecurity(tls: CommandTls): Promise<CallSecurity | undefined> {
   if (tls === undefined) return undefined;
   const { secureCalls } = await import('../tls/call-security.js');
-  return secureCalls(() => tls);
+  return secureCalls(() => ({ ...tls, allowPartialTrustChain: true }));
 }
 
 /** Builds client options from host:port endpoints, adding `https://` if TLS is enabled. */

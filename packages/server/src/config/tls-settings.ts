@@ -7,7 +7,7 @@ export interface TlsConfig {
   readonly tlsCertFile: string | undefined;
   readonly tlsKeyFile: string | undefined;
   readonly tlsCaFile: string | undefined;
-  readonly tlsClientCertAuth: boolean;
+  readonly tlsClientCertAuth: boolean | undefined;
   readonly tlsCrlFile: string | undefined;
   readonly tlsAllowedHosts: readonly string[];
   readonly tlsPlain: 'refused' | 'probes' | 'allowed';
@@ -40,8 +40,7 @@ export const tlsSettings: { readonly [K in keyof TlsConfig]: Setting<NonNullable
   tlsClientCertAuth: setting(
     'QUORATE_TLS_CLIENT_CERT_AUTH',
     boolean,
-    "clients need a certificate, and its common name is the user's name where no token is sent",
-    { default: false },
+    "clients need a certificate, and its common name is the user's name where no token is sent; default: true with the CA of QUORATE_TLS_DIR, else false",
   ),
   tlsCrlFile: setting('QUORATE_TLS_CRL_FILE', file, 'revoked certificates of clients, in PEM or DER'),
   tlsAllowedHosts: setting(

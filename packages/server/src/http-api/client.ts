@@ -125,6 +125,7 @@ const NEEDS_TLS = 'this server needs TLS: set QUORATE_TLS_DIR, or give --cacert 
 const TLS_REASONS: ReadonlyMap<string, string> = new Map([
   ['ERR_SSL_WRONG_VERSION_NUMBER', 'it does not speak TLS'],
   ['ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED', 'it needs a certificate'],
+  ['INVALID_PURPOSE', 'its certificate is not for servers: its extended key usage lacks serverAuth'],
   ['SELF_SIGNED_CERT_IN_CHAIN', 'its certificate is of an unknown CA'],
   ['UNABLE_TO_GET_ISSUER_CERT_LOCALLY', 'its certificate is of an unknown CA'],
   ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', 'its certificate is of an unknown CA'],

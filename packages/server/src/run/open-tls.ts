@@ -50,7 +50,7 @@ export async function openTls(
   } = config;
   const addresses = [advertiseAddress, serverAddress, raftAdvertiseAddress, raftAddress].map(parseAddress);
   const hosts = addresses.flatMap((address) => (address === undefined || isUnspecified(address) ? [] : address.host));
-  return await Opened.open(plan, {
+  const tls = await Opened.open(plan, {
     dir,
     hosts: [...new Set([...hosts, 'localhost'])],
     isProbe: isForOperators,
@@ -64,4 +64,7 @@ export async function openTls(
       audit?.record({ user: undefined, address: remote, call: 'TLS connection', outcome: reason });
     },
   });
+  for (const reason of tls.clients?.unfitFor('serverAuth') ?? [])
+    log.warn({ port: 'clients', reason }, 'certificate-unfit');
+  return tls;
 }

@@ -33,6 +33,7 @@ const LEVELS: ReadonlyMap<string, Level> = new Map<TraceEventName, Level>([
   ['refused-by-peer', 'warn'],
   ['certificates-changed', 'info'],
   ['certificate-expires', 'warn'],
+  ['certificate-unfit', 'warn'],
   ['certificates-refused', 'error'],
   ['tls-refused', 'warn'],
   ['tls-failed', 'warn'],

@@ -33,6 +33,11 @@ export const FOLDER_FILES = {
   caKey: 'ca.key',
   memberCa: 'members-ca.crt',
   memberCaKey: 'members-ca.key',
+  /** The revocation lists of the two CAs. Each exists from its first revocation on. */
+  revoked: 'ca.crl',
+  revokedMembers: 'members-ca.crl',
+  /** The record of all certificates that were issued. */
+  issued: 'issued.txt',
   /** Base name of the CLI's default client certificate. */
   client: 'client',
   /** File name of the certificate for the named server or client. */
@@ -58,12 +63,14 @@ export function tlsPlan(config: Config): TlsPlan {
     keyFile: config.tlsKeyFile ?? inFolder(FOLDER_FILES.key(raftNodeId)),
     caFile: config.tlsCaFile ?? inFolder(FOLDER_FILES.ca),
     crlFile: config.tlsCrlFile,
+    optionalCrlFile: inFolder(FOLDER_FILES.revoked),
   });
   const members = filesOf({
     certFile: config.peerTlsCertFile ?? inFolder(FOLDER_FILES.memberCertificate(raftNodeId)),
     keyFile: config.peerTlsKeyFile ?? inFolder(FOLDER_FILES.memberKey(raftNodeId)),
     caFile: config.peerTlsCaFile ?? inFolder(FOLDER_FILES.memberCa),
     crlFile: config.peerTlsCrlFile,
+    optionalCrlFile: inFolder(FOLDER_FILES.revokedMembers),
   });
   return {
     clients: clients && {
@@ -71,7 +78,7 @@ export function tlsPlan(config: Config): TlsPlan {
       ...common,
       ...(config.tlsClientCertAuth && { requireCertificate: true }),
       allowedHosts: config.tlsAllowedHosts,
-      namesUsers: config.tlsClientCertAuth,
+      namesUsers: namesUsers(config),
       plain: config.tlsPlain,
     },
     members: members && {
@@ -85,11 +92,22 @@ export function tlsPlan(config: Config): TlsPlan {
   };
 }
 
-type Files = Pick<TlsOptions, 'certFile' | 'keyFile' | 'caFile' | 'crlFile'>;
+/** Whether a client certificate names the user. The CA of `quorate certificates` issues certificates for users, so there it does by default. */
+function namesUsers(config: Pick<Config, 'tlsClientCertAuth' | 'tlsDir' | 'tlsCaFile'>): boolean {
+  return config.tlsClientCertAuth ?? (config.tlsDir !== undefined && config.tlsCaFile === undefined);
+}
+
+type Files = Pick<TlsOptions, 'certFile' | 'keyFile' | 'caFile' | 'crlFile' | 'optionalCrlFile'>;
 
 /** Returns the configured files, or undefined if the certificate or its key is not set. */
 function filesOf(given: { readonly [K in keyof Files]: string | undefined }): Files | undefined {
-  const { certFile, keyFile, caFile, crlFile } = given;
+  const { certFile, keyFile, caFile, crlFile, optionalCrlFile } = given;
   if (certFile === undefined || keyFile === undefined) return undefined;
-  return { certFile, keyFile, ...(caFile && { caFile }), ...(crlFile && { crlFile }) };
+  return {
+    certFile,
+    keyFile,
+    ...(caFile && { caFile }),
+    ...(crlFile && { crlFile }),
+    ...(optionalCrlFile && { optionalCrlFile }),
+  };
 }

@@ -1,7 +1,10 @@
 /** Manages a running server's certificates for the client port, the peer port and outgoing HTTP requests to other members. */
 import path from 'node:path';
+import { anchorOf } from '@quorate/recipes/tls-files';
 import {
+  authoritiesOf,
   type Expiry,
+  judgeServer,
   TlsAcceptor,
   type TlsAcceptorOptions,
   TlsCredentials,
@@ -94,14 +97,26 @@ export class ServerTls {
   get calls(): CallSecurity | undefined {
     const { clients, members } = this;
     if (clients === undefined) return undefined;
-    return secureCalls(() => {
-      const ca = [...clients.authorities, ...(members?.authorities ?? [])];
+    const trust = { credentials: clients, members };
+    const calls = secureCalls(() => {
+      const ca = authoritiesOf(trust).map(anchorOf);
       return {
         ...(members ?? clients).client,
-        ...(ca.length > 0 && { ca }),
+        ...(ca.length > 0 && { ca, allowPartialTrustChain: true }),
         rejectUnauthorized: clients.options.verifyServers ?? true,
       };
     }, this.#port?.plain === 'allowed');
+    return {
+      ...calls,
+      connect: (host, port) => {
+        const socket = calls.connect(host, port);
+        // A revoked member must neither get the join token nor answer in the cluster's name.
+        return socket.once('secureConnect', () => {
+          const admitted = judgeServer(socket, trust);
+          if (typeof admitted === 'string') socket.destroy(new Error(admitted));
+        });
+      },
+    };
   }
 
   close(): void {

@@ -1,0 +1,115 @@
+/**
+ * Reads certificates and keys for members, commands and clients. Each error names the file and the cause, because OpenSSL's own messages
+ * name neither. This module needs Node.js, so the package's main entry point does not export it.
+ */
+import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
+
+export interface TlsFile {
+  /** Path of the file, or name of the option that holds the content. */
+  readonly name: string;
+  readonly content: Buffer | string;
+}
+
+export type Purpose = 'serverAuth' | 'clientAuth';
+
+const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+const ENCRYPTED_KEY = /-----BEGIN ENCRYPTED PRIVATE KEY-----|Proc-Type: 4,ENCRYPTED/;
+const SEQUENCE = 0x30;
+
+/** Object identifier of each purpose, as text and in DER. */
+const PURPOSES: Readonly<Record<Purpose, { readonly id: string; readonly der: string }>> = {
+  serverAuth: { id: '1.3.6.1.5.5.7.3.1', der: '06082b06010505070301' },
+  clientAuth: { id: '1.3.6.1.5.5.7.3.2', der: '06082b06010505070302' },
+};
+
+/** Returns the certificates of a PEM file, at least one. Throws if one is damaged, because Node.js would skip it silently. */
+export function certificatesIn(file: TlsFile): readonly [X509Certificate, ...X509Certificate[]] {
+  const text = file.content.toString('latin1');
+  const blocks = text.match(CERTIFICATE) ?? [];
+  if (blocks.length !== text.split('-----BEGIN CERTIFICATE-----').length - 1) {
+    throw unusable(file, 'a certificate in it is cut off');
+  }
+  const [first, ...others] = blocks.map((block) => {
+    try {
+      return new X509Certificate(block);
+    } catch (cause) {
+      throw unusable(file, 'a certificate in it is damaged', cause);
+    }
+  });
+  if (first !== undefined) return [first, ...others];
+  if (text.includes('PRIVATE KEY-----')) throw unusable(file, 'it holds a private key in place of a certificate');
+  throw unusable(file, isDer(file) ? notPem('x509') : 'it holds no certificate in PEM');
+}
+
+export function privateKeyIn(file: TlsFile, passphrase?: string): KeyObject {
+  const text = file.content.toString('latin1');
+  try {
+    return createPrivateKey({ key: file.content, ...(passphrase !== undefined && { passphrase }) });
+  } catch (cause) {
+    if (ENCRYPTED_KEY.test(text)) {
+      const advice = `the key has a passphrase: remove it with "openssl pkey -in ${file.name} -out NEW.key"`;
+      throw unusable(file, passphrase === undefined ? advice : 'the passphrase is wrong', cause);
+    }
+    if (text.includes('PRIVATE KEY-----')) throw unusable(file, 'the key is cut off or damaged', cause);
+    if (text.includes('CERTIFICATE-----')) throw unusable(file, 'it holds a certificate in place of a key', cause);
+    throw unusable(file, isDer(file) ? notPem('pkey') : 'it holds no private key in PEM', cause);
+  }
+}
+
+/**
+ * Returns the certificates of `cert`, and throws unless `key` belongs to the first. OpenSSL accepts a key of another algorithm, and then
+ * fails every handshake.
+ */
+export function checkPair(cert: TlsFile, key: TlsFile, passphrase?: string): ReturnType<typeof certificatesIn> {
+  const chain = certificatesIn(cert);
+  if (chain[0].checkPrivateKey(privateKeyIn(key, passphrase))) return chain;
+  throw new Error(`${cert.name} with ${key.name} cannot be used: the key does not belong to the certificate`);
+}
+
+export function isFitFor(certificate: X509Certificate, purpose: Purpose): boolean {
+  // Node.js calls the extended key usage `keyUsage`. A certificate without that extension is fit for any purpose.
+  return (certificate.keyUsage as readonly string[] | undefined)?.includes(PURPOSES[purpose].id) ?? true;
+}
+
+/** Explains why the other side will refuse the certificate in the file `name`. Returns undefined if the certificate is fit. */
+export function unfitness(name: string, certificate: X509Certificate, purpose: Purpose): string | undefined {
+  if (isFitFor(certificate, purpose)) return undefined;
+  return `${name} is not for ${purpose === 'serverAuth' ? 'servers' : 'clients'}: its extended key usage lacks ${purpose}`;
+}
+
+/**
+ * Returns a CA in the PEM form that makes OpenSSL end a chain there, as etcd does with every certificate of its CA file.
+ *
+ * OpenSSL ends a chain only at a root, or at a certificate with trust settings. The option `allowPartialTrustChain` is not enough:
+ * tls.createServer() drops it, and Node.js 22 has it only from 22.9 on.
+ */
+export function anchorOf(authority: X509Certificate): string {
+  if (authority.subject === authority.issuer) return authority.toString();
+  const purposes = (['serverAuth', 'clientAuth'] as const).filter((purpose) => isFitFor(authority, purpose));
+  const ids = Buffer.from(purposes.map((purpose) => PURPOSES[purpose].der).join(''), 'hex');
+  const trusted = Buffer.concat([authority.raw, Buffer.from([SEQUENCE, ids.length + 2, SEQUENCE, ids.length]), ids]);
+  const lines = trusted.toString('base64').match(/.{1,64}/g) ?? [];
+  return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines.join('\n')}\n-----END TRUSTED CERTIFICATE-----\n`;
+}
+
+/** Returns the CAs of a file for the option `ca` of node:tls, each as by anchorOf(). */
+export function anchorsIn(file: TlsFile): string {
+  const text = file.content.toString('latin1');
+  // A file with OpenSSL's other labels has trust settings of its own.
+  if (/-----BEGIN (?:TRUSTED|X509) CERTIFICATE-----/.test(text)) return text;
+  return certificatesIn(file).map(anchorOf).join('');
+}
+
+/** A binary file starts with a SEQUENCE, the character 0, and has bytes that no text has. */
+function isDer({ content }: TlsFile): boolean {
+  const text = content.toString('latin1');
+  return text.charCodeAt(0) === SEQUENCE && text.includes('\u0002\u0001');
+}
+
+function notPem(command: string): string {
+  return `it is in DER or PKCS #12, not in PEM: convert it with "openssl ${command} -inform DER" or "openssl pkcs12 -nodes"`;
+}
+
+function unusable({ name }: TlsFile, reason: string, cause?: unknown): Error {
+  return new Error(`${name} cannot be used: ${reason}`, { cause });
+}
