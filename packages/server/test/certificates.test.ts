@@ -1,11 +1,20 @@
 /** Tests `quorate certificates` and the commands that use its output. */
 import assert from 'node:assert/strict';
-import { X509Certificate } from 'node:crypto';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { TlsAcceptor, TlsCredentials, type TlsOptions } from '@quorate/replica/tls';
+import { TestCa } from '@quorate/replica/testing';
+import {
+  makeCertificate,
+  readRevocations,
+  revocationIdOf,
+  TlsAcceptor,
+  TlsCredentials,
+  type TlsOptions,
+} from '@quorate/replica/tls';
 import { formatAddress } from '../src/config/address.js';
 import { checkTlsRelations } from '../src/config/tls-relations.js';
 import { statusAt } from '../src/http-api/member-status.js';
@@ -61,6 +70,7 @@ async function memberTls(t: TestContext, dir: string, name: string): Promise<Ser
     certFile: path.join(dir, `${base}.crt`),
     keyFile: path.join(dir, `${base}.key`),
     caFile: path.join(dir, ca),
+    optionalCrlFile: path.join(dir, ca.replace('.crt', '.crl')),
   });
   const tls = await ServerTls.open(
     {
@@ -91,6 +101,11 @@ test('a member gets the status of another over TLS, and none without TLS or with
   assert.deepEqual((await ask(await memberTls(t, dir, 'b')))?.members, member.members);
   assert.equal(await ask(), undefined);
   assert.equal(await ask(await memberTls(t, otherDir, 'b')), undefined);
+  // Neither a member nor a command talks to a revoked member.
+  await quorate(['certificates', '--revoke', 'a', '--dir', dir]);
+  await TlsCredentials.reloadAll();
+  assert.equal(await ask(await memberTls(t, dir, 'b')), undefined);
+  assert.match((await quorate(['status', '-e', address], { QUORATE_TLS_DIR: dir })).err, /its certificate is revoked/);
 });
 
 test('a second run renews certificates, keeps the CAs, and lets nobody else read the keys', async (t) => {
@@ -159,6 +174,147 @@ test('no name overwrites a certificate of another kind', async (t) => {
   for (const words of [['alice'], ['--client', 'kv1'], ['x', '--client', 'x']]) {
     assert.deepEqual(await written(dir, ...words), [2], words.join(' '));
   }
+});
+
+function certificateIn(dir: string, name: string): X509Certificate {
+  return new X509Certificate(readFileSync(path.join(dir, `${name}.crt`)));
+}
+
+test('a revocation covers every certificate that a name has had, and OpenSSL accepts the lists', async (t) => {
+  const dir = folder(t);
+  await quorate(['certificates', 'kv1', 'kv2', '--client', 'alice,bob', '--dir', dir]);
+  // A folder of release 0.3.0 has no record.
+  rmSync(path.join(dir, 'issued.txt'));
+  const names = ['alice', 'bob', 'client', 'kv1', 'kv1.member', 'kv2', 'kv2.member'];
+  const all: (readonly [string, X509Certificate])[] = [];
+  for (let round = 0; round < 3; round += 1) {
+    if (round > 0) await quorate(['certificates', '--dir', dir]);
+    all.push(...names.map((name) => [name, certificateIn(dir, name)] as const));
+  }
+  for (const name of ['alice', 'kv2', 'alice']) {
+    assert.equal((await quorate(['certificates', '--revoke', name], { QUORATE_TLS_DIR: dir })).code, 0);
+  }
+  const listed = (list: string): readonly string[] => {
+    const { revoked } = readRevocations(readFileSync(path.join(dir, list)));
+    return all.flatMap(([name, { raw }]) => (revoked.has(revocationIdOf(raw)) ? name : [])).toSorted();
+  };
+  assert.deepEqual(listed('ca.crl'), ['alice', 'alice', 'alice', 'kv2', 'kv2', 'kv2']);
+  assert.deepEqual(listed('members-ca.crl'), ['kv2.member', 'kv2.member', 'kv2.member']);
+  const verify = (name: string): unknown =>
+    execFileSync('openssl', ['verify', '-CAfile', 'ca.crt', '-CRLfile', 'ca.crl', '-crl_check', name], {
+      cwd: dir,
+      stdio: 'pipe',
+    });
+  verify('bob.crt');
+  assert.throws(() => verify('alice.crt'), /certificate revoked/);
+});
+
+test('a revoked certificate is not renewed, but its name can get a new one', async (t) => {
+  const dir = folder(t);
+  await quorate(['certificates', 'kv1', 'kv2', '--client', 'alice,bob', '--dir', dir]);
+  assert.deepEqual(await written(dir, '--revoke', 'alice,root', '--revoke', 'kv2'), [0]);
+  assert.deepEqual(await written(dir), [0, 'bob.crt', 'kv1.crt', 'kv1.member.crt']);
+  assert.deepEqual(await written(dir, 'kv2'), [0, 'kv2.crt', 'kv2.member.crt']);
+  assert.deepEqual(await written(dir, '--client', 'alice,root'), [0, 'alice.crt', 'client.crt', 'root.crt']);
+});
+
+test('a revocation that cannot be done writes nothing, and says why', async (t) => {
+  const dir = folder(t);
+  await quorate(['certificates', 'kv1', '--client', 'alice', '--dir', dir]);
+  rmSync(path.join(dir, 'members-ca.key'));
+  for (const [words, code, expected] of [
+    [['--revoke', 'alice,alcie'], 2, /has no certificate for alcie; it has: alice, client, kv1\n/],
+    [['--revoke', 'ca'], 2, /has no certificate for ca;/],
+    [['--revoke', 'alice', 'kv1'], 2, /--revoke kv1/],
+    [['--revoke', 'alice', '--client', 'bob'], 2, /cannot be used with/],
+    [['--revoke', 'kv1'], 1, /without members-ca.key/],
+  ] as const) {
+    const refused = await quorate(['certificates', '--dir', dir, ...words]);
+    assert.match(refused.err, expected);
+    assert.equal(refused.code, code);
+  }
+  assert.deepEqual(
+    readdirSync(dir).filter((name) => name.endsWith('.crl')),
+    [],
+  );
+});
+
+test('hosts may be wildcards, addresses in brackets and international names', async (t) => {
+  const dir = folder(t);
+  await quorate(['certificates', 'a', '--dir', dir, '--host', '*.kv.test,[::1],[fd00:0::7],*.bücher.test']);
+  await quorate(['certificates', '--dir', dir]);
+  const certificate = certificateIn(dir, 'a');
+  assert.deepEqual(
+    [
+      certificate.checkHost('m0.kv.test'),
+      certificate.checkHost('m0.xn--bcher-kva.test'),
+      certificate.checkIP('fd00::7'),
+    ],
+    ['*.kv.test', '*.xn--bcher-kva.test', 'fd00::7'],
+  );
+  assert.deepEqual(certificate.subjectAltName?.match(/\[|0:0:0:0:0:0:0:1/g), ['0:0:0:0:0:0:0:1']);
+  for (const host of ['*', '*.test', 'a.*.test', 'abc:2380', '[kv.test]', '']) {
+    assert.match((await quorate(['certificates', '--dir', dir, '--host', host])).err, /wildcards such as/, host);
+  }
+});
+
+test('no certificate outlives its CA, and a later CA restores the requested validity', async (t) => {
+  const dir = folder(t);
+  mkdirSync(dir);
+  const giveCa = (days: number): void => {
+    const { cert, key } = makeCertificate({ commonName: 'Quorate CA', use: 'ca', days });
+    writeFileSync(path.join(dir, 'ca.crt'), cert);
+    writeFileSync(path.join(dir, 'ca.key'), key);
+  };
+  giveCa(3);
+  assert.match((await quorate(['certificates', 'a', '--dir', dir])).err, /^warning: .*ca\.crt expires at /);
+  assert.equal(certificateIn(dir, 'a').validTo, certificateIn(dir, 'ca').validTo);
+  giveCa(-0.01);
+  assert.match((await quorate(['certificates', '--dir', dir])).err, /ca\.crt expired at .*: replace the CA first/);
+  giveCa(1000);
+  assert.match((await quorate(['certificates', '--dir', dir, '--json'])).out, /"days":365,/);
+});
+
+test("an operator's own CA may have an Ed25519 key, and an unusable one is named with its cause", async (t) => {
+  const dir = folder(t);
+  mkdirSync(dir);
+  const withCa = (...words: readonly string[]): ReturnType<typeof quorate> => {
+    const output = ['-subj', '/CN=own', '-keyout', 'ca.key', '-out', 'ca.crt'];
+    execFileSync('openssl', ['req', '-x509', ...words, ...output], { cwd: dir, stdio: 'pipe' });
+    return quorate(['certificates', 'a', '--days', '1', '--dir', dir]);
+  };
+  assert.equal((await withCa('-newkey', 'ed25519', '-nodes')).err, '');
+  assert.ok(certificateIn(dir, 'a').verify(certificateIn(dir, 'ca').publicKey));
+  assert.match(
+    (await withCa('-newkey', 'ed448', '-nodes')).err,
+    /ca\.key is a key of type ed448; allowed: ec, rsa, ed25519/,
+  );
+  assert.match((await withCa('-newkey', 'ed25519', '-passout', 'pass:secret')).err, /ca\.key .* has a passphrase/);
+  assert.match(
+    (await withCa('-newkey', 'ed25519', '-nodes', '-addext', 'keyUsage=digitalSignature')).err,
+    /ca\.crt is no CA/,
+  );
+});
+
+test('a command takes an intermediate as its CA, and names a file that it cannot use', async (t) => {
+  const ca = new TestCa(t, 'issuing', new TestCa(t, 'root'));
+  ca.issue('node1', 'server');
+  const { certFile, keyFile, cert, key } = ca.issue('client', 'client');
+  const endpoint = await secured(t, ca.dir);
+  const status = (...flags: readonly string[]): ReturnType<typeof quorate> =>
+    quorate(['status', '-e', endpoint, ...flags], { QUORATE_TLS_DIR: ca.dir });
+  assert.equal((await status()).code, 0);
+  const signer = ['-CA', ca.caFile, '-CAkey', ca.write('ca.key', ca.pair.key)];
+  const request = ['req', '-x509', '-key', keyFile, '-subj', '/CN=web', '-addext', 'extendedKeyUsage=serverAuth'];
+  const forServers = ca.write('web.crt', execFileSync('openssl', [...request, ...signer], { encoding: 'utf8' }));
+  assert.match((await status('--cert', forServers)).err, /web\.crt is not for clients: .* lacks clientAuth/);
+  writeFileSync(
+    keyFile,
+    createPrivateKey(key).export({ type: 'pkcs8', format: 'pem', cipher: 'aes-256-cbc', passphrase: 'x' }),
+  );
+  assert.match((await status()).err, /client\.key cannot be used: the key has a passphrase/);
+  writeFileSync(certFile, new X509Certificate(cert).raw);
+  assert.match((await status()).err, /client\.crt cannot be used: it is in DER/);
 });
 
 test('settings that protect less than they seem to cause a warning', () => {

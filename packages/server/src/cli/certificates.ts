@@ -3,15 +3,17 @@
  *
  * The client port and the peer port have separate CAs. A peer certificate grants full access, so clients must never get one.
  */
-import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
+import { X509Certificate } from 'node:crypto';
+import { mkdir } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import path from 'node:path';
-import { type CertificateRequest, type KeyPair, makeCertificate } from '@quorate/replica/tls';
-import { hostList } from '../config/kinds.js';
+import { type CertificateRequest, type KeyPair, makeCertificate, serialOf } from '@quorate/replica/tls';
 import { FOLDER_FILES } from '../tls/plan.js';
+import { type AuthorityFiles, authorityIn, CLIENT_CA, MEMBER_CA, ROOT, replace } from './certificates-folder.js';
+import { checkedHost } from './certificates-hosts.js';
+import { addToRecord, recordIn } from './certificates-record.js';
 import { CliFailure, type CliIo, EXIT } from './io.js';
-import { CA_NAME, type Issued, issuedIn } from './issued-certificates.js';
+import { type Issued, issuedIn, subjectOf, unrecorded } from './issued-certificates.js';
 
 export interface CertificatesOptions {
   readonly dir: string;
@@ -29,8 +31,7 @@ export interface CertificatesOptions {
 const DEFAULT_MEMBERS: readonly string[] = ['node1', 'node2', 'node3'];
 const DAYS = 365;
 const CA_DAYS = 3650;
-/** User name in the CLI's default client certificate. */
-const ROOT = 'root';
+const DAY_MS = 86_400_000;
 const OWN_HOSTS: readonly string[] = ['localhost', '127.0.0.1', '::1'];
 const NAME = /^[^./\\\s][^/\\\s]{0,127}$/u;
 
@@ -47,16 +48,15 @@ interface Written extends Pick<Issued, 'hosts' | 'days'> {
 export async function certificates(io: CliIo, options: CertificatesOptions): Promise<void> {
   const { dir, json } = options;
   checkNames(options);
-  const hosts = [...new Set([...OWN_HOSTS, hostname(), ...options.hosts])];
-  if (hostList.parse(hosts.join(',')) === undefined || hosts.includes('*')) {
-    throw new CliFailure(EXIT.usage, `--host: ${hostList.allowed} are allowed`);
-  }
+  const hosts = [...new Set([...OWN_HOSTS, ...[hostname(), ...options.hosts].map(checkedHost)])];
   try {
     await mkdir(dir, { recursive: true, mode: 0o700 });
-    const issued = await issuedIn(dir);
+    const record = await recordIn(dir);
+    const issued = await issuedIn(dir, record);
     const names = namesToIssue(options, issued);
     checkKinds(names, issued);
-    const written = await issueAll({ ...options, ...names, hosts }, issued);
+    await addToRecord(dir, unrecorded(issued, record));
+    const written = await issueAll(io, { ...options, ...names, hosts }, issued);
     io.out(
       json ? `${JSON.stringify({ dir, ...names, ...summaryOf(written, hosts) })}\n` : adviceFor(dir, names, written),
     );
@@ -89,14 +89,14 @@ function checkNames({ members, clients }: Names): void {
 }
 
 /**
- * Chooses the certificates to issue. If the user names no members or clients, chooses all existing certificates for renewal. Naming only
+ * Chooses the certificates to issue. If the user names no members or clients, renews all that are not revoked. Naming only
  * clients leaves the member certificates alone, unless hosts are given too.
  */
 function namesToIssue({ members, clients, hosts }: CertificatesOptions, issued: ReadonlyMap<string, Issued>): Names {
   if (members.length > 0) return { members, clients };
   const known = (kind: Issued['kind']): string[] =>
     [...issued]
-      .filter(([name, one]) => one.kind === kind && one.isRenewable && !RESERVED.test(name))
+      .filter(([name, one]) => one.kind === kind && one.isRenewable && !one.isRevoked && !RESERVED.test(name))
       .map(([name]) => name);
   if (known('member').length === 0) {
     const hasOthers =
@@ -105,7 +105,7 @@ function namesToIssue({ members, clients, hosts }: CertificatesOptions, issued: 
     if (clients.length === 0) {
       throw new CliFailure(
         EXIT.usage,
-        `the folder's member certificates are incomplete or not issued by ${CA_NAME}: name the members to replace them`,
+        `the folder's member certificates are incomplete, revoked or not issued by ${CLIENT_CA.commonName}: name the members to replace them`,
       );
     }
   }
@@ -124,87 +124,91 @@ function checkKinds({ members, clients }: Names, issued: ReadonlyMap<string, Iss
 }
 
 async function issueAll(
+  io: CliIo,
   options: CertificatesOptions,
   issued: ReadonlyMap<string, Issued>,
 ): Promise<readonly Written[]> {
-  const { dir, members, clients } = options;
+  const { dir, members } = options;
   const { client, certificate, key, memberCertificate, memberKey } = FOLDER_FILES;
-  const ca = await authority(dir, CA_NAME, FOLDER_FILES.ca, FOLDER_FILES.caKey);
-  const memberCa = await authority(dir, 'Quorate members CA', FOLDER_FILES.memberCa, FOLDER_FILES.memberCaKey);
   const daysOf = (name: string): number => options.days ?? issued.get(name)?.days ?? DAYS;
+  const daysMax = Math.max(...[...members, ...options.clients].map(daysOf));
+  const ca = await authority(io, dir, CLIENT_CA, daysMax);
+  const memberCa = await authority(io, dir, MEMBER_CA, Math.max(0, ...members.map(daysOf)));
+  /** Returns the validity in days, which the CA's expiry may have cut short. */
+  const issue = async (request: CertificateRequest, by: KeyPair, file: string, keyFile: string): Promise<number> => {
+    const made = makeCertificate(request, by);
+    // Record the certificate first, so that none exists which cannot be revoked.
+    await addToRecord(dir, [{ file, serial: serialOf(new X509Certificate(made.cert).raw), days: request.days }]);
+    await store(dir, made, file, keyFile);
+    return Math.round(daysLeft(made));
+  };
   const written: Written[] = [];
   for (const name of members) {
     const hosts = [...new Set([name, ...options.hosts, ...(issued.get(name)?.hosts ?? [])])];
     const request: CertificateRequest = { commonName: name, use: 'server', hosts, days: daysOf(name) };
-    await store(dir, makeCertificate(request, ca), certificate(name), key(name));
-    await store(dir, makeCertificate(request, memberCa), memberCertificate(name), memberKey(name));
-    written.push({ name, hosts, days: daysOf(name) });
+    const days = await issue(request, ca, certificate(name), key(name));
+    await issue(request, memberCa, memberCertificate(name), memberKey(name));
+    written.push({ name, hosts, days });
   }
-  const root = issued.get(client);
-  const mayReplaceRoot = root === undefined || root.isRenewable || root.issuer === new X509Certificate(ca.cert).subject;
-  for (const name of members.length > 0 && mayReplaceRoot ? [client, ...clients] : clients) {
+  for (const name of [...(isRootDue(options, issued.get(client), ca) ? [client] : []), ...options.clients]) {
     const request: CertificateRequest = {
       commonName: name === client ? ROOT : name,
       use: 'client',
       days: daysOf(name),
     };
-    await store(dir, makeCertificate(request, ca), certificate(name), key(name));
-    written.push({ name, hosts: [], days: daysOf(name) });
+    written.push({ name, hosts: [], days: await issue(request, ca, certificate(name), key(name)) });
   }
   return written;
 }
 
-/** Loads the folder's CA. Creates a CA only if both files are missing, because a new CA invalidates all existing certificates. */
-async function authority(dir: string, commonName: string, certFile: string, keyFile: string): Promise<KeyPair> {
-  const [cert, key] = await Promise.all([certFile, keyFile].map((file) => textIn(path.join(dir, file))));
-  if (cert !== undefined && key !== undefined) {
-    // During CA rotation the file contains both CAs. Pick the certificate that matches the private key.
-    const all = cert.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [];
-    const own = all.find((one) => new X509Certificate(one).checkPrivateKey(createPrivateKey(key)));
-    if (own !== undefined) return { cert: own, key };
-    throw new Error(`${keyFile} does not belong to ${certFile} in ${dir}`);
-  }
-  if (cert !== undefined || key !== undefined) {
-    const [there, missing] = cert === undefined ? [keyFile, certFile] : [certFile, keyFile];
-    throw new Error(`${dir} has ${there} without ${missing}: run this where the CA was made, or name another --dir`);
-  }
-  const made = makeCertificate({ commonName, use: 'ca', days: CA_DAYS });
-  await store(dir, made, certFile, keyFile);
-  return made;
+/** Whether to write client.crt. It comes with the members' certificates; once revoked, only with `--client root`. */
+function isRootDue({ members, clients }: Names, root: Issued | undefined, ca: KeyPair): boolean {
+  if (root?.isRevoked === true) return clients.includes(ROOT);
+  return members.length > 0 && (root === undefined || root.isRenewable || root.issuer === subjectOf(ca));
 }
 
-/** Returns the file's text, or undefined if the file does not exist. */
-async function textIn(file: string): Promise<string | undefined> {
-  try {
-    return await readFile(file, 'utf8');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
-    throw error;
+/** Loads or creates a CA that is to sign certificates for `days`, and warns if the CA expires sooner. */
+async function authority(io: CliIo, dir: string, files: AuthorityFiles, days: number): Promise<KeyPair> {
+  const { commonName, certFile, keyFile } = files;
+  const existing = await authorityIn(dir, files);
+  if (existing === undefined) {
+    const made = makeCertificate({ commonName, use: 'ca', days: Math.max(CA_DAYS, days) });
+    await store(dir, made, certFile, keyFile);
+    return made;
   }
+  const date = new Date(new X509Certificate(existing.cert).validTo).toISOString();
+  const file = path.join(dir, certFile);
+  if (days > 0 && daysLeft(existing) <= 0) throw new Error(`${file} expired at ${date}: replace the CA first`);
+  if (days > 0 && daysLeft(existing) < days) {
+    io.err(`warning: ${file} expires at ${date}, and so do the new certificates: replace the CA before then\n`);
+  }
+  return existing;
 }
 
-/** Replaces each file atomically, because running members may reload it at any time. */
+function daysLeft({ cert }: KeyPair): number {
+  return (Date.parse(new X509Certificate(cert).validTo) - Date.now()) / DAY_MS;
+}
+
 async function store(dir: string, { cert, key }: KeyPair, certFile: string, keyFile: string): Promise<void> {
-  for (const [name, content] of [[keyFile, key] as const, [certFile, cert] as const]) {
-    const file = path.join(dir, name);
-    await writeFile(`${file}.new`, content, { mode: name === keyFile ? 0o600 : 0o644 });
-    await rename(`${file}.new`, file);
-  }
+  await replace(dir, keyFile, key);
+  await replace(dir, certFile, cert);
 }
 
 function adviceFor(dir: string, { members, clients }: Names, written: readonly Written[]): string {
   const names = written.map(({ name }) => name);
-  if (!names.includes(FOLDER_FILES.client)) return `made certificates for ${names.join(', ')} in ${dir}\n`;
+  if (members.length === 0 || !names.includes(FOLDER_FILES.client))
+    return `made certificates for ${names.join(', ')} in ${dir}\n`;
   const file = (name: string): string => path.join(dir, name);
   const { ca, client, certificate, key } = FOLDER_FILES;
   return `made certificates for ${[...members, ...clients].join(', ')} and a client in ${dir}
 
 Members and commands take all of them from one setting:
   export QUORATE_TLS_DIR=${path.resolve(dir)}
-  quorate serve ...
+  QUORATE_ROOT_CERTIFICATE=true quorate serve ...
   quorate status
 
 The client's certificate is that of the administrator, root. Make one for each program: quorate certificates --client NAME
+Revoke a lost one: quorate certificates --revoke NAME
 
 Other clients:
   etcdctl --endpoints https://... --cacert ${file(ca)} --cert ${file(certificate(client))} --key ${file(key(client))} get a

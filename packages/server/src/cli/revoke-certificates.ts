@@ -1,0 +1,77 @@
+/**
+ * `quorate certificates --revoke`: adds every certificate that a member or a user has had to the folder's revocation lists. Members with
+ * QUORATE_TLS_DIR reload those lists, refuse the certificates and end their connections.
+ */
+import path from 'node:path';
+import { makeRevocationList } from '@quorate/replica/tls';
+import { FOLDER_FILES } from '../tls/plan.js';
+import { authorityIn, CLIENT_CA, MEMBER_CA, ROOT, replace, revokedIn } from './certificates-folder.js';
+import { recordIn } from './certificates-record.js';
+import { CliFailure, type CliIo, EXIT } from './io.js';
+import { issuedIn, subjectOf, unrecorded } from './issued-certificates.js';
+
+export interface RevokeOptions {
+  readonly dir: string;
+  /** Names of members and users. */
+  readonly names: readonly string[];
+  readonly json: boolean;
+}
+
+export async function revoke(io: CliIo, { dir, names, json }: RevokeOptions): Promise<void> {
+  try {
+    const written = await writeLists(dir, names);
+    const lists = written.map((name) => path.join(dir, name));
+    const isMember = written.includes(MEMBER_CA.listFile);
+    io.out(json ? `${JSON.stringify({ dir, revoked: names, lists })}\n` : adviceFor(names, lists, isMember));
+  } catch (error) {
+    if (error instanceof CliFailure) throw error;
+    throw new CliFailure(EXIT.failed, (error as Error).message, { cause: error });
+  }
+}
+
+/** Returns the names of the written lists. Writes nothing unless every name can be revoked. */
+async function writeLists(dir: string, names: readonly string[]): Promise<readonly string[]> {
+  const record = await recordIn(dir);
+  const issued = await issuedIn(dir, record);
+  const known = [...record, ...unrecorded(issued, record)];
+  const chosen = names.flatMap((name) => {
+    const own = known.filter(({ file }) => filesOf(name).includes(file));
+    if (own.length > 0) return own;
+    const others = [...new Set(known.map(({ file }) => file.replace(/(?:\.member)?\.crt$/u, '')))].toSorted();
+    throw new CliFailure(EXIT.usage, `${dir} has no certificate for ${name}; it has: ${others.join(', ') || 'none'}`);
+  });
+  const lists = new Map<string, string>();
+  for (const files of [CLIENT_CA, MEMBER_CA]) {
+    const own = chosen.filter(({ file }) => file.endsWith('.member.crt') === (files === MEMBER_CA));
+    if (own.length === 0) continue;
+    const authority = await authorityIn(dir, files);
+    if (authority === undefined) throw new Error(`${dir} has no ${files.keyFile}: run this where the CA was made`);
+    for (const { file } of own) {
+      const present = issued.get(path.basename(file, '.crt'));
+      // The id of a short serial number includes its issuer, so the list of this CA would not match it.
+      if (present?.hasShortSerial === true && present.issuer !== subjectOf(authority)) {
+        throw new Error(`${file} was not issued by ${files.certFile}: revoke it at its own CA`);
+      }
+    }
+    const before = [...(await revokedIn(dir, files)).values()];
+    const all = [...own.map(({ serial }) => ({ serial, atMs: Date.now() })), ...before];
+    lists.set(
+      files.listFile,
+      makeRevocationList([...new Map(all.map((one) => [one.serial, one])).values()], authority),
+    );
+  }
+  for (const [name, list] of lists) await replace(dir, name, list);
+  return [...lists.keys()];
+}
+
+function filesOf(name: string): readonly string[] {
+  const { certificate, memberCertificate, client } = FOLDER_FILES;
+  return [certificate(name), memberCertificate(name), ...(name === ROOT ? [certificate(client)] : [])];
+}
+
+function adviceFor(names: readonly string[], lists: readonly string[], isMember: boolean): string {
+  return `revoked the certificates of ${names.join(', ')}
+
+Members that run with this folder as QUORATE_TLS_DIR end their connections now. Copy ${lists.join(' and ')} to the folder of every other member.
+${isMember ? 'A revoked member still counts for the quorum until you remove it: quorate member remove NAME\n' : ''}`;
+}
