@@ -87,7 +87,6 @@ export { type StaticCluster, type StaticMember, staticIds } from './arguments/st
 export type { ClusterOptions } from './embedded/addresses.js';
 export type { MemberKv, MemberPutOptions } from './embedded/kv.js';
 export type { AuthPermission, MemberAuth } from './embedded/member-auth.js';
-export { declareRoot } from './embedded/declared-auth.js';
 export { MemberStore, open, openStandalone } from './embedded/member-store.js';
 export { kvThrough } from './member/kv-through.js';
 export type { StandaloneOptions } from './member/standalone.js';

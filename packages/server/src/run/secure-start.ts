@@ -1,7 +1,8 @@
 /** Enables authentication at a cluster's first start, or warns that strangers can reach a port that asks for nothing. */
 import { isIP } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
-import { declareRoot, type Member } from '@quorate/replica';
+import type { Member } from '@quorate/replica';
+import { declareRoot } from '@quorate/replica/declared-auth';
 import { errorFields } from '../common/error-fields.js';
 import { parseAddress } from '../config/address.js';
 import { declaresRoot } from '../config/root-relations.js';
