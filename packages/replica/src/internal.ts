@@ -46,6 +46,7 @@ export { type ClusterReport, type SecondCluster, secondCluster } from './replica
 export type { ReplicaOwner, ReplicaSeams } from './replica/owner.js';
 export type { Replica } from './replica/replica.js';
 export type { AdminAnswer, AdminOperation } from './replica/requests/admin.js';
+export { behindOf, ClientGate, type ClientGateOptions, type Purpose } from './replica/requests/client-gate.js';
 export { containsCommand, raisedTo } from './replica/state/command-version.js';
 export { restoredState } from './replica/state/restore.js';
 export { StateMachine } from './replica/state/state-machine.js';

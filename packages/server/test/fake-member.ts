@@ -6,6 +6,8 @@ import {
   type AddByUrls,
   type Bytes,
   type Cluster,
+  directDoor,
+  type Failure,
   type JoinRequest,
   type JoinResult,
   type KeyValue,
@@ -49,8 +51,11 @@ export class FakeMember implements Member {
     this.stopped = new Promise((resolve) => (this.settleStopped = resolve));
   }
 
-  /** The callback-based API that protocol servers use. It has a store of its own, so writes through `door` do not appear in `entries`. */
-  readonly door: MemberDoor = openStandalone().door;
+  /**
+   * The callback-based API that protocol servers use. It meets the same `trouble`, but has a store of its own: writes through `door` do not
+   * appear in `entries`.
+   */
+  readonly door: MemberDoor = this.#troubled(directDoor(openStandalone().door));
   readonly kv: Kv = {
     get: async (key, options = {}) => {
       this.lastReads.push(options.consistency ?? 'linearizable');
@@ -147,6 +152,21 @@ export class FakeMember implements Member {
     this.release();
     this.settleStopped(undefined);
     return Promise.resolve();
+  }
+
+  #troubled(door: MemberDoor): MemberDoor {
+    const after = (kind: 'read' | 'write', failed: (failure: Failure) => void, then: () => void): void => {
+      if (this.trouble === 'none') then();
+      else
+        this.#meet(kind).then(then, ({ code, outcome, message }: Failure) =>
+          failed({ ok: false, code, outcome, message }),
+        );
+    };
+    const calls: Pick<MemberDoor, 'execute' | 'read'> = {
+      execute: (command, done) => after('write', done, () => door.execute(command, done)),
+      read: (consistency, done) => after('read', done, () => door.read(consistency, done)),
+    };
+    return Object.assign(Object.create(door), calls);
   }
 
   #put(key: Bytes, value: Bytes, limits: Limits | undefined): { revision: number; created: boolean } {

@@ -72,6 +72,10 @@ export class CheckedCluster implements Cluster {
     this.#cluster = cluster;
   }
 
+  static direct(cluster: Cluster): Cluster {
+    return #cluster in cluster ? cluster.#cluster : cluster;
+  }
+
   status(): MemberStatus {
     const status = this.#cluster.status();
     return {

@@ -2,10 +2,11 @@
 import { NO_MEMBER } from '@quorate/raft';
 import { isVoter } from '@quorate/raft/internal';
 import { nodePlatform } from '../adapters/platform.js';
-import type { Consistency, DoorHeader, MemberDoor, StateSnapshot, StoreRights } from '../api/api.js';
+import type { Consistency, DoorHeader, StateSnapshot, StoreRights } from '../api/api.js';
 import { type Result, stopping, success } from '../replica/common/failure.js';
 import { SNAPSHOT_SLICE_BYTES } from '../replica/common/limits.js';
 import type { Replica } from '../replica/replica.js';
+import { type Behind, behindOf } from '../replica/requests/client-gate.js';
 import type { CommandWaiter, LongListener } from '../replica/requests/requests.js';
 import type { FrozenState } from '../replica/state/state-machine.js';
 import {
@@ -19,7 +20,7 @@ import {
 import type { FolderIds } from '../wal/snapshot-header.js';
 import { SnapshotFramer } from '../wal/snapshot-stream.js';
 import type { Watcher, WatchOptions, WatchSink } from '../watch/index.js';
-import type { LongWaiter } from './user-door.js';
+import type { LongWaiter, ServedDoor } from './user-door.js';
 
 export interface DoorOptions extends FolderIds {
   readonly quotaBytes: number;
@@ -52,7 +53,7 @@ class PutAnswer implements CommandWaiter {
   }
 }
 
-export class ReplicaDoor implements MemberDoor {
+export class ReplicaDoor implements ServedDoor {
   readonly header: DoorHeader;
   readonly #replica: Replica;
   readonly #options: DoorOptions;
@@ -91,6 +92,10 @@ export class ReplicaDoor implements MemberDoor {
     }
     this.#replica.reads.serializableTotal += 1;
     done(this.#replica.hasHalted ? stopping : success(undefined));
+  }
+
+  get behind(): Behind | undefined {
+    return behindOf(this.#replica, this.header.memberId);
   }
 
   store(): Store {

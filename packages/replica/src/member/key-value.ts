@@ -52,10 +52,13 @@ const revisionOf = integer(0);
 
 export class StoreKv implements Kv {
   readonly #owner: StoreOwner;
+  readonly #counting: StoreKv;
   rangesTotal = 0;
 
-  constructor(owner: StoreOwner) {
+  /** Reads count in `counting.rangesTotal`, by default in that of this object. */
+  constructor(owner: StoreOwner, counting?: StoreKv) {
     this.#owner = owner;
+    this.#counting = counting ?? this;
   }
 
   async get(key: Bytes, options?: GetOptions): Promise<KeyValue | undefined> {
@@ -131,7 +134,7 @@ export class StoreKv implements Kv {
 
   async #readable(consistency: Consistency = 'linearizable', signal?: AbortSignal): Promise<void> {
     await until(signal, 'rejected', () => this.#owner.readable(consistency));
-    this.rangesTotal += 1;
+    this.#counting.rangesTotal += 1;
   }
 
   #write(operation: Command['operation'], { limits, signal }: WriteOptions): Promise<Response> {

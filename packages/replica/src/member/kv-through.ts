@@ -5,11 +5,14 @@
 import type { Kv, MemberDoor } from '../api/api.js';
 import { settler } from '../api/member-errors.js';
 import type { Store } from '../store/index.js';
-import { StoreKv } from './key-value.js';
+import { StoreKv, type StoreOwner } from './key-value.js';
 
-/** Returns the same API as `member.kv`, but sends every command and every read through the given callback interface (`door`). */
-export function kvThrough(door: MemberDoor): Kv {
-  return new StoreKv({
+/**
+ * Returns the same API as `member.kv`, but sends every command and every read through the given callback interface (`door`). If
+ * `memberKv` is the member's own `kv`, the reads count in that member's metrics.
+ */
+export function kvThrough(door: MemberDoor, memberKv?: Kv): Kv {
+  const owner: StoreOwner = {
     execute: (command) => new Promise((resolve, reject) => door.execute(command, settler(resolve, reject))),
     readable: (consistency) =>
       new Promise((resolve, reject) =>
@@ -20,5 +23,6 @@ export function kvThrough(door: MemberDoor): Kv {
       ),
     // The cast is safe: StoreKv only reads keys and ranges, and every StoreReader supports those reads.
     store: () => door.store() as Store,
-  });
+  };
+  return new StoreKv(owner, memberKv instanceof StoreKv ? memberKv : undefined);
 }

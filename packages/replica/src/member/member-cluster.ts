@@ -11,20 +11,36 @@ import type {
   RemoveOptions,
 } from '../api/api.js';
 import { settler } from '../api/member-errors.js';
+import { CheckedCluster } from '../arguments/cluster.js';
 import type { ReplicaOptions } from '../replica/common/options.js';
 import type { DirectoryMember } from '../replica/members/directory.js';
 import type { Replica } from '../replica/replica.js';
-import type { AdminAnswer, AdminOperation } from '../replica/requests/admin.js';
+import { type AdminAnswer, type AdminOperation, CALLER_VERSION } from '../replica/requests/admin.js';
+import { storeError } from './key-value.js';
+import type { UserDoor } from './user-door.js';
 
 type Self = Pick<ReplicaOptions, 'clusterId' | 'memberId' | 'name'>;
+
+/** Returns `member.cluster` for a client, whose permissions `door` checks. A member without Raft has no membership to protect. */
+export function clusterThrough(cluster: Cluster, door: UserDoor): Cluster {
+  const direct = CheckedCluster.direct(cluster);
+  return direct instanceof MemberCluster ? new CheckedCluster(direct.through(door)) : cluster;
+}
 
 export class MemberCluster implements Cluster {
   readonly #replica: Replica;
   readonly #self: Self;
+  /** The door of the client that calls, or undefined for the member's owner. */
+  readonly #client: UserDoor | undefined;
 
-  constructor(replica: Replica, self: Self) {
+  constructor(replica: Replica, self: Self, client?: UserDoor) {
     this.#replica = replica;
     this.#self = self;
+    this.#client = client;
+  }
+
+  through(client: UserDoor): MemberCluster {
+    return new MemberCluster(this.#replica, this.#self, client);
   }
 
   status(): MemberStatus {
@@ -69,6 +85,9 @@ export class MemberCluster implements Cluster {
       await new Promise<void>((resolve, reject) => {
         this.#replica.read(settler(resolve, reject));
       });
+      // The read may have brought changes to users that the server's own check did not see.
+      const code = this.#client?.refusalOf({ kind: 'user' });
+      if (code !== undefined) throw storeError({ kind: 'error', code });
     }
     return this.#members(this.#replica.state.directory.list());
   }
@@ -101,7 +120,18 @@ export class MemberCluster implements Cluster {
 
   #administer(operation: AdminOperation): Promise<AdminAnswer> {
     return new Promise((resolve, reject) => {
-      this.#replica.administer(operation, settler(resolve, reject));
+      const replica = this.#replica;
+      const done = settler(resolve, reject);
+      if (this.#client === undefined) {
+        replica.administer(operation, done);
+        return;
+      }
+      this.#client.vouch((caller) => {
+        // A leader below CALLER_VERSION judges nobody, so the check that vouch() has just made must suffice.
+        if (!caller.ok) done(caller);
+        else if (replica.state.store.clusterVersion < CALLER_VERSION) replica.administer(operation, done);
+        else replica.administer({ ...operation, caller: caller.value }, done);
+      });
     });
   }
 

@@ -7,6 +7,8 @@
 import { nodePlatform } from '../adapters/platform.js';
 import { type MemberDoor, type PutWaiter, QuorateError, type StoreReader, type StoreRights } from '../api/api.js';
 import type { Result } from '../replica/common/failure.js';
+import { permissionDenied } from '../replica/requests/admin.js';
+import type { Behind } from '../replica/requests/client-gate.js';
 import type { CommandWaiter, LongListener } from '../replica/requests/requests.js';
 import {
   type AuthErrorCode,
@@ -16,6 +18,7 @@ import {
   type ErrorResponse,
   encodeCommand,
   type Key,
+  type NamedAuthor,
   PlainPutReader,
   type Response,
   type Store,
@@ -33,6 +36,8 @@ export interface Caller {
   readonly revision: number | undefined;
   /** Revision of the password that the caller logged in with. If set, the caller loses all permissions when the password changes. */
   readonly passwordRevision?: number | undefined;
+  /** The key that signed the caller's token. If set, the caller loses all permissions when the cluster gets another key. */
+  readonly tokenKey?: Uint8Array | undefined;
 }
 
 /** The store methods that services may call. judgedStore() adds permission checks to the methods that return keys or values. */
@@ -43,6 +48,8 @@ type Done = (result: Result<Response>) => void;
 export type LongWaiter = PutWaiter & Pick<CommandWaiter, 'long'>;
 
 export interface ServedDoor extends MemberDoor {
+  /** Set until the member has caught up once since its start. */
+  readonly behind?: Behind | undefined;
   store(): ServedStore;
   /** A large answer may go to `long` instead of to `done`. */
   execute(command: Command, done: Done, long?: LongListener): void;
@@ -51,6 +58,9 @@ export interface ServedDoor extends MemberDoor {
 
 /** Maximum number of times that a command is proposed. A command is retried if users or roles change while it is in flight. */
 const PROPOSALS_MAX = 5;
+
+/** Commands for which the store ignores the author's auth revision. An outdated login is therefore not noticed when they are applied. */
+const ADMINISTRATIVE: ReadonlySet<Demand['kind']> = new Set(['auth', 'alarm', 'compact', 'raise-revision']);
 
 function refused(code: AuthErrorCode): ErrorResponse {
   return { kind: 'error', code };
@@ -74,26 +84,38 @@ export class UserDoor implements ServedDoor {
   }
 
   refusalOf(demand: Demand): AuthErrorCode | undefined {
-    return this.#door.rights().refusalOf(this.#author, demand) ?? (this.#predatesPassword ? 'auth-old' : undefined);
+    return this.#door.rights().refusalOf(this.#author, demand) ?? (this.#isLoginOver ? 'auth-old' : undefined);
   }
 
   /**
-   * Whether the caller logged in before the user's last password change. This check closes a gap for administrative calls. As in etcd, the
-   * regular permission check of those calls accepts tokens issued before the change.
+   * Whether the caller's password or the key of its token has been replaced. The credentials were verified on an earlier state, which may
+   * have been far behind.
    */
-  get #predatesPassword(): boolean {
+  get #isLoginOver(): boolean {
     const caller = this.#caller;
     const revision = caller?.revision ?? caller?.passwordRevision;
     if (caller === undefined || revision === undefined) return false;
-    const { isEnabled, users } = this.#door.rights().auth;
-    return isEnabled && revision < (users.get(caller.user)?.passwordRevision ?? 0);
+    const { isEnabled, users, tokenKey } = this.#door.rights().auth;
+    if (!isEnabled) return false;
+    const { tokenKey: signedWith = tokenKey } = caller;
+    const isSameKey = signedWith === tokenKey || Buffer.compare(signedWith, tokenKey) === 0;
+    return !isSameKey || revision < (users.get(caller.user)?.passwordRevision ?? 0);
   }
 
-  /** Checks a watch's permission again, because users and roles may have changed since the caller authenticated. */
+  /** Catches up, and then checks that the caller may change the membership. The result names the caller for the leader's own check. */
+  vouch(done: (result: Result<NamedAuthor>) => void): void {
+    this.#door.read('linearizable', (result) => {
+      if (!result.ok) done(result);
+      else if (this.refusalOf({ kind: 'root' }) !== undefined) done(permissionDenied);
+      else done({ ok: true, value: { user: this.#caller?.user ?? '', revision: this.#door.rights().auth.revision } });
+    });
+  }
+
+  /** Checks a stream's permission again, because users and roles may have changed since the caller authenticated. */
   stillMay(demand: Demand): boolean {
     const { auth } = this.#door.rights();
     const author = this.#caller === undefined ? this.#author : { user: this.#caller.user, revision: auth.revision };
-    return this.#door.rights().refusalOf(author, demand) === undefined && !this.#predatesPassword;
+    return this.#door.rights().refusalOf(author, demand) === undefined && !this.#isLoginOver;
   }
 
   get #author(): Author | undefined {
@@ -122,9 +144,9 @@ export class UserDoor implements ServedDoor {
       this.#propose(command, waiter, 1);
       return;
     }
-    const author = this.#door.rights().auth.isEnabled ? this.#author : undefined;
-    if (author === undefined || !this.#plainPut.read(command, 0, command.length)) {
-      // Pass the command on without a user name. If authentication is enabled, the store rejects the command as anonymous.
+    if (!this.#door.rights().auth.isEnabled || !this.#plainPut.read(command, 0, command.length)) {
+      // Pass the command on without a user name. If authentication is enabled by the time the command is applied, the store rejects
+      // the command as anonymous.
       this.#door.put(command, waiter);
       return;
     }
@@ -136,7 +158,8 @@ export class UserDoor implements ServedDoor {
    * have applied a recent grant yet. So after a denial, this method catches up with a linearizable read and checks again.
    */
   #proposeIfPermitted(demand: Demand, command: Uint8Array, waiter: LongWaiter): void {
-    if (this.refusalOf(demand) === undefined) {
+    const mustCatchUp = this.#caller !== undefined && ADMINISTRATIVE.has(demand.kind);
+    if (!mustCatchUp && this.refusalOf(demand) === undefined) {
       this.#propose(command, waiter, 1);
       return;
     }
@@ -162,7 +185,7 @@ export class UserDoor implements ServedDoor {
         // A retry is pointless for a caller with a JSON Web Token. The token was issued before the change, so the store would reject it
         // again.
         const mayRepeat = this.#caller?.revision === undefined && proposals < PROPOSALS_MAX;
-        if (isOld && mayRepeat) this.#propose(command, waiter, proposals + 1);
+        if (isOld && mayRepeat && !this.#isLoginOver) this.#propose(command, waiter, proposals + 1);
         else waiter.done(result);
       },
     });

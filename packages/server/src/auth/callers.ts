@@ -5,13 +5,13 @@
  */
 import { createHmac, randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Caller, StoreRights } from '@quorate/replica';
-import { hashPassword, isPassword, NO_AUTH } from '@quorate/replica/internal';
+import type { Caller, ServedDoor, StoreRights } from '@quorate/replica';
+import { ClientGate, type ClientGateOptions, hashPassword, isPassword, NO_AUTH } from '@quorate/replica/internal';
 import { FailedLogins } from './failed-logins.js';
 import { Jwt, type JwtOptions } from './jwt.js';
 import { SignedTokens } from './signed-tokens.js';
 
-export interface CallerOptions {
+export interface CallerOptions extends ClientGateOptions {
   /** Token lifetime in milliseconds, counted from the token's last use. */
   readonly tokenTtlMs: number;
   /** JWT configuration. If undefined, tokens are signed with the cluster's own key. */
@@ -83,6 +83,11 @@ export class Callers {
     return this.#rights().auth.isEnabled;
   }
 
+  /** Returns the gate that callers pass before they are judged. Every protocol uses it. */
+  gateOf(door: ServedDoor): ClientGate {
+    return new ClientGate(door, this.#options);
+  }
+
   hasUser(name: string): boolean {
     return this.#rights().auth.users.has(nameOf(name));
   }
@@ -104,7 +109,7 @@ export class Callers {
     if (hasScheme && BASIC.test(authorization)) {
       const known = this.#checked.get(this.#digest(authorization));
       const isPresent = known !== undefined && auth.users.get(known.user)?.passwordRevision === known.passwordRevision;
-      return isPresent ? { user: known.user, revision: undefined } : 'unchecked';
+      return isPresent ? { ...known, revision: undefined } : 'unchecked';
     }
     const token = hasScheme ? authorization.replace(BEARER, '') : authorization;
     if (this.#jwt !== undefined) {
@@ -112,7 +117,9 @@ export class Callers {
       return claims === undefined ? 'invalid' : { user: nameOf(claims.username), revision: claims.revision };
     }
     const user = this.#tokens.userOf(auth, token);
-    return user === undefined ? 'invalid' : { user, revision: undefined };
+    if (user === undefined) return 'invalid';
+    const { tokenKey, users } = auth;
+    return { user, revision: undefined, passwordRevision: users.get(user)?.passwordRevision, tokenKey };
   }
 
   /** Verifies a Basic header for which identify() returned `unchecked`. May reject with a PasswordsBusyError. */

@@ -1,7 +1,7 @@
 /** Implements etcd's Auth service: users, roles and logins [E39]. rights.ts lists the permission that each method requires. */
 import { randomBytes } from 'node:crypto';
 import { GRPC_CODES, type Permission as PermissionMessage, type PermissionType, SERVICES } from '@quorate/proto';
-import type { AuthChange, AuthState, Permission } from '@quorate/replica/internal';
+import { type AuthChange, type AuthState, type Permission, ROOT } from '@quorate/replica/internal';
 import { type Callers, nameOf, textOf } from '../auth/callers.js';
 import { etcdFailure, invalidArgument, memberFailure, storeFailure } from './errors.js';
 import { loginFailure, passwordFailure } from './login-failures.js';
@@ -21,6 +21,7 @@ const TYPES: Readonly<Record<PermissionType, Permission['type'] | undefined>> = 
 const NO_TOKENS: RpcFailure = { code: GRPC_CODES.UNKNOWN, message: 'auth: verifying-only mode' };
 
 type Header = ReturnType<EtcdOwner['headers']['now']>;
+type LoginReply = Pick<Reply<{ header: Header; token: string }>, 'ok' | 'fail'>;
 
 export class AuthService {
   readonly #owner: EtcdOwner;
@@ -47,9 +48,7 @@ export class AuthService {
         this.#change({ change: 'enable', tokenKey: randomBytes(TOKEN_KEY_BYTES) }, reply),
       ),
       unary(methods.AuthDisable, (_, _call, reply) => this.#change({ change: 'disable' }, reply)),
-      unary(methods.Authenticate, ({ name, password }, call, reply) =>
-        this.#read(reply, () => this.#authenticate(name, password, call, reply)),
-      ),
+      unary(methods.Authenticate, ({ name, password }, call, reply) => this.#logIn(name, password, call, reply)),
     ];
   }
 
@@ -61,7 +60,7 @@ export class AuthService {
         if (options?.noPassword === true) this.#change({ change: 'add-user', user, passwordHash: '' }, reply);
         else if (user === '') reply.fail(etcdFailure('UserEmpty'));
         else {
-          this.#read(reply, ({ users }) => {
+          this.#readAsRoot(reply, ({ users }) => {
             if (users.has(user)) reply.fail(etcdFailure('UserAlreadyExists'));
             else
               this.#hash(password, reply, (hash) =>
@@ -85,7 +84,7 @@ export class AuthService {
       ),
       unary(methods.UserChangePassword, ({ name, password }, _call, reply) => {
         const user = nameOf(name);
-        this.#read(reply, ({ users }) => {
+        this.#readAsRoot(reply, ({ users }) => {
           if (!users.has(user)) reply.fail(etcdFailure('UserNotFound'));
           else {
             this.#hash(password, reply, (hash) =>
@@ -141,6 +140,15 @@ export class AuthService {
     });
   }
 
+  /** Judges the caller again after the read, because the answer reveals whether a user exists. */
+  #readAsRoot(reply: Pick<Reply<never>, 'fail'>, then: (auth: AuthState) => void): void {
+    this.#read(reply, (auth) => {
+      const refusal = this.#owner.refusalOf?.({ kind: 'root' });
+      if (refusal === undefined) then(auth);
+      else reply.fail(refusal);
+    });
+  }
+
   #change(change: AuthChange, reply: Reply<{ header: Header }>): void {
     this.#owner.door.execute({ operation: { kind: 'auth', ...change }, limits: undefined }, (result) => {
       if (!result.ok && result.code === 'configuration-refused') {
@@ -164,12 +172,26 @@ export class AuthService {
     );
   }
 
-  #authenticate(
-    name: string,
-    password: string,
-    call: CallContext,
-    reply: Reply<{ header: Header; token: string }>,
-  ): void {
+  /**
+   * Logs a user in on the present users. Without a leader, an administrator logs in on the users that this member knows, in order to save
+   * a backup. A member that knows a newer password refuses such a token.
+   */
+  #logIn(name: string, password: string, call: CallContext, reply: LoginReply): void {
+    const { door } = this.#owner;
+    door.read('linearizable', (result) => {
+      if (result.ok) {
+        this.#authenticate(name, password, call, reply);
+        return;
+      }
+      // A refused password may be newer than this member's state, so the client gets the read's error and tries another member.
+      const fail = (): void => reply.fail(memberFailure(result));
+      const isAdministrator = door.rights().auth.users.get(nameOf(name))?.roles.includes(ROOT) === true;
+      if (result.code !== 'no-leader' || !isAdministrator) fail();
+      else this.#authenticate(name, password, call, { ok: (message) => reply.ok(message), fail });
+    });
+  }
+
+  #authenticate(name: string, password: string, call: CallContext, reply: LoginReply): void {
     this.#callers
       .login(name, password, call.address ?? '', () => !call.isCancelled)
       .then(

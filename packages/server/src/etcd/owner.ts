@@ -3,7 +3,7 @@ import type { Cluster, ServedDoor } from '@quorate/replica';
 import type { Demand } from '@quorate/replica/internal';
 import type { CallTimes } from './call-times.js';
 import type { Headers } from './header.js';
-import type { RpcFailure } from './service.js';
+import type { CallContext, RpcFailure } from './service.js';
 import type { EtcdSettings } from './settings.js';
 import type { SortedLists } from './sorted-lists.js';
 
@@ -19,8 +19,11 @@ export interface EtcdOwner {
   readonly cluster: Cluster;
   /** Memory limit for sorting, shared by all callers. Default: a separate limit per KvService. */
   readonly sortedLists?: SortedLists | undefined;
-  /** Checks a permission. Returns the error if it is denied, else undefined. Default: everything is allowed. */
-  readonly refusalOf?: ((demand: Demand) => RpcFailure | undefined) | undefined;
+  /**
+   * Checks a permission. Returns the error if it is denied, else undefined. With `call`, the call's credentials must still be valid too.
+   * Default: everything is allowed.
+   */
+  readonly refusalOf?: ((demand: Demand, call?: CallContext) => RpcFailure | undefined) | undefined;
   /**
    * Whether the caller still has permission for a watch that is already open. The check uses the current users and roles, which may have
    * changed since the caller logged in.

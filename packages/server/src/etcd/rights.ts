@@ -7,59 +7,75 @@ import type {
   AlarmRequest,
   AuthRoleGetRequest,
   AuthUserGetRequest,
+  LeaderRequest,
   LeaseLeasesRequest,
   LeaseTimeToLiveRequest,
+  RangeRequest,
 } from '@quorate/proto';
-import type { Demand } from '@quorate/replica/internal';
+import type { Demand, Purpose } from '@quorate/replica/internal';
 import { nameOf } from '../auth/callers.js';
+import { candidatesOf, endOf } from './candidates.js';
+import { keyOf, rangeEndOf } from './translate.js';
 
-export type Right =
-  | 'anyone'
-  /** The method needs no check of its own, because each store operation that it performs is checked by UserDoor (user-door.ts). */
-  | 'operations'
-  /** Check the caller's permissions before the method runs. */
-  | { readonly before: (request: never) => Demand }
-  /** Check the caller's permissions while the response is being built, so that the check and the response see the same state. */
-  | { readonly answer: (request: never) => Demand };
+/** The checks that a method needs besides those of UserDoor (user-door.ts), which judges each operation on the store. */
+export interface Right {
+  /** Set if the method ignores the call's credentials. */
+  readonly isForAnyone?: true;
+  /** The permission to check before the method runs. For a stream, `request` is undefined. */
+  readonly before?: (request: never) => Demand;
+  /** The permission to check on the state that answers: when the response is built, and before each message of a stream. */
+  readonly answer?: (request: never) => Demand | undefined;
+  /** Default: `data`. See ClientGate. */
+  readonly purpose?: Purpose;
+}
 
-const USER: Right = { before: () => ({ kind: 'user' }) };
-const ROOT: Right = { before: () => ({ kind: 'root' }) };
+const user = (): Demand => ({ kind: 'user' });
+const root = (): Demand => ({ kind: 'root' });
+
+const OPERATIONS: Right = {};
+/** A call that changes something is judged again where the change is decided. Its response must not turn into a refusal afterwards. */
+const ROOT: Right = { before: root };
+const ROOT_READS: Right = { before: root, answer: root };
 
 const RIGHTS: Readonly<Record<string, Right>> = {
-  '/etcdserverpb.KV/Range': 'operations',
-  '/etcdserverpb.KV/RangeStream': 'operations',
-  '/etcdserverpb.KV/Put': 'operations',
-  '/etcdserverpb.KV/DeleteRange': 'operations',
-  '/etcdserverpb.KV/Txn': 'operations',
-  '/etcdserverpb.KV/Compact': 'operations',
-  '/etcdserverpb.Watch/Watch': 'operations',
-  '/etcdserverpb.Lease/LeaseGrant': 'operations',
-  '/etcdserverpb.Lease/LeaseRevoke': 'operations',
-  '/etcdserverpb.Lease/LeaseKeepAlive': 'operations',
+  '/etcdserverpb.KV/Range': OPERATIONS,
+  '/etcdserverpb.KV/RangeStream': {
+    answer: ({ key, rangeEnd }: RangeRequest) => ({ kind: 'watch', key: keyOf(key), rangeEnd: rangeEndOf(rangeEnd) }),
+  },
+  '/etcdserverpb.KV/Put': OPERATIONS,
+  '/etcdserverpb.KV/DeleteRange': OPERATIONS,
+  '/etcdserverpb.KV/Txn': OPERATIONS,
+  '/etcdserverpb.KV/Compact': OPERATIONS,
+  // Each watch of a stream is judged on its own, in watch-session.ts and session-watch.ts.
+  '/etcdserverpb.Watch/Watch': OPERATIONS,
+  '/etcdserverpb.Lease/LeaseGrant': OPERATIONS,
+  '/etcdserverpb.Lease/LeaseRevoke': OPERATIONS,
+  '/etcdserverpb.Lease/LeaseKeepAlive': { answer: user },
   '/etcdserverpb.Lease/LeaseTimeToLive': {
     answer: ({ ID, keys }: LeaseTimeToLiveRequest) => (keys ? { kind: 'lease-keys', lease: ID } : { kind: 'user' }),
   },
   '/etcdserverpb.Lease/LeaseLeases': {
     answer: ({ users }: LeaseLeasesRequest) => ({ kind: users ? 'root' : 'list-leases' }),
   },
-  '/etcdserverpb.Cluster/MemberList': USER,
+  '/etcdserverpb.Cluster/MemberList': { before: user, answer: user },
   '/etcdserverpb.Cluster/MemberAdd': ROOT,
   '/etcdserverpb.Cluster/MemberRemove': ROOT,
   '/etcdserverpb.Cluster/MemberUpdate': ROOT,
   '/etcdserverpb.Cluster/MemberPromote': ROOT,
-  '/etcdserverpb.Maintenance/Status': USER,
+  '/etcdserverpb.Maintenance/Status': { before: user, purpose: 'status' },
   '/etcdserverpb.Maintenance/Alarm': {
     before: ({ action }: AlarmRequest) => ({ kind: action === 'GET' ? 'user' : 'root' }),
+    answer: ({ action }: AlarmRequest) => (action === 'GET' ? user() : undefined),
   },
   '/etcdserverpb.Maintenance/Defragment': ROOT,
   '/etcdserverpb.Maintenance/Hash': ROOT,
   '/etcdserverpb.Maintenance/HashKV': ROOT,
-  '/etcdserverpb.Maintenance/Snapshot': ROOT,
+  '/etcdserverpb.Maintenance/Snapshot': { ...ROOT_READS, purpose: 'backup' },
   '/etcdserverpb.Maintenance/MoveLeader': ROOT,
   '/etcdserverpb.Maintenance/Downgrade': ROOT,
   // Anonymous callers are allowed, but an invalid token is rejected, as in etcd.
-  '/etcdserverpb.Auth/AuthStatus': 'operations',
-  '/etcdserverpb.Auth/Authenticate': 'anyone',
+  '/etcdserverpb.Auth/AuthStatus': OPERATIONS,
+  '/etcdserverpb.Auth/Authenticate': { isForAnyone: true, purpose: 'backup' },
   '/etcdserverpb.Auth/AuthEnable': ROOT,
   '/etcdserverpb.Auth/AuthDisable': ROOT,
   '/etcdserverpb.Auth/UserAdd': ROOT,
@@ -67,25 +83,31 @@ const RIGHTS: Readonly<Record<string, Right>> = {
   '/etcdserverpb.Auth/UserChangePassword': ROOT,
   '/etcdserverpb.Auth/UserGrantRole': ROOT,
   '/etcdserverpb.Auth/UserRevokeRole': ROOT,
-  '/etcdserverpb.Auth/UserList': ROOT,
+  '/etcdserverpb.Auth/UserList': ROOT_READS,
   '/etcdserverpb.Auth/UserGet': {
     answer: ({ name }: AuthUserGetRequest) => ({ kind: 'show-user', user: nameOf(name) }),
   },
   '/etcdserverpb.Auth/RoleAdd': ROOT,
   '/etcdserverpb.Auth/RoleDelete': ROOT,
-  '/etcdserverpb.Auth/RoleList': ROOT,
+  '/etcdserverpb.Auth/RoleList': ROOT_READS,
   '/etcdserverpb.Auth/RoleGrantPermission': ROOT,
   '/etcdserverpb.Auth/RoleRevokePermission': ROOT,
   '/etcdserverpb.Auth/RoleGet': {
     answer: ({ role }: AuthRoleGetRequest) => ({ kind: 'show-role', role: nameOf(role) }),
   },
-  '/v3lockpb.Lock/Lock': 'operations',
-  '/v3lockpb.Lock/Unlock': 'operations',
-  '/v3electionpb.Election/Campaign': 'operations',
-  '/v3electionpb.Election/Proclaim': 'operations',
-  '/v3electionpb.Election/Leader': 'operations',
-  '/v3electionpb.Election/Observe': 'operations',
-  '/v3electionpb.Election/Resign': 'operations',
+  '/v3lockpb.Lock/Lock': OPERATIONS,
+  '/v3lockpb.Lock/Unlock': OPERATIONS,
+  '/v3electionpb.Election/Campaign': OPERATIONS,
+  '/v3electionpb.Election/Proclaim': OPERATIONS,
+  '/v3electionpb.Election/Leader': OPERATIONS,
+  '/v3electionpb.Election/Observe': {
+    answer: ({ name }: LeaderRequest) => ({
+      kind: 'watch',
+      key: candidatesOf(keyOf(name)),
+      rangeEnd: endOf(keyOf(name)),
+    }),
+  },
+  '/v3electionpb.Election/Resign': OPERATIONS,
 };
 
 /** Throws if the method is missing from RIGHTS. */

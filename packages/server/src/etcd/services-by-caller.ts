@@ -1,235 +1,232 @@
 /**
- * Runs each call on behalf of the user identified by the call's token or client certificate.
+ * Runs each call on behalf of its caller: a user identified by a token, a password or a client certificate, or the anonymous caller.
  *
  * Each active caller gets its own instances of the etcd services, so no service state is shared between users. These instances access the
- * store through a UserDoor (user-door.ts), a wrapper that checks the caller's permissions. The services themselves therefore need no
- * authorization logic.
+ * store through a UserDoor (user-door.ts), a wrapper that checks the caller's permissions. Every call takes the same steps, whether or not
+ * this member believes that authentication is enabled:
+ *
+ *     ClientGate -> identify the caller -> Right.before -> the caller's service -> Right.answer
  */
-import type { Codec } from '@quorate/proto';
-import { type Caller, UserDoor } from '@quorate/replica';
-import type { Demand } from '@quorate/replica/internal';
+import { clusterThrough, type UserDoor } from '@quorate/replica';
+import type { ClientGate, Demand } from '@quorate/replica/internal';
+import { ByCaller } from '../auth/by-caller.js';
 import type { Callers } from '../auth/callers.js';
 import { etcdFailure, memberFailure, storeFailure } from './errors.js';
+import { copyOf, JudgedStream, type StreamJudge } from './judged-stream.js';
 import { loginFailure, passwordFailure } from './login-failures.js';
 import type { EtcdOwner } from './owner.js';
 import { type Right, rightOf } from './rights.js';
 import type { CallContext, DirectCall, Duplex, Reply, RpcFailure, Served } from './service.js';
 import { SortedLists } from './sorted-lists.js';
 
-/** Maximum number of callers whose services are cached. */
-const CALLERS_MAX = 1_000;
 const WATCH = '/etcdserverpb.Watch/Watch';
-const OBSERVE = '/v3electionpb.Election/Observe';
+const INVALID_TOKEN = etcdFailure('InvalidAuthToken');
+/** The error for an HTTP Basic password that has not been verified yet. It is a copy, so that it can be told from an invalid token. */
+const UNCHECKED: RpcFailure = { ...INVALID_TOKEN };
 
 type Unary = Extract<Served, { readonly kind: 'unary' }>;
 type Stream = Extract<Served, { readonly kind: 'stream' }>;
+type Credentialed = Pick<CallContext, 'metadata' | 'certificateName'>;
 
 /** One caller's service instances. `served` holds their handlers, keyed by gRPC method path. */
 interface Services {
-  readonly caller: Caller | undefined;
   readonly door: UserDoor;
   readonly served: ReadonlyMap<string, Served>;
+}
+
+/** A call that could not be admitted at once. */
+interface Waiting {
+  readonly right: Right;
+  readonly request: unknown;
+  readonly call: CallContext;
+  serve(services: Services): void;
+  fail(failure: RpcFailure): void;
 }
 
 export class ServicesByCaller {
   readonly #owner: EtcdOwner;
   readonly #callers: Callers;
-  readonly #make: (owner: EtcdOwner) => readonly Served[];
-  readonly #nobody: Services;
-  readonly #sortedLists = new SortedLists();
-  readonly #services = new Map<string, Services>();
-  /** Cache of the last lookup: consecutive calls usually come from the same caller. */
-  #last: Services | undefined;
+  readonly #gate: ClientGate;
+  readonly #byCaller: ByCaller<Services>;
 
   /** `make` creates one instance of every service from the given dependencies. */
   constructor(owner: EtcdOwner, callers: Callers, make: (owner: EtcdOwner) => readonly Served[]) {
     this.#owner = owner;
     this.#callers = callers;
-    this.#make = make;
-    this.#nobody = this.#servicesOver(undefined);
+    this.#gate = callers.gateOf(owner.door);
+    const sortedLists = new SortedLists();
+    this.#byCaller = new ByCaller(owner.door, (door) => {
+      const served = make({
+        ...owner,
+        sortedLists,
+        door,
+        cluster: clusterThrough(owner.cluster, door),
+        refusalOf: (demand, call) => (call && this.#credentialsFailure(call)) ?? refusalOf(door, demand),
+        stillMay: (demand) => door.stillMay(demand),
+      });
+      return { door, served: new Map(served.map((one) => [one.method.path, one])) };
+    });
   }
 
   methods(): readonly Served[] {
-    return [...this.#nobody.served.values()].map((one) => {
+    return [...this.#byCaller.anonymous.served.values()].map((one) => {
       const right = rightOf(one.method.path);
       return one.kind === 'unary' ? this.#unary(one, right) : this.#stream(one, right);
     });
   }
 
-  #servicesOver(caller: Caller | undefined): Services {
-    const door = new UserDoor(this.#owner.door, caller);
-    const refusalOf = (demand: Demand): RpcFailure | undefined => {
-      const code = door.refusalOf(demand);
-      return code && storeFailure(code);
-    };
-    const served = this.#make({
-      ...this.#owner,
-      sortedLists: this.#sortedLists,
-      door,
-      refusalOf,
-      stillMay: (demand) => door.stillMay(demand),
-    });
-    return { caller, door, served: new Map(served.map((one) => [one.method.path, one])) };
-  }
-
-  /** Returns the service instances that belong to the caller, or an error if authentication fails. */
-  #servicesFor(call: Pick<CallContext, 'metadata' | 'certificateName'>): Services | RpcFailure {
-    const caller = this.#callers.identify({
-      authorization: authorizationOf(call),
-      certificateName: call.certificateName,
-    });
-    if (caller === undefined) return this.#nobody;
-    if (caller === 'invalid') return etcdFailure('InvalidAuthToken');
-    if (caller === 'unchecked') return UNCHECKED;
-    if (this.#last?.caller?.user !== caller.user || this.#last.caller.revision !== caller.revision) {
-      this.#last = this.#servicesOf(caller);
-    }
-    return this.#last;
-  }
-
-  #servicesOf(caller: Caller): Services {
-    const name = `${caller.revision ?? ''} ${caller.passwordRevision ?? ''} ${caller.user}`;
-    const known = this.#services.get(name);
-    if (known !== undefined) return known;
-    if (this.#services.size >= CALLERS_MAX) {
-      const [oldest = name] = this.#services.keys();
-      this.#services.delete(oldest);
-    }
-    const services = this.#servicesOver(caller);
-    this.#services.set(name, services);
-    return services;
-  }
-
-  #unary(plain: Unary, right: Right): Served {
-    const { path, request: codec } = plain.method;
+  #unary(anonymous: Unary, right: Right): Served {
+    const { path, request: codec } = anonymous.method;
+    const ownOf = (services: Services): Unary =>
+      services === this.#byCaller.anonymous ? anonymous : (services.served.get(path) as Unary);
     const serve = (services: Services, request: unknown, call: CallContext, reply: Reply<unknown>): void => {
-      const { handler } = services.served.get(path) as Unary;
-      handler(
-        request,
-        call,
-        typeof right === 'object' && 'answer' in right ? judged(reply, services, right, request) : reply,
-      );
+      const demand = right.answer?.(request as never);
+      ownOf(services).handler(request, call, demand === undefined ? reply : judged(reply, services.door, demand));
     };
-    const direct =
-      plain.direct &&
-      ((request: Uint8Array, call: DirectCall): boolean => {
-        if (!this.#callers.isNeeded) return plain.direct?.(request, call) === true;
-        const services = this.#servicesFor(call);
-        if (!('served' in services)) return false;
-        return (services.served.get(path) as Unary).direct?.(request, call) === true;
-      });
+    const direct = (request: Uint8Array, call: DirectCall): boolean => {
+      if (!this.#gate.isOpen) return false;
+      const services = this.#servicesFor(call);
+      return 'served' in services && ownOf(services).direct?.(request, call) === true;
+    };
     return {
-      ...plain,
-      direct,
-      handler: (request, call, reply) => {
-        if (!this.#callers.isNeeded || right === 'anyone') {
-          plain.handler(request, call, reply);
+      ...anonymous,
+      direct: anonymous.direct && direct,
+      handler: (given, call, reply) => {
+        const services = this.#gate.isOpen ? this.#authorized(right, given, call) : undefined;
+        if (services !== undefined && 'served' in services) {
+          serve(services, given, call, reply);
           return;
         }
-        const services = this.#authorized(right, request, call);
-        if ('served' in services) {
-          serve(services, request, call, reply);
-          return;
-        }
-        const kept = copyOf(codec, request);
-        if (services === UNCHECKED) {
-          this.#check(call, reply, () => {
-            const checked = this.#authorized(right, kept, call);
-            if ('served' in checked) serve(checked, kept, call, reply);
-            else reply.fail(checked);
-          });
-          return;
-        }
-        // Do not reject the call yet, because this member's copy of the users and roles may be stale. Check again after a linearizable
-        // read.
-        this.#owner.door.read('linearizable', (result) => {
-          const again = result.ok ? this.#authorized(right, kept, call) : memberFailure(result);
-          if ('served' in again) serve(again, kept, call, reply);
-          else reply.fail(again);
+        const request = copyOf(codec, given);
+        this.#admit({
+          right,
+          request,
+          call,
+          serve: (admitted) => serve(admitted, request, call, reply),
+          fail: (failure) => reply.fail(failure),
         });
       },
     };
   }
 
-  /** Checks the password of a request with `Authorization: Basic`. */
-  #check(call: CallContext, reply: Pick<Reply<never>, 'fail'>, then: () => void): void {
-    this.#callers
-      .check(authorizationOf(call) ?? '', call.address ?? '', () => !call.isCancelled)
-      .then(
-        (verdict) => {
-          if (verdict.outcome === 'ok') then();
-          else reply.fail(loginFailure(verdict));
-        },
-        (error: unknown) => reply.fail(passwordFailure(error)),
-      );
-  }
-
-  #stream(plain: Stream, right: Right): Served {
-    const { path } = plain.method;
+  #stream(anonymous: Stream, right: Right): Served {
+    const { path, request: codec } = anonymous.method;
     return {
-      ...plain,
+      ...anonymous,
       handler: (duplex: Duplex<unknown, unknown>, call: CallContext) => {
-        const services = this.#callers.isNeeded ? this.#authorized(right, undefined, call) : this.#nobody;
-        if ('served' in services) {
-          const { served } = path === WATCH || path === OBSERVE ? this.#boundToPassword(services, call) : services;
-          (served.get(path) as Stream).handler(duplex, call);
-        } else if (path === WATCH) {
-          // Send the authentication error inside a watch response, which makes etcd clients log in again. They do not log in again if the
-          // stream simply ends with the error.
-          const refusing = this.#make({ ...this.#owner, refusalOf: () => services });
-          (refusing.find((one) => one.method.path === path) as Stream).handler(duplex, call);
-        } else duplex.end(services);
+        const stream = new JudgedStream(duplex, call, codec);
+        const serve = ({ served, door }: Services): void =>
+          stream.begin((served.get(path) as Stream).handler, this.#judgeOf(right, door, call));
+        const fail = (failure: RpcFailure): void => {
+          // A watch reports an invalid token inside a watch response, which makes etcd clients log in again. They do not log in again if
+          // the stream simply ends with the error.
+          if (path === WATCH && failure === INVALID_TOKEN) serve(this.#byCaller.anonymous);
+          else stream.refuse(failure);
+        };
+        this.#admit({ right, request: undefined, call, serve, fail });
+        stream.wait();
       },
     };
   }
 
-  /**
-   * Returns instances of the etcd services that deny access once the caller's password changes. Streams need these instances, because a
-   * stream's token is verified only when the stream opens. A caller who authenticates with a certificate keeps the ordinary instances.
-   */
-  #boundToPassword(services: Services, call: CallContext): Services {
-    const { caller, door } = services;
-    if (caller === undefined || !authorizationOf(call)) return services;
-    return this.#servicesOf({
-      ...caller,
-      passwordRevision: door.rights().auth.users.get(caller.user)?.passwordRevision,
+  /** Requests need valid credentials. Responses need only the permission, so that a running stream survives the expiry of its token. */
+  #judgeOf({ answer }: Right, door: UserDoor, call: CallContext): StreamJudge | undefined {
+    if (answer === undefined) return undefined;
+    let demand: Demand | undefined;
+    return {
+      received: (request) => {
+        demand = answer(request as never);
+        return this.#credentialsFailure(call);
+      },
+      sending: () =>
+        demand === undefined || door.stillMay(demand)
+          ? undefined
+          : (refusalOf(door, demand) ?? etcdFailure('PermissionDenied')),
+    };
+  }
+
+  #admit(waiting: Waiting): void {
+    this.#gate.pass(waiting.right.purpose ?? 'data', (result) => {
+      if (result.ok) this.#judge(waiting, false);
+      else waiting.fail(memberFailure(result));
     });
+  }
+
+  /** `isFinal` is set once the member has caught up or verified the password for this call. */
+  #judge(waiting: Waiting, isFinal: boolean): void {
+    const { right, request, call } = waiting;
+    const services = this.#authorized(right, request, call);
+    if ('served' in services) waiting.serve(services);
+    else if (isFinal) waiting.fail(services);
+    else if (services === UNCHECKED) this.#checkPassword(waiting);
+    else {
+      // A refusal is not sent yet, because this member may lack a recent grant or password.
+      this.#owner.door.read('linearizable', (result) => {
+        if (result.ok) this.#judge(waiting, true);
+        else waiting.fail(memberFailure(result));
+      });
+    }
+  }
+
+  /** Verifies the password of a call with `Authorization: Basic`. */
+  #checkPassword(waiting: Waiting): void {
+    const { call } = waiting;
+    this.#callers
+      .check(authorizationOf(call) ?? '', call.address ?? '', () => !call.isCancelled)
+      .then(
+        (verdict) => {
+          if (verdict.outcome === 'ok') this.#judge(waiting, true);
+          else waiting.fail(loginFailure(verdict));
+        },
+        (error: unknown) => waiting.fail(passwordFailure(error)),
+      );
   }
 
   /** Checks the caller's permission for the request. Returns the caller's service instances, or the error to send. */
   #authorized(right: Right, request: unknown, call: CallContext): Services | RpcFailure {
+    if (right.isForAnyone) return this.#byCaller.anonymous;
     const services = this.#servicesFor(call);
-    if (!('served' in services) || typeof right === 'string' || 'answer' in right) return services;
-    const code = services.door.refusalOf(right.before(request as never));
-    return code === undefined ? services : storeFailure(code);
+    if (!('served' in services) || right.before === undefined) return services;
+    return refusalOf(services.door, right.before(request as never)) ?? services;
+  }
+
+  /** Returns the service instances that belong to the caller, or an error if authentication fails. */
+  #servicesFor(call: Credentialed): Services | RpcFailure {
+    const caller = this.#callerOf(call);
+    if (caller === 'invalid') return INVALID_TOKEN;
+    return caller === 'unchecked' ? UNCHECKED : this.#byCaller.of(caller);
+  }
+
+  /** Checks the credentials of an open stream again. A password that has left the cache needs no check: UserDoor notices a new one. */
+  #credentialsFailure(call: Credentialed): RpcFailure | undefined {
+    return this.#callerOf(call) === 'invalid' ? INVALID_TOKEN : undefined;
+  }
+
+  #callerOf(call: Credentialed): ReturnType<Callers['identify']> {
+    // Credentials cannot be verified while authentication is disabled, so every caller is anonymous then.
+    if (!this.#callers.isNeeded) return undefined;
+    return this.#callers.identify({ authorization: authorizationOf(call), certificateName: call.certificateName });
   }
 }
 
-/**
- * The error for a call whose HTTP Basic password has not been verified yet. Streaming calls cannot wait for that verification, so their
- * clients must log in with a token.
- */
-const UNCHECKED: RpcFailure = { ...etcdFailure('InvalidAuthToken') };
-
 export function authorizationOf(call: Pick<CallContext, 'metadata'>): string | undefined {
   return call.metadata('token') ?? call.metadata('authorization');
+}
+
+function refusalOf(door: UserDoor, demand: Demand): RpcFailure | undefined {
+  const code = door.refusalOf(demand);
+  return code && storeFailure(code);
 }
 
 /**
  * Wraps `reply`, so that the caller's permissions are checked when the response is sent. The check sees the same state as the service did,
  * because a service reads and responds within one event loop turn.
  */
-function judged(
-  reply: Reply<unknown>,
-  { door }: Services,
-  right: Extract<Right, { readonly answer: unknown }>,
-  request: unknown,
-): Reply<unknown> {
-  const demand = right.answer(request as never);
+function judged(reply: Reply<unknown>, door: UserDoor, demand: Demand): Reply<unknown> {
   const answer = (then: () => void): void => {
-    const code = door.refusalOf(demand);
-    if (code === undefined) then();
-    else reply.fail(storeFailure(code));
+    const failure = refusalOf(door, demand);
+    if (failure === undefined) then();
+    else reply.fail(failure);
   };
   return {
     ok: (message) => answer(() => reply.ok(message)),
@@ -237,9 +234,4 @@ function judged(
     fail: (failure) => answer(() => reply.fail(failure)),
     whenRoom: (then) => reply.whenRoom(then),
   };
-}
-
-/** Deep-copies a request, whose bytes are valid only until the handler returns. */
-function copyOf(codec: Codec<unknown>, request: unknown): unknown {
-  return codec.decode(codec.encode(request));
 }

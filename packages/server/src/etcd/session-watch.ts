@@ -100,6 +100,7 @@ export class SessionWatch implements WatchSink {
 
   /** Called when the stream's send buffer has room again. */
   resume(): void {
+    if (!this.judge()) return;
     if (!this.watcher.isBehind) this.#sendGathered();
     this.watcher.resume();
   }
@@ -120,11 +121,7 @@ export class SessionWatch implements WatchSink {
   }
 
   events(events: readonly WatchEvent[], revision: number): boolean {
-    if (this.#isDenied) {
-      this.watcher.close();
-      this.#owner.denied(this.id);
-      return true;
-    }
+    if (!this.judge()) return true;
     if (this.#gathered !== undefined || this.watcher.isBehind) {
       if (isSliced(events)) this.#sendPrepared(events, revision);
       else this.#gather(events, revision);
@@ -149,20 +146,30 @@ export class SessionWatch implements WatchSink {
   }
 
   caughtUp(): void {
-    if (this.#gathered !== undefined && !this.isFull()) this.#sendGathered();
+    if (this.#gathered !== undefined && this.judge() && !this.isFull()) this.#sendGathered();
   }
 
   compacted(compactRevision: number): void {
+    if (!this.judge()) return;
     this.#sendGathered();
     this.#owner.compacted(this.id, compactRevision);
   }
 
-  /** Whether the watch has lost its permission. Rechecks only after users or roles have changed. */
-  get #isDenied(): boolean {
+  /**
+   * Returns whether the watch still has its permission, and ends the watch otherwise. Call it before each message. The permission is
+   * checked only after users or roles have changed.
+   */
+  judge(): boolean {
     const { auth } = this.#etcd.door.rights();
-    if (auth === this.#judgedBy) return false;
-    this.#judgedBy = auth;
-    return this.#etcd.stillMay?.({ kind: 'watch', ...this.#range }) === false;
+    if (auth === this.#judgedBy) return true;
+    if (this.#etcd.stillMay?.({ kind: 'watch', ...this.#range }) !== false) {
+      this.#judgedBy = auth;
+      return true;
+    }
+    this.#gathered = undefined;
+    this.watcher.close();
+    this.#owner.denied(this.id);
+    return false;
   }
 
   #gather(events: readonly WatchEvent[], revision: number): void {

@@ -14,7 +14,7 @@
 import { GRPC_CODES, type WatchCreateRequest, type WatchRequest, WatchResponse } from '@quorate/proto';
 import { etcdFailure } from './errors.js';
 import type { EtcdOwner, WatchTimes } from './owner.js';
-import type { Duplex, RpcFailure } from './service.js';
+import type { CallContext, Duplex, RpcFailure } from './service.js';
 import { SessionWatch, type WatchOwner } from './session-watch.js';
 import { keyOf, rangeEndOf, safeInteger } from './translate.js';
 
@@ -40,6 +40,7 @@ export class WatchSession implements WatchOwner {
   readonly etcd: EtcdOwner;
   readonly stream: Duplex<WatchRequest, WatchResponse>;
   readonly fail: (failure: RpcFailure) => void;
+  readonly #call: CallContext | undefined;
   readonly #watches = new Map<number, SessionWatch>();
   /** Ids of watches that were ended by compaction. As in etcd, an id stays reserved until the client cancels that watch. */
   readonly #ended = new Set<number>();
@@ -51,8 +52,14 @@ export class WatchSession implements WatchOwner {
   #isClosed = false;
   #hasDrained = false;
 
-  /** `fail` is a callback that closes the session and ends the stream with an error. */
-  constructor(etcd: EtcdOwner, watches: Duplex<WatchRequest, WatchResponse>, fail: (failure: RpcFailure) => void) {
+  /** `fail` closes the session and ends the stream with an error. Each new watch needs the credentials of `call` to be valid still. */
+  constructor(
+    etcd: EtcdOwner,
+    watches: Duplex<WatchRequest, WatchResponse>,
+    fail: (failure: RpcFailure) => void,
+    call?: CallContext,
+  ) {
+    this.#call = call;
     this.etcd = etcd;
     this.stream = watches;
     this.fail = fail;
@@ -84,7 +91,7 @@ export class WatchSession implements WatchOwner {
     const rangeEnd = rangeEndOf(request.rangeEnd);
     const { watchId } = request;
     const startRevision = safeInteger(request.startRevision);
-    const denial = this.etcd.refusalOf?.({ kind: 'watch', key, rangeEnd });
+    const denial = this.etcd.refusalOf?.({ kind: 'watch', key, rangeEnd }, this.#call);
     const refusal = denial ? reasonOf(denial) : this.#refusal(key, rangeEnd, startRevision, watchId);
     if (refusal !== undefined) {
       this.#send({ watchId: NO_WATCH, created: true, canceled: true, cancelReason: refusal });
@@ -188,7 +195,7 @@ export class WatchSession implements WatchOwner {
 
   /** Answers a progress request, but only if every watch on the stream has started and caught up [E23]. */
   #tellStreamProgress(): void {
-    const watches = [...this.#watches.values()];
+    const watches = [...this.#watches.values()].filter((watch) => watch.judge());
     if (watches.length === 0 || !watches.every(({ hasSeenAll }) => hasSeenAll)) return;
     const revision = watches.reduce(
       (least, { watcher }) => Math.min(least, watcher.revision),
@@ -212,7 +219,7 @@ export class WatchSession implements WatchOwner {
   #tellProgress(): void {
     let isWanted = false;
     for (const watch of this.#watches.values()) {
-      if (!watch.wantsProgress) continue;
+      if (!watch.wantsProgress || !watch.judge()) continue;
       isWanted = true;
       const { watcher, isActive, id } = watch;
       watch.isActive = false;

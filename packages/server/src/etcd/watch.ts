@@ -35,7 +35,7 @@ export class WatchService {
       close();
       watches.end(failure);
     };
-    const session = new WatchSession(this.#owner, watches, fail);
+    const session = new WatchSession(this.#owner, watches, fail, call);
     call.onCancel(close);
     ends.push(this.#owner.onStop(() => fail(etcdFailure('Stopped'))));
     if (needsLeader) ends.push(this.#whenLeaderless(() => fail(etcdFailure('NoLeader'))));

@@ -38,6 +38,11 @@ export class Admission {
     this.#haveCertificates = haveCertificates;
   }
 
+  /** Whether members have a join token or certificates with which they prove that they are members. */
+  get hasProof(): boolean {
+    return this.#token !== undefined || this.#haveCertificates;
+  }
+
   /**
    * Whether the request carries a member's certificate or the join token. A status request may instead carry the token from
    * statusTokenOf().
@@ -57,7 +62,7 @@ export class Admission {
 
   /** Returns a 403 response, or undefined if the caller may join. */
   refusal(request: HttpRequest): HttpResponse | undefined {
-    const isNeeded = this.#token !== undefined || this.#haveCertificates || this.demands();
+    const isNeeded = this.hasProof || this.demands();
     return isNeeded && !this.isProven(request) ? answers.jsonError(403, REFUSED, REASON) : undefined;
   }
 }

@@ -3,7 +3,7 @@
  * first. Routing such a request takes a single await, and needs neither a URL object nor a table lookup.
  */
 
-import type { ServedDoor } from '@quorate/replica';
+import type { Cluster, Kv, ServedDoor } from '@quorate/replica';
 import { directDoor, type Limits, type Member } from '@quorate/replica';
 import type { Audit } from '../auth/audit.js';
 import type { Callers } from '../auth/callers.js';
@@ -12,7 +12,7 @@ import * as answers from '../listen/responses.js';
 import type { HttpRequest, HttpResponse, RequestHandler } from '../listen/types.js';
 import { Admission } from './admission.js';
 import { audited } from './audited.js';
-import { authorizationOf, CallerGate } from './caller-gate.js';
+import { authorizationOf, CallerGate, type Handlers } from './caller-gate.js';
 import { acceptsJson, ClusterCalls } from './cluster-calls.js';
 import { Health } from './health.js';
 import { KeyCalls } from './key-calls.js';
@@ -26,7 +26,7 @@ export interface HttpApiOptions {
   readonly metrics?: { readonly contentType: string; render(): Promise<string> };
   /** Decides who may join the cluster. By default, anyone may join. */
   readonly admission?: Admission;
-  /** Identifies callers while authentication is enabled. Default: no checks. */
+  /** Identifies callers. Without it, every request acts as the member's owner, who has all permissions. */
   readonly callers?: Callers;
   readonly audit?: Audit | undefined;
   readonly requestLimits?: RequestLimits | undefined;
@@ -70,8 +70,8 @@ export class HttpApi implements RequestHandler {
   readonly #options: HttpApiOptions;
   readonly #onFault: (error: unknown) => void;
   #member: Member | undefined;
-  #keys: KeyCalls | undefined;
-  #cluster: ClusterCalls | undefined;
+  /** The handlers that act as the member's owner. */
+  #own: Handlers | undefined;
   #phase: Phase = 'starting';
   #newcomer: Newcomer | undefined;
   #gate: CallerGate | undefined;
@@ -101,12 +101,14 @@ export class HttpApi implements RequestHandler {
     this.#member = member;
     const { callers, limits } = this.#options;
     const door = directDoor(member.door) as ServedDoor;
-    this.#keys = new KeyCalls(member.kv, door, limits, this.#onFault);
-    if (callers !== undefined) {
-      this.#gate = new CallerGate({ callers, door, admission: this.admission, limits, onFault: this.#onFault });
-      this.admission.demands = () => callers.isNeeded;
-    }
-    this.#cluster = new ClusterCalls(member, this.#onFault, founders);
+    const handlersOver = (kv: Kv, cluster: Cluster, through: ServedDoor): Handlers => ({
+      keys: new KeyCalls(kv, through, limits, this.#onFault),
+      cluster: new ClusterCalls({ kv, cluster }, this.#onFault, founders),
+    });
+    const own = handlersOver(member.kv, member.cluster, door);
+    this.#own = own;
+    this.#gate =
+      callers && new CallerGate({ callers, member, door, admission: this.admission, forMembers: own, handlersOver });
   }
 
   /** Marks this server as not belonging to a cluster yet. The API reports that state to other members. */
@@ -152,28 +154,27 @@ export class HttpApi implements RequestHandler {
     const mark = target.indexOf('?');
     const path = mark === -1 ? target : target.slice(0, mark);
     const query = mark === -1 ? '' : target.slice(mark + 1);
-    if (this.#gate?.isNeeded === true) {
-      return this.#gate.authorize(request, path, (keys) => this.#route(request, path, query, keys));
-    }
-    return this.#route(request, path, query, this.#keys);
+    if (this.#gate === undefined) return this.#route(request, path, query, this.#own);
+    return this.#gate.authorize(request, path, (handlers) => this.#route(request, path, query, handlers));
   }
 
-  #route(request: HttpRequest, path: string, query: string, keys: KeyCalls | undefined): Answer {
+  #route(request: HttpRequest, path: string, query: string, handlers: Handlers | undefined): Answer {
+    const keys = handlers?.keys;
     if (path.startsWith(KEY_PATH)) {
       if (path.length === KEY_PATH.length) return keyCollection(request, keys);
       if (path.charCodeAt(KEY_PATH.length) === SLASH) {
         return oneKey(request, path.slice(KEY_PATH.length + 1), query, keys);
       }
     }
-    return this.#other(request, path, query);
+    return this.#other(request, path, query, handlers?.cluster);
   }
 
-  #other(request: HttpRequest, path: string, query: string): Answer {
+  #other(request: HttpRequest, path: string, query: string, cluster: ClusterCalls | undefined): Answer {
     switch (path) {
       case '/hello':
         return request.method === 'GET' ? answers.WORLD : answers.methodNotAllowed('GET');
       case '/register-follower':
-        return request.method === 'POST' ? this.#register(request) : answers.methodNotAllowed('POST');
+        return request.method === 'POST' ? this.#register(request, cluster) : answers.methodNotAllowed('POST');
       case '/version':
         return get(request, () => ({
           ...answers.json(200, this.#options.version),
@@ -187,16 +188,16 @@ export class HttpApi implements RequestHandler {
       }
       default:
         return path.startsWith('/cluster/')
-          ? this.#clusterCall(request, path, query)
+          ? this.#clusterCall(request, path, query, cluster)
           : this.#probe(request, path, query);
     }
   }
 
-  #register(request: HttpRequest): Answer {
-    if (this.#cluster !== undefined) {
+  #register(request: HttpRequest, cluster: ClusterCalls | undefined): Answer {
+    if (cluster !== undefined) {
       const refusal = this.admission.refusal(request);
       if (refusal !== undefined) return acceptsJson(request) ? refusal : answers.REGISTRATION_FAILED;
-      return this.#cluster.register(request);
+      return cluster.register(request);
     }
     return acceptsJson(request) ? this.#withoutMember() : answers.REGISTRATION_FAILED;
   }
@@ -213,10 +214,9 @@ export class HttpApi implements RequestHandler {
     });
   }
 
-  #clusterCall(request: HttpRequest, path: string, query: string): Answer {
+  #clusterCall(request: HttpRequest, path: string, query: string, cluster: ClusterCalls | undefined): Answer {
     const [, , noun = '', segment, verb, rest] = path.split('/');
     if (rest !== undefined) return unknownPath(path);
-    const cluster = this.#cluster;
     const call = (method: string, act: (cluster: ClusterCalls) => Answer): Answer => {
       if (request.method !== method) return methodRefused(method);
       return cluster === undefined ? this.#withoutMember() : act(cluster);
@@ -233,7 +233,7 @@ export class HttpApi implements RequestHandler {
     const idOrName = decodeText(segment);
     if (idOrName === undefined)
       return answers.jsonError(400, 'invalid-argument', 'the path is not valid percent-encoding');
-    if (verb === undefined) return call('DELETE', (calls) => calls.remove(idOrName));
+    if (verb === undefined) return call('DELETE', (calls) => calls.remove(idOrName, query));
     return verb === 'promote' ? call('POST', (calls) => calls.promote(idOrName)) : unknownPath(path);
   }
 

@@ -1,14 +1,26 @@
 /**
- * Authorizes HTTP API requests while authentication is enabled. Callers are identified by `Authorization: Bearer TOKEN` or `Basic`, or by
- * the name in a client certificate. docs/users.md lists the rights.
+ * Judges the callers of the HTTP API, the anonymous one too. Callers are identified by `Authorization: Bearer TOKEN` or `Basic`, or by the
+ * name in a client certificate. docs/users.md lists the permissions.
  */
-import { type Caller, kvThrough, type Limits, type ServedDoor, UserDoor } from '@quorate/replica';
+import {
+  type Cluster,
+  clusterThrough,
+  type Kv,
+  kvThrough,
+  type Member,
+  type Result,
+  type ServedDoor,
+  type UserDoor,
+} from '@quorate/replica';
+import type { ClientGate } from '@quorate/replica/internal';
 import { PasswordsBusyError } from '@quorate/replica/internal';
+import { ByCaller } from '../auth/by-caller.js';
 import type { Callers } from '../auth/callers.js';
 import * as answers from '../listen/responses.js';
 import type { HttpRequest, HttpResponse } from '../listen/types.js';
 import type { Admission } from './admission.js';
-import { KeyCalls } from './key-calls.js';
+import type { ClusterCalls } from './cluster-calls.js';
+import type { KeyCalls } from './key-calls.js';
 
 type Answer = Promise<HttpResponse> | HttpResponse;
 /**
@@ -17,8 +29,8 @@ type Answer = Promise<HttpResponse> | HttpResponse;
  */
 type Need = 'open' | 'keys' | 'user' | 'root';
 
-/** Maximum number of callers whose handlers are cached. */
-const CALLERS_MAX = 1_000;
+const USER = { kind: 'user' } as const;
+const ROOT = { kind: 'root' } as const;
 const CHALLENGE = { 'www-authenticate': 'Basic realm="quorate", charset="UTF-8"' } as const;
 
 function needOf(method: string, path: string): Need {
@@ -29,51 +41,87 @@ function needOf(method: string, path: string): Need {
     : 'root';
 }
 
+/** The handlers of the routes that need a member. They act on behalf of one caller. */
+export interface Handlers {
+  readonly keys: KeyCalls;
+  readonly cluster: ClusterCalls;
+}
+
+type Serve = (handlers: Handlers) => Answer;
+
 export interface CallerGateOptions {
   readonly callers: Callers;
+  readonly member: Member;
   readonly door: ServedDoor;
   readonly admission: Admission;
-  readonly limits: Limits;
-  readonly onFault: (error: unknown) => void;
+  /** The handlers for other members, which act with this member's own permissions. */
+  readonly forMembers: Handlers;
+  readonly handlersOver: (kv: Kv, cluster: Cluster, door: ServedDoor) => Handlers;
 }
 
 export class CallerGate {
   readonly #options: CallerGateOptions;
-  readonly #served = new Map<string, { readonly door: UserDoor; readonly keys: KeyCalls }>();
+  readonly #gate: ClientGate;
+  readonly #byCaller: ByCaller<Handlers & { readonly door: UserDoor }>;
 
   constructor(options: CallerGateOptions) {
+    const { callers, member, admission, handlersOver } = options;
     this.#options = options;
+    this.#gate = callers.gateOf(options.door);
+    this.#byCaller = new ByCaller(options.door, (door) => ({
+      ...handlersOver(kvThrough(door, member.kv), clusterThrough(member.cluster, door), door),
+      door,
+    }));
+    admission.demands = () => callers.isNeeded || this.#gate.awaitsAuth;
   }
 
-  get isNeeded(): boolean {
-    return this.#options.callers.isNeeded;
-  }
-
-  /**
-   * Returns an error response if the request is not authorized. Otherwise calls `serve`, passing the handlers that serve /key with the
-   * caller's permissions.
-   */
-  authorize(request: HttpRequest, path: string, serve: (keys: KeyCalls | undefined) => Answer): Answer {
+  /** Returns an error response if the request is not authorized. Otherwise calls `serve` with the caller's handlers. */
+  authorize(request: HttpRequest, path: string, serve: Serve): Answer {
+    const { admission, door, forMembers } = this.#options;
     const need = needOf(request.method, path);
     // The join token or a member certificate grants access to the routes needed for joining.
-    const isForMembers = need === 'user' || (request.method === 'POST' && path === '/cluster/members');
-    if (need === 'open' || (isForMembers && this.#options.admission.isProven(request))) return serve(undefined);
-    const authorization = authorizationOf(request.headers);
-    const caller = this.#options.callers.identify({ authorization, certificateName: request.peer?.certificateName });
-    if (caller !== 'unchecked') return this.#serve(caller, need, serve);
-    return this.#check(authorization ?? '', request.peer?.address ?? '', () => this.authorize(request, path, serve));
+    const isJoin = request.method === 'POST' && (path === '/register-follower' || path === '/cluster/members');
+    if ((need === 'user' || isJoin) && admission.isProven(request)) return serve(forMembers);
+    if (need === 'open') return serve(this.#byCaller.anonymous);
+    // Members without a token or certificates ask anonymously. They must find each other before any of them can catch up.
+    const mayBeMember = path === '/cluster/status' && !admission.hasProof && !door.hasLeader();
+    if (this.#gate.isOpen || mayBeMember) return this.#judge(request, need, serve);
+    return this.#judgeWhenOpen(request, need, serve);
   }
 
-  #serve(caller: Caller | 'invalid' | undefined, need: Need, serve: (keys: KeyCalls) => Answer): Answer {
-    if (caller === undefined) return { ...refused(401, 'user name is empty'), headers: CHALLENGE };
+  async #judgeWhenOpen(request: HttpRequest, need: Need, serve: Serve): Promise<HttpResponse> {
+    const purpose = need === 'user' ? 'status' : 'data';
+    const result = await new Promise<Result<undefined>>((resolve) => this.#gate.pass(purpose, resolve));
+    if (result.ok) return await this.#judge(request, need, serve);
+    if (need !== 'keys') return answers.jsonError(503, result.code, result.message);
+    return result.code === 'stopped' ? answers.STOPPING : answers.NO_LEADER;
+  }
+
+  #judge(request: HttpRequest, need: Need, serve: Serve): Answer {
+    const { callers } = this.#options;
+    const authorization = authorizationOf(request.headers);
+    const certificateName = request.peer?.certificateName;
+    // Credentials cannot be verified while authentication is disabled, so every caller is anonymous then.
+    const caller = callers.isNeeded ? callers.identify({ authorization, certificateName }) : undefined;
     if (caller === 'invalid') return { ...refused(401, 'invalid auth token'), headers: CHALLENGE };
-    const { door, keys } = this.#servedTo(caller);
-    if (door.refusalOf({ kind: 'user' }) === 'auth-old') {
+    if (caller === 'unchecked') {
+      return this.#check(authorization ?? '', request.peer?.address ?? '', () => this.#judge(request, need, serve));
+    }
+    const handlers = this.#byCaller.of(caller);
+    const code = handlers.door.refusalOf(USER);
+    if (code === 'user-empty') return { ...refused(401, 'user name is empty'), headers: CHALLENGE };
+    if (code === 'auth-old') {
       return { ...refused(401, 'revision of auth store is old: log in again'), headers: CHALLENGE };
     }
-    if (need === 'keys' || door.refusalOf({ kind: need === 'user' ? 'user' : 'root' }) === undefined)
-      return serve(keys);
-    return refused(403, 'permission denied');
+    if (need !== 'keys' && handlers.door.refusalOf(need === 'user' ? USER : ROOT) !== undefined) {
+      return refused(403, 'permission denied');
+    }
+    if (caller !== undefined || !(authorization || certificateName)) return serve(handlers);
+    // The credentials were ignored, but this member may be about to learn that authentication is enabled. A refused call had no effect, so
+    // it can be judged again under the caller's name.
+    return Promise.resolve(serve(handlers)).then((response) =>
+      response.status === 403 && callers.isNeeded ? this.#judge(request, need, serve) : response,
+    );
   }
 
   async #check(authorization: string, address: string, then: () => Answer): Promise<HttpResponse> {
@@ -91,18 +139,6 @@ export class CallerGate {
         return { ...refused(503, error.message), headers: { 'retry-after': '1' } };
       throw error;
     }
-  }
-
-  #servedTo(caller: Caller): { readonly door: UserDoor; readonly keys: KeyCalls } {
-    const name = `${caller.revision ?? ''} ${caller.user}`;
-    const known = this.#served.get(name);
-    if (known !== undefined) return known;
-    if (this.#served.size >= CALLERS_MAX) this.#served.clear();
-    const { limits, onFault } = this.#options;
-    const door = new UserDoor(this.#options.door, caller);
-    const served = { door, keys: new KeyCalls(kvThrough(door), door, limits, onFault) };
-    this.#served.set(name, served);
-    return served;
   }
 }
 

@@ -14,6 +14,8 @@ import { decodeStringFields } from './json-body.js';
 import { readOptions } from './key-calls.js';
 
 const REGISTRATION_FIELDS = ['follower_id', 'follower_addr', 'client_addr', 'instance'] as const;
+/** The store's errors for a caller who lacks the role `root`. */
+const DENIALS: ReadonlySet<string> = new Set(['user-empty', 'user-not-found', 'auth-old', 'permission-denied']);
 
 type Resolved = { readonly member: MemberInfo } | { readonly refusal: HttpResponse };
 
@@ -116,7 +118,7 @@ export class ClusterCalls {
     }
   }
 
-  async remove(idOrName: string): Promise<HttpResponse> {
+  async remove(idOrName: string, _query: string): Promise<HttpResponse> {
     return this.#withMember(idOrName, async (member) => {
       await this.#cluster.remove(member.id);
       return answers.json(200, { removed: member });
@@ -163,6 +165,7 @@ export class ClusterCalls {
       const response = await this.#kv.execute({ operation, limits: undefined });
       if (response.kind === 'compact') return answers.json(200, { revision: response.revision });
       const reason = response.kind === 'error' ? response.code : response.kind;
+      if (DENIALS.has(reason)) return answers.jsonError(403, 'permission-denied', 'permission denied');
       return answers.jsonError(409, reason, `the revision cannot be raised above ${above}: ${reason}`);
     } catch (error) {
       return this.#answerTo(error);

@@ -38,6 +38,8 @@ export type FailureCode =
   | 'bad-transferee'
   /** The change would leave no quorum, or another change is in progress. */
   | 'configuration-refused'
+  /** The caller of a membership change lacks the role `root`. */
+  | 'permission-denied'
   | 'invalid-argument'
   /** The data folder cannot be used: it is locked, belongs to another member or cluster, is corrupt, or has an unknown format. */
   | 'data-folder'

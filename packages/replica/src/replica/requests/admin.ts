@@ -1,7 +1,8 @@
 /** Membership requests, which the leader handles. They are rare, so they are simply encoded as JSON. */
 import type { MemberId } from '@quorate/raft';
-import type { Failure } from '../common/failure.js';
-import { areTexts, type Check, isFlag, isInteger, isText, type Shape, shaped } from '../common/json-shape.js';
+import type { NamedAuthor, Store } from '../../store/index.js';
+import { type Failure, failure } from '../common/failure.js';
+import { areTexts, type Check, hasShape, isFlag, isInteger, isText, type Shape, shaped } from '../common/json-shape.js';
 import { areMembers, type DirectoryMember, PUBLICATION, type Publication } from '../members/directory.js';
 import type { AddRequest, AdmitRequest } from '../members/membership.js';
 import { NEVER } from './taken-requests.js';
@@ -17,7 +18,18 @@ export interface NeededRevisions {
   readonly pausedRevision?: number | undefined;
 }
 
-export type AdminOperation =
+/** First cluster version in which a membership request names its caller. */
+export const CALLER_VERSION = 4;
+
+export type AdminOperation = AdminTask & {
+  /**
+   * The client on whose behalf a member asks, with the auth revision at which that member judged the client. An anonymous client has an
+   * empty name. Absent if the member asks for itself or for its owner.
+   */
+  readonly caller?: NamedAuthor | undefined;
+};
+
+type AdminTask =
   | { readonly kind: 'add'; readonly request: AddRequest }
   | { readonly kind: 'admit'; readonly request: AdmitRequest }
   | { readonly kind: 'update'; readonly id: MemberId; readonly peerUrls: readonly string[] }
@@ -30,6 +42,15 @@ export type AdminOperation =
   | ({ readonly kind: 'hold'; readonly member: MemberId } & NeededRevisions)
   /** Asks the leader for the log positions of commands forwarded in `term`. The commands are identified by request id. */
   | { readonly kind: 'places'; readonly term: number; readonly requestIds: readonly number[] };
+
+export const permissionDenied: Failure = failure('permission-denied', 'rejected', 'permission denied');
+
+/** Whether `caller` may change the membership, given the users and roles in `store`. */
+export function mayAdminister(store: Pick<Store, 'auth' | 'refusalOf'>, caller: NamedAuthor): boolean {
+  const { isEnabled, users } = store.auth;
+  const hasNewPassword = isEnabled && (users.get(caller.user)?.passwordRevision ?? 0) > caller.revision;
+  return !hasNewPassword && store.refusalOf(caller, { kind: 'root' }) === undefined;
+}
 
 /** The response to a membership request. `memberId` identifies the affected member. */
 export interface AdminAnswer {
@@ -49,7 +70,7 @@ export function encodeJson(value: AdminOperation | AdminAnswer | Failure): Uint8
   return new TextEncoder().encode(JSON.stringify(value));
 }
 
-const OPERATIONS: { readonly [Kind in AdminOperation['kind']]: Shape<Extract<AdminOperation, { kind: Kind }>> } = {
+const OPERATIONS: { readonly [Kind in AdminOperation['kind']]: Shape<Extract<AdminTask, { kind: Kind }>> } = {
   add: {
     kind: isText,
     request: {
@@ -74,11 +95,13 @@ const OPERATIONS: { readonly [Kind in AdminOperation['kind']]: Shape<Extract<Adm
   },
 };
 
+const isCaller: Check = (value) => hasShape<NamedAuthor>(value, { user: isText, revision: isInteger });
+
 /** Returns undefined if the data is malformed or the operation is unknown to this release. */
 export function decodeOperation(bytes: Uint8Array): AdminOperation | undefined {
   const { kind } = shaped<{ kind: string }>(bytes, { kind: isText }) ?? { kind: '' };
   if (!Object.hasOwn(OPERATIONS, kind)) return undefined;
-  return shaped<AdminOperation>(bytes, OPERATIONS[kind as AdminOperation['kind']]);
+  return shaped<AdminOperation>(bytes, { ...OPERATIONS[kind as AdminOperation['kind']], caller: [isCaller] });
 }
 
 const isCommandStatus: Check = (value) => value === null || value === NEVER || isInteger(value);

@@ -54,6 +54,8 @@ export class Reads {
   readonly #owner: ReadsOwner;
   #context: number;
   #count = 0;
+  /** Whether a read has been served since the start, which proves that this member has caught up once. */
+  hasServed = false;
   failedTotal = 0;
   /** Requests for a read index that were made again, for want of an answer. */
   reissuedTotal = 0;
@@ -107,6 +109,7 @@ export class Reads {
     const kept: ConfirmedBatch[] = [];
     for (const batch of this.#confirmed) (batch.index <= appliedIndex ? due : kept).push(batch);
     if (due.length === 0) return;
+    this.hasServed = true;
     this.#confirmed = kept;
     for (const batch of due) {
       this.#count -= batch.reads.length;

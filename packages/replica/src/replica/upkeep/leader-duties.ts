@@ -19,7 +19,7 @@ import {
   type Transience,
 } from '../members/membership.js';
 import type { Peers } from '../members/peers.js';
-import type { AdminAnswer, NeededRevisions } from '../requests/admin.js';
+import { type AdminAnswer, mayAdminister, type NeededRevisions, permissionDenied } from '../requests/admin.js';
 import type { AdminRequest, Proposed, Request, Requests } from '../requests/requests.js';
 import type { StateMachine } from '../state/state-machine.js';
 
@@ -72,6 +72,7 @@ export class LeaderDuties {
 
   perform(request: AdminRequest): void {
     const { operation } = request;
+    if (!this.#admits(request)) return;
     switch (operation.kind) {
       case 'add':
         this.#add(request, planAdd(this.#view(request), operation.request, this.#newMemberId()));
@@ -109,6 +110,18 @@ export class LeaderDuties {
         this.#succeed(request, this.#options.memberId);
         break;
     }
+  }
+
+  /** Judges the request's caller, at every attempt. If the result is false, the request has been refused or queued for a retry. */
+  #admits(request: AdminRequest): boolean {
+    const { caller } = request.operation;
+    if (caller === undefined) return true;
+    const { appliedTerm, store } = this.#owner.state();
+    // A new leader may lack committed changes to users until it has applied an entry of its own term.
+    if (appliedTerm !== this.#owner.raft.term) this.#retries.push(request);
+    else if (mayAdminister(store, caller)) return true;
+    else this.#owner.requests.end(request, permissionDenied);
+    return false;
   }
 
   /** Number of admin requests queued here. Requests.pending does not include them. */
