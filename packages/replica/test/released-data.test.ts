@@ -71,6 +71,12 @@ test('[D1] a log of version 0.1.0 opens when entries come before the hard state'
     await new Promise<void>((resolve) => disk.close(resolve));
   }));
 
+/** Returns the id of each lease, followed by its user. */
+function leasesOf({ door }: Member): string[] {
+  const leases = directDoor(door).store().leases();
+  return leases.map(({ lease, user = '' }) => `${lease}${user}`).toSorted();
+}
+
 /**
  * Authentication is enabled in this fixture. Its snapshot has anna's lease 1 with the key `leased`, lease 2 of the key `kept` with a TTL,
  * and lease 3 of a key with a TTL that a range deletion removed. Its log adds anna's lease 4, lease 5 like lease 3, and an early expiry of
@@ -78,12 +84,6 @@ test('[D1] a log of version 0.1.0 opens when entries come before the hard state'
  */
 test('the leases of version 0.3.0 stay as they are until the cluster version rises', { timeout: 60_000 }, () =>
   withFolder('leases-0.3.0.json.gz', async (dir) => {
-    const leasesOf = ({ door }: Member): string[] =>
-      directDoor(door)
-        .store()
-        .leases()
-        .map(({ lease, user = '' }) => `${lease}${user}`)
-        .toSorted();
     const formats = (): number[] =>
       readdirSync(dir, { recursive: true, encoding: 'utf8' })
         .filter((name) => name.endsWith('.snap'))
@@ -94,15 +94,15 @@ test('the leases of version 0.3.0 stay as they are until the cluster version ris
     try {
       assert.deepEqual(leasesOf(member), ['1', '2', '3', '4', '5']);
       await member.close();
-      let snapshots = 0;
-      const trace = { event: (name: string) => void (snapshots += name === 'snapshot-end' ? 1 : 0) };
+      const snapshots: string[] = [];
+      const trace = { event: (name: string) => void (name === 'snapshot-end' && snapshots.push(name)) };
       member = await open({ dir, name: 'm', snapshotLogBytesMin: 1, trace });
       while (leasesOf(member).length > 3) await sleep(10);
       const operation = { kind: 'lease-grant', lease: 6n, ttlSeconds: 1_000, timeMs: 0 } as const;
       const command = { operation, limits: undefined, author: { user: 'anna', revision: 100 } };
       await new Promise((resolve) => directDoor(member.door).execute(command, resolve));
-      for (const before = snapshots; snapshots < before + 2; await sleep(10))
-        await member.kv.put('more', 'x'.repeat(5_000));
+      // The first snapshot that ends from now on may have begun before the grant.
+      for (snapshots.length = 0; snapshots.length < 2; await sleep(10)) await member.kv.put('more', 'x'.repeat(5_000));
       await member.close();
       assert.equal(formats().at(-1), 5);
       member = await open({ dir, name: 'm' });

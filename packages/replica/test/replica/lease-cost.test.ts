@@ -71,39 +71,37 @@ describe('the leases of keys with a TTL', () => {
   });
 });
 
+function guarded(): VirtualCluster {
+  const cluster = new VirtualCluster(3, { userLeasesMax: 5 });
+  const leader = cluster.theLeader;
+  for (const user of ['root', 'anna', 'ben']) leader.ask({ kind: 'auth', change: 'add-user', user, passwordHash: '' });
+  leader.ask({ kind: 'auth', change: 'grant-role', user: 'root', role: 'root' });
+  leader.ask({ kind: 'auth', change: 'add-role', role: 'writer' });
+  leader.ask({ kind: 'auth', change: 'grant-permission', role: 'writer', type: 'write', key: 'k', rangeEnd: 'l' });
+  leader.ask({ kind: 'auth', change: 'grant-role', user: 'anna', role: 'writer' });
+  leader.ask({ kind: 'auth', change: 'enable', tokenKey: Buffer.alloc(32) });
+  cluster.catchUp();
+  return cluster;
+}
+
+/** Submits all operations at once through a follower. Returns the kind of each response, or the message of its failure. */
+function as(cluster: VirtualCluster, user: string, operations: readonly Command['operation'][]): string[] {
+  const { replica, store } = cluster.followers.find((member) => member.replica) as VirtualMember;
+  const author = { user, revision: store.auth.revision };
+  const outcomes: string[] = [];
+  for (const operation of operations) {
+    replica?.execute(encodeCommand(nodePlatform, { operation, limits: undefined, author }), (result) => {
+      outcomes.push(result.ok ? result.value.kind : result.message);
+    });
+  }
+  cluster.until(() => outcomes.length === operations.length);
+  return outcomes.toSorted();
+}
+
+const grants = (from: number, count: number) => Array.from({ length: count }, (_, n) => grant(BigInt(from + n)));
+const REFUSED = 'this user has 5 leases, and may have 5: revoke some, or raise QUORATE_USER_LEASES_MAX (userLeasesMax)';
+
 describe('the leases of a user', () => {
-  function guarded(): VirtualCluster {
-    const cluster = new VirtualCluster(3, { userLeasesMax: 5 });
-    const leader = cluster.theLeader;
-    for (const user of ['root', 'anna', 'ben'])
-      leader.ask({ kind: 'auth', change: 'add-user', user, passwordHash: '' });
-    leader.ask({ kind: 'auth', change: 'grant-role', user: 'root', role: 'root' });
-    leader.ask({ kind: 'auth', change: 'add-role', role: 'writer' });
-    leader.ask({ kind: 'auth', change: 'grant-permission', role: 'writer', type: 'write', key: 'k', rangeEnd: 'l' });
-    leader.ask({ kind: 'auth', change: 'grant-role', user: 'anna', role: 'writer' });
-    leader.ask({ kind: 'auth', change: 'enable', tokenKey: Buffer.alloc(32) });
-    cluster.catchUp();
-    return cluster;
-  }
-
-  /** Submits all operations at once through a follower. Returns the kind of each response, or the message of its failure. */
-  function as(cluster: VirtualCluster, user: string, operations: readonly Command['operation'][]): string[] {
-    const { replica, store } = cluster.followers.find((member) => member.replica) as VirtualMember;
-    const author = { user, revision: store.auth.revision };
-    const outcomes: string[] = [];
-    for (const operation of operations) {
-      replica?.execute(encodeCommand(nodePlatform, { operation, limits: undefined, author }), (result) => {
-        outcomes.push(result.ok ? result.value.kind : result.message);
-      });
-    }
-    cluster.until(() => outcomes.length === operations.length);
-    return outcomes.toSorted();
-  }
-
-  const grants = (from: number, count: number) => Array.from({ length: count }, (_, n) => grant(BigInt(from + n)));
-  const REFUSED =
-    'this user has 5 leases, and may have 5: revoke some, or raise QUORATE_USER_LEASES_MAX (userLeasesMax)';
-
   it('stop at the limit, also if they are granted at once or under a new leader', () => {
     const cluster = guarded();
     assert.deepEqual(as(cluster, 'anna', grants(1, 8)), [...Array(5).fill('lease'), ...Array(3).fill(REFUSED)]);

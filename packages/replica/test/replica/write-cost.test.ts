@@ -25,6 +25,10 @@ function times(count: number, write: Write): Write[] {
   return Array.from({ length: count }, () => write);
 }
 
+function leads({ replica }: VirtualMember): boolean {
+  return replica?.raft.role === 'leader';
+}
+
 /** Submits all writes at once. Returns the kind of each response, or the code of its error. */
 function burst(cluster: VirtualCluster, member: VirtualMember, writes: readonly Write[]): string[] {
   const answers = writes.map((write) => member.execute(write));
@@ -84,7 +88,6 @@ describe('concurrent writes under a quota', () => {
     for (const write of times(15, KEEP)) former.execute(write);
     cluster.until(() => followers.every(({ replica }) => replica?.raft.lastIndex === lastIndex));
     former.kill();
-    const leads = ({ replica }: VirtualMember): boolean => replica?.raft.role === 'leader';
     cluster.until(() => followers.some(leads));
     const next = followers.find(leads) as VirtualMember;
     assert.equal(next.store.get('key')?.version, 1, 'the inherited entries are not applied yet');
@@ -137,7 +140,12 @@ describe('small requests that do much work', () => {
     merges: computed('merge', '{"n":1}'),
     'merges that are refused': computed('merge', '{'),
     'puts that keep the value': KEEP,
-    'comparisons of a range': { kind: 'txn', compares: Array(15).fill(scan), success: [], failure: [] },
+    'comparisons of a range': {
+      kind: 'txn',
+      compares: Array.from({ length: 15 }, () => scan),
+      success: [],
+      failure: [],
+    },
   };
 
   function filled(snapshotLogBytesMin: number): VirtualCluster {
@@ -198,13 +206,16 @@ describe('small requests that do much work', () => {
     const cluster = new VirtualCluster(1);
     const member = cluster.theLeader;
     member.ask(putOf('key', DOCUMENT));
-    for (let round = 0; round < 20; round++) {
-      burst(cluster, member, times(20, KEEP));
-      member.ask({ kind: 'compact', revision: member.store.revision });
-    }
-    cluster.run(1_000);
+    const compactions = Array.from({ length: 20 }, (_, n): Write => ({ kind: 'compact', revision: 20 * (n + 1) }));
+    burst(
+      cluster,
+      member,
+      compactions.flatMap((compaction) => [...times(20, KEEP), compaction]),
+    );
+    member.put('later', 'this write takes the commit index to the disk');
     member.kill();
     let peakBytes = 0;
+    // oxlint-disable-next-line typescript/unbound-method -- the spy passes `this` on
     const { apply } = Store.prototype;
     const spy = mock.method(Store.prototype, 'apply', function (this: Store, ...given: Parameters<Store['apply']>) {
       peakBytes = Math.max(peakBytes, this.bytes);
