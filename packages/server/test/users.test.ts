@@ -7,7 +7,8 @@ import path from 'node:path';
 import { describe, it, test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
 import { nodePlatform, Store, SYSTEM } from '@quorate/replica/internal';
-import { AuditLog, aboutOf } from '../src/auth/audit.js';
+import { AuditLog } from '../src/auth/audit.js';
+import { aboutOf, fieldsOf } from '../src/auth/audit-about.js';
 import { CALLER_DEFAULTS, Callers } from '../src/auth/callers.js';
 import { FailedLogins } from '../src/auth/failed-logins.js';
 import { Jwt } from '../src/auth/jwt.js';
@@ -91,10 +92,10 @@ test('the audit log takes only harmless fields from a request', () => {
     lease: 7n,
     name: '',
   };
-  assert.deepEqual(aboutOf(request), { key: 'a', success: [{ requestPut: { key: 'b' } }], lease: '7' });
+  assert.deepEqual(aboutOf(fieldsOf(request)), { key: 'a', success: [{ requestPut: { key: 'b' } }], lease: '7' });
   const put = { key: Buffer.from('a'), lease: 1n };
-  assert.deepEqual(aboutOf({ ...put, ignoreLease: true, change: 'ADD' }), { key: 'a', change: 'ADD' });
-  assert.deepEqual(aboutOf({ ...put, ignoreLease: false, change: 'SET' }), { key: 'a', lease: '1' });
+  assert.deepEqual(fieldsOf({ ...put, ignoreLease: true, change: 'ADD' }), { key: 'a', change: 'ADD' });
+  assert.deepEqual(fieldsOf({ ...put, ignoreLease: false, change: 'SET' }), { key: 'a', lease: '1' });
 });
 
 /** Returns a store with the user anna. No password matches her password hash. */

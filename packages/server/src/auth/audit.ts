@@ -3,12 +3,12 @@
  *
  *     {"time":"…","user":"anna","address":"10.0.0.7:51234","call":"Put","about":{"key":"jobs/7"},"outcome":"ok"}
  *
- * Only the fields in ABOUT are taken from a request, so a value, a password or a token never gets here.
+ * audit-about.ts decides what `about` may contain.
  */
-import { isUtf8 } from 'node:buffer';
 import { appendFileSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';
-import { basicOf, type Callers, textOf } from './callers.js';
+import { TEXT_MAX } from './audit-about.js';
+import { basicOf, type Callers, type Credentials, textOf } from './callers.js';
 
 export interface AuditEntry {
   /** Undefined for an anonymous caller. */
@@ -18,6 +18,7 @@ export interface AuditEntry {
   /** host:port of the client. */
   readonly address: string;
   readonly call: string;
+  /** The keys, leases, users or members that the call concerned. A Txn that ran has only the branches that ran. */
   readonly about?: object | undefined;
   /** `ok`, or the reason why the request was denied or failed. */
   readonly outcome: string;
@@ -30,91 +31,31 @@ export interface AuditEntry {
 }
 
 export interface Audit {
+  /** Never throws. */
   record(entry: AuditEntry): void;
 }
 
 /** Only the server's own user may read the file. */
 const FILE_MODE = 0o600;
 
-/** Request fields that are safe to log. */
-const ABOUT: ReadonlySet<string> = new Set([
-  'key',
-  'rangeEnd',
-  'ID',
-  'lease',
-  'change',
-  'TTL',
-  'name',
-  'user',
-  'role',
-  'perm',
-  'permType',
-  'action',
-  'alarm',
-  'memberID',
-  'targetID',
-  'revision',
-  'peerURLs',
-  'version',
-  'success',
-  'failure',
-  'requestPut',
-  'requestDeleteRange',
-  'requestTxn',
-  'createRequest',
-]);
-/** Logged strings are truncated to TEXT_MAX characters, and lists to ITEMS_MAX items. */
-export const TEXT_MAX = 1024;
-const ITEMS_MAX = 100;
 /** Maximum characters buffered for a slow disk. Further lines are dropped and counted. */
 const WAITING_MAX = 16 * 1024 * 1024;
 
-/** Returns the audit fields that identify the caller. An unverified name is logged as `claimedUser`, because anyone can send it. */
-export function whoOf(
-  callers: Callers | undefined,
-  caller: ReturnType<Callers['identify']>,
-  authorization = '',
-): Pick<AuditEntry, 'user' | 'claimedUser'> {
-  if (caller === 'unchecked') {
-    const name = basicOf(authorization)?.name ?? '';
+type Who = Pick<AuditEntry, 'user' | 'claimedUser'>;
+
+/**
+ * Identifies a caller before the call runs, because the call may invalidate the caller's token. The returned function gives the audit
+ * fields afterwards, when a password that was still unchecked has been verified.
+ */
+export function whoOf(callers: Callers | undefined, credentials: Credentials): () => Who {
+  const before = callers?.identify(credentials);
+  return () => {
+    const caller = typeof before === 'object' ? before : callers?.identify(credentials);
+    if (caller !== 'unchecked') return { user: typeof caller === 'object' ? textOf(caller.user) : undefined };
+    const name = basicOf(credentials.authorization ?? '')?.name ?? '';
     // Do not log an unknown user name: it may be a password or token sent in the wrong field.
     return { user: undefined, claimedUser: callers?.hasUser(name) ? name.slice(0, TEXT_MAX) : undefined };
-  }
-  return { user: typeof caller === 'object' ? textOf(caller.user) : undefined };
-}
-
-/** Returns the request's fields that are safe to log, or undefined if there are none. */
-export function aboutOf(request: unknown): object | undefined {
-  return partOf(request) as object | undefined;
-}
-
-function partOf(request: unknown): unknown {
-  if (typeof request === 'string') return request === '' ? undefined : request.slice(0, TEXT_MAX);
-  if (typeof request === 'number') return request === 0 ? undefined : request;
-  if (typeof request === 'bigint') return request === 0n ? undefined : request.toString();
-  if (request instanceof Uint8Array) return request.length === 0 ? undefined : textOfBytes(request);
-  if (Array.isArray(request)) return listOf(request);
-  if (typeof request !== 'object' || request === null) return undefined;
-  const { ignoreLease } = request as { readonly ignoreLease?: unknown };
-  const fields = Object.entries(request)
-    .filter(([name]) => ABOUT.has(name))
-    // Omit put fields that have no effect: `lease` if ignore_lease is set, and `change` if it has its default value, SET.
-    .filter(([name, value]) => !(name === 'lease' && ignoreLease === true) && !(name === 'change' && value === 'SET'))
-    .map(([name, value]): readonly [string, unknown] => [name, partOf(value)])
-    .filter(([, value]) => value !== undefined);
-  return fields.length === 0 ? undefined : Object.fromEntries(fields);
-}
-
-/** Logs non-UTF-8 keys as base64, because decoding them as text would make different keys look identical. */
-function textOfBytes(bytes: Uint8Array): string | { readonly base64: string } {
-  const shown = Buffer.from(bytes.subarray(0, TEXT_MAX));
-  return isUtf8(bytes) ? shown.toString() : { base64: shown.toString('base64') };
-}
-
-function listOf(list: readonly unknown[]): readonly unknown[] | undefined {
-  const items = list.map(partOf).filter((item) => item !== undefined);
-  if (items.length > ITEMS_MAX) return [...items.slice(0, ITEMS_MAX), `and ${items.length - ITEMS_MAX} more`];
-  return items.length === 0 ? undefined : items;
+  };
 }
 
 /**
@@ -146,6 +87,14 @@ export class AuditLog implements Audit {
   }
 
   record(entry: AuditEntry): void {
+    try {
+      this.#add(entry);
+    } catch {
+      this.#lose(1);
+    }
+  }
+
+  #add(entry: AuditEntry): void {
     const line = `${JSON.stringify({ time: new Date().toISOString(), ...entry })}\n`;
     if (this.#target === 'stderr') {
       process.stderr.write(line);

@@ -1,6 +1,14 @@
 /** Adds an audit log entry for each etcd API call that writes data or is denied. */
-import { GRPC_CODES, type TxnRequest, type TxnResponse, type WatchRequest, type WatchResponse } from '@quorate/proto';
-import { type Audit, type AuditEntry, aboutOf, whoOf } from '../auth/audit.js';
+import {
+  type CampaignResponse,
+  GRPC_CODES,
+  type MemberAddResponse,
+  type TxnResponse,
+  type WatchRequest,
+  type WatchResponse,
+} from '@quorate/proto';
+import { type Audit, type AuditEntry, whoOf } from '../auth/audit.js';
+import { aboutOf, brieflyAbout, type Fields, fieldsOf, TEXT_MAX } from '../auth/audit-about.js';
 import type { Callers } from '../auth/callers.js';
 import { THROTTLED } from './login-failures.js';
 import type { CallContext, Duplex, RpcFailure, Served } from './service.js';
@@ -31,17 +39,28 @@ const READS: ReadonlySet<string> = new Set([
 const DENIED: ReadonlySet<number> = new Set([GRPC_CODES.PERMISSION_DENIED, GRPC_CODES.UNAUTHENTICATED]);
 
 /**
- * Errors with these messages also count as denied access. They are matched by message, because unrelated errors use the same gRPC codes.
+ * Errors with these messages also count as denied access. They are matched by message, because unrelated errors use the same gRPC codes,
+ * and the services for locks and elections send every error as UNKNOWN.
  */
 const DENIED_TEXTS: ReadonlySet<string> = new Set([
+  'etcdserver: permission denied',
+  'etcdserver: invalid auth token',
   'etcdserver: user name is empty',
   'etcdserver: user name not found',
   'etcdserver: authentication failed, invalid user ID or password',
   'etcdserver: revision of auth store is old',
 ]);
 
-type Result = Pick<AuditEntry, 'revision' | 'succeeded' | 'nestedSucceeded'>;
-type Recorder = (outcome: string, about?: object, result?: Result) => void;
+/** A write that fails with one of these codes was not applied. After any other code, such as a timeout, it may have been. */
+const REFUSED: ReadonlySet<number> = new Set([
+  GRPC_CODES.INVALID_ARGUMENT,
+  GRPC_CODES.NOT_FOUND,
+  GRPC_CODES.FAILED_PRECONDITION,
+  GRPC_CODES.OUT_OF_RANGE,
+]);
+
+type Details = Pick<AuditEntry, 'about' | 'revision' | 'succeeded' | 'nestedSucceeded'>;
+type Recorder = (outcome: string, details?: Details) => void;
 
 function isDenial({ code, message }: RpcFailure): boolean {
   return DENIED.has(code) || DENIED_TEXTS.has(message) || message.startsWith(THROTTLED);
@@ -50,22 +69,26 @@ function isDenial({ code, message }: RpcFailure): boolean {
 export function audited(served: readonly Served[], callers: Callers, audit: Audit): readonly Served[] {
   return served.map((one) => {
     const { name } = one.method;
-    const recorder = (call: CallContext): Recorder => {
-      const credentials = { authorization: authorizationOf(call), certificateName: call.certificateName };
-      // Identify the caller before the call runs, because the call may invalidate the caller's token. If that fails, for example because
-      // the password is not verified yet, try again after the call.
-      const before = callers.identify(credentials);
-      return (outcome, about, result) => {
-        const caller = typeof before === 'object' ? before : callers.identify(credentials);
-        const who = whoOf(callers, caller, credentials.authorization);
-        audit.record({ ...who, address: call.address ?? '', call: name, about, outcome, ...result });
+    const begin = (call: CallContext): { readonly record: Recorder; readonly isAdmitted: () => boolean } => {
+      const who = whoOf(callers, { authorization: authorizationOf(call), certificateName: call.certificateName });
+      return {
+        record: (outcome, { about, ...result } = {}) =>
+          audit.record({
+            ...who(),
+            address: call.address ?? '',
+            call: name,
+            about,
+            outcome: outcome.slice(0, TEXT_MAX),
+            ...result,
+          }),
+        isAdmitted: () => !callers.isNeeded || who().user !== undefined,
       };
     };
     if (one.kind === 'stream') {
       return {
         ...one,
         handler: (duplex: Duplex<unknown, unknown>, call: CallContext) =>
-          one.handler(watched(duplex, name, recorder(call)), call),
+          one.handler(watched(duplex, name, begin(call).record), call),
       };
     }
     return {
@@ -73,24 +96,29 @@ export function audited(served: readonly Served[], callers: Callers, audit: Audi
       // Disable the fast path: auditing needs the decoded request.
       direct: undefined,
       handler: (request, call, reply) => {
-        const about = aboutOf(request);
         // Do not log an unknown user name: it may be a password or token sent in the wrong field.
         const hidesName = name === 'Authenticate' && !callers.hasUser((request as { readonly name: string }).name);
-        const isRead = READS.has(name) || (name === 'Txn' && !changes(request as TxnRequest));
-        const record = recorder(call);
+        const fields = fieldsOf(request);
+        // The fields of a transaction are its writes.
+        const isRead = READS.has(name) || (name === 'Txn' && fields === undefined);
+        const { record, isAdmitted } = begin(call);
         one.handler(request, call, {
           ok: (message) => {
-            if (!isRead) record('ok', about, resultOf(name, message));
+            if (!isRead) record('ok', detailsOf(name, fields, message));
             reply.ok(message);
           },
           list: (list) => {
             const { response, header } = list;
             if (!isRead)
-              record('ok', about, resultOf(name, response.kind === 'txn' ? txnMessage(response, header) : list));
+              record('ok', detailsOf(name, fields, response.kind === 'txn' ? txnMessage(response, header) : list));
             reply.list(list);
           },
           fail: (failure) => {
-            if (!isRead || isDenial(failure)) record(failure.message, hidesName ? undefined : about);
+            const isDenied = isDenial(failure);
+            if (!isRead || isDenied) {
+              const describe = isDenied || REFUSED.has(failure.code) || !isAdmitted() ? brieflyAbout : aboutOf;
+              record(failure.message, { about: hidesName ? undefined : describe(fields) });
+            }
             reply.fail(failure);
           },
           whenRoom: (then) => reply.whenRoom(then),
@@ -100,25 +128,34 @@ export function audited(served: readonly Served[], callers: Callers, audit: Audi
   });
 }
 
-function resultOf(name: string, response: unknown): Result {
-  if (name !== 'Put' && name !== 'DeleteRange' && name !== 'Txn') return {};
-  const { header, succeeded } = response as TxnResponse;
-  if (name !== 'Txn') return { revision: header?.revision };
-  const nestedSucceeded = nestedOf(response as TxnResponse);
-  return { revision: header?.revision, succeeded, ...(nestedSucceeded.length > 0 && { nestedSucceeded }) };
+/** Describes a call that succeeded. The response tells which branches ran, and which key or id the member chose. */
+function detailsOf(name: string, fields: Fields | undefined, response: unknown): Details {
+  const withChosen = (chosen: unknown): Details => ({ about: aboutOf({ ...fields, ...fieldsOf(chosen) }) });
+  switch (name) {
+    case 'Put':
+    case 'DeleteRange':
+      return { about: aboutOf(fields), revision: (response as TxnResponse).header?.revision };
+    case 'Txn': {
+      const txn = response as TxnResponse;
+      const nestedSucceeded = nestedOf(txn);
+      const nested = nestedSucceeded.length > 0 && { nestedSucceeded };
+      return { about: aboutOf(fields, txn), revision: txn.header?.revision, succeeded: txn.succeeded, ...nested };
+    }
+    case 'LeaseGrant':
+    case 'Lock':
+      return withChosen(response);
+    case 'Campaign':
+      return withChosen((response as CampaignResponse).leader);
+    case 'MemberAdd':
+      return withChosen((response as MemberAddResponse).member);
+    default:
+      return { about: aboutOf(fields) };
+  }
 }
 
 function nestedOf({ responses }: TxnResponse): readonly boolean[] {
   return responses.flatMap(({ responseTxn }) =>
     responseTxn ? [responseTxn.succeeded].concat(nestedOf(responseTxn)) : [],
-  );
-}
-
-/** Whether any operation of the transaction writes, in either branch and at any depth. */
-function changes({ success, failure }: TxnRequest): boolean {
-  return [...success, ...failure].some(
-    ({ requestPut, requestDeleteRange, requestTxn }) =>
-      requestPut !== undefined || requestDeleteRange !== undefined || (requestTxn !== undefined && changes(requestTxn)),
   );
 }
 
@@ -130,7 +167,7 @@ function watched(duplex: Duplex<unknown, unknown>, name: string, report: Recorde
   const watches = new Map<number, object | undefined>();
   const follow = ({ watchId, created, canceled, cancelReason }: WatchResponse): void => {
     if (canceled) {
-      if (cancelReason !== '') report(cancelReason, created ? about : watches.get(watchId));
+      if (cancelReason !== '') report(cancelReason, { about: created ? about : watches.get(watchId) });
       if (!created) watches.delete(watchId);
     } else if (created) watches.set(watchId, about);
   };
@@ -139,7 +176,8 @@ function watched(duplex: Duplex<unknown, unknown>, name: string, report: Recorde
       duplex.onMessage((request) => {
         // Do not remember the request's fields for lease renewals. Several renewals can be in flight, so a permission error could be logged
         // with the fields of the wrong request.
-        if (name !== 'LeaseKeepAlive') about = aboutOf((request as WatchRequest).createRequest ?? request);
+        if (name !== 'LeaseKeepAlive')
+          about = brieflyAbout(fieldsOf((request as WatchRequest).createRequest ?? request));
         if (name === 'Snapshot') report('begun');
         listener(request);
       }),
@@ -157,7 +195,7 @@ function watched(duplex: Duplex<unknown, unknown>, name: string, report: Recorde
     pause: () => duplex.pause(),
     resume: () => duplex.resume(),
     end: (failure) => {
-      if (failure !== undefined && isDenial(failure)) report(failure.message, about);
+      if (failure !== undefined && isDenial(failure)) report(failure.message, { about });
       duplex.end(failure);
     },
   };

@@ -11,7 +11,7 @@ import type { RequestLimits } from '../auth/request-limits.js';
 import * as answers from '../listen/responses.js';
 import type { HttpRequest, HttpResponse, RequestHandler } from '../listen/types.js';
 import { Admission } from './admission.js';
-import { audited } from './audited.js';
+import { audited, type Note, noting } from './audited.js';
 import { authorizationOf, CallerGate, type Handlers } from './caller-gate.js';
 import { acceptsJson, ClusterCalls } from './cluster-calls.js';
 import { Health } from './health.js';
@@ -104,6 +104,7 @@ export class HttpApi implements RequestHandler {
     const handlersOver = (kv: Kv, cluster: Cluster, through: ServedDoor): Handlers => ({
       keys: new KeyCalls(kv, through, limits, this.#onFault),
       cluster: new ClusterCalls({ kv, cluster }, this.#onFault, founders),
+      noting: (note) => handlersOver(...noting(kv, cluster, note), through),
     });
     const own = handlersOver(member.kv, member.cluster, door);
     this.#own = own;
@@ -133,7 +134,8 @@ export class HttpApi implements RequestHandler {
     const { audit, callers, requestLimits } = this.#options;
     const refusal = requestLimits && this.#limit(request, requestLimits);
     if (refusal !== undefined) return refusal;
-    return audit === undefined ? this.#serve(request) : audited(audit, callers, request, this.#serve(request));
+    if (audit === undefined) return this.#serve(request);
+    return audited(audit, callers, request, (note) => this.#serve(request, note));
   }
 
   /**
@@ -142,20 +144,22 @@ export class HttpApi implements RequestHandler {
    */
   #limit(request: HttpRequest, limits: RequestLimits): HttpResponse | undefined {
     const { path, peer, headers } = request;
-    const isLimited = path.startsWith(KEY_PATH) || path.startsWith('/cluster/');
+    const isLimited =
+      path.startsWith(KEY_PATH) || path.startsWith('/cluster/') || path.startsWith('/register-follower');
     if (!isLimited || this.admission.isProven(request)) return undefined;
     const credentials = { authorization: authorizationOf(headers), certificateName: peer?.certificateName };
     const waitMs = limits.refuseFor(credentials, peer?.address ?? '');
     return waitMs === undefined ? undefined : answers.tooMany(waitMs);
   }
 
-  #serve(request: HttpRequest): Answer {
+  #serve(request: HttpRequest, note?: Note): Answer {
     const target = request.path;
     const mark = target.indexOf('?');
     const path = mark === -1 ? target : target.slice(0, mark);
     const query = mark === -1 ? '' : target.slice(mark + 1);
-    if (this.#gate === undefined) return this.#route(request, path, query, this.#own);
-    return this.#gate.authorize(request, path, (handlers) => this.#route(request, path, query, handlers));
+    const route = (handlers: Handlers | undefined): Answer =>
+      this.#route(request, path, query, note === undefined ? handlers : handlers?.noting(note));
+    return this.#gate === undefined ? route(this.#own) : this.#gate.authorize(request, path, route);
   }
 
   #route(request: HttpRequest, path: string, query: string, handlers: Handlers | undefined): Answer {

@@ -1,6 +1,13 @@
-/** Adds an audit log entry for each HTTP API request that writes data or is denied. */
+/**
+ * Adds an audit log entry for each HTTP API request that asks the member for a change or is denied.
+ *
+ * The entry never comes from the request's body, which a second parser might read differently. It has the arguments with which the
+ * handler called the member.
+ */
+import type { Cluster, Kv } from '@quorate/replica';
 import { RareReports } from '@quorate/replica/internal';
-import { type Audit, aboutOf, TEXT_MAX, whoOf } from '../auth/audit.js';
+import { type Audit, whoOf } from '../auth/audit.js';
+import { aboutOf, brieflyAbout, fieldsOf, TEXT_MAX } from '../auth/audit-about.js';
 import type { Callers } from '../auth/callers.js';
 import type { ForeignListener } from '../listen/early-answers.js';
 import { Peer } from '../listen/peer.js';
@@ -11,27 +18,90 @@ import { decodeKeySegment } from './key-path.js';
 const KEYS = '/key/';
 const DENIED: ReadonlySet<number> = new Set([401, 403, 429]);
 
+/** Receives the arguments of a change that a handler asks of the member. */
+export type Note = (change: object) => void;
+
+/** For each method that makes a change, a function that describes the change. Reads are undefined. */
+type Descriptions<Api> = {
+  readonly [Name in keyof Api]: Api[Name] extends (...given: infer Given) => unknown
+    ? ((...given: Given) => object) | undefined
+    : never;
+};
+
+const ofKey = (key: string | Uint8Array): object => ({ key: Buffer.from(key) });
+const ofMember = (ID?: number): object => ({ ID: BigInt(ID ?? 0) });
+
+const KV: Descriptions<Kv> = {
+  get: undefined,
+  range: undefined,
+  put: ofKey,
+  create: ofKey,
+  compareAndSet: ofKey,
+  delete: ofKey,
+  compact: (revision) => ({ revision }),
+  execute: ({ operation }) => operation,
+};
+
+const CLUSTER: Descriptions<Cluster> = {
+  status: undefined,
+  members: undefined,
+  join: (request) => request,
+  add: (request) => request,
+  update: (id, peerUrls) => ({ ...ofMember(id), peerUrls }),
+  promote: ofMember,
+  remove: ofMember,
+  transferLeadership: ofMember,
+};
+
+/** Returns the same APIs, which also pass each change to `note` before they make it. */
+export function noting(kv: Kv, cluster: Cluster, note: Note): readonly [Kv, Cluster] {
+  const wrap = <Api extends object>(api: Api, descriptions: Descriptions<Api>): Api => {
+    type Method = (...given: readonly unknown[]) => object;
+    const methods = Object.entries(descriptions as Record<string, Method | undefined>).map(([name, describe]) => [
+      name,
+      (...given: readonly unknown[]) => {
+        if (describe !== undefined) note(describe(...given));
+        return (api[name as keyof Api] as Method)(...given);
+      },
+    ]);
+    return Object.fromEntries(methods) as Api;
+  };
+  return [wrap(kv, KV), wrap(cluster, CLUSTER)];
+}
+
+/** Serves a request, and records it. `serve` must use handlers whose APIs come from noting(). */
 export async function audited(
   audit: Audit,
   callers: Callers | undefined,
   request: HttpRequest,
-  answer: Promise<HttpResponse> | HttpResponse,
+  serve: (note: Note) => Promise<HttpResponse> | HttpResponse,
 ): Promise<HttpResponse> {
-  const response = await answer;
-  const { method, peer } = request;
-  if (method === 'GET' && !DENIED.has(response.status)) return response;
-  const authorization = authorizationOf(request.headers);
-  const caller = callers?.identify({ authorization, certificateName: peer?.certificateName });
-  const [path = ''] = request.path.split('?', 1);
-  const key = path.startsWith(KEYS) ? decodeKeySegment(path.slice(KEYS.length)) : undefined;
-  audit.record({
-    ...whoOf(callers, caller, authorization),
-    address: peer?.address ?? '',
-    call: `${method} ${key === undefined ? path : '/key'}`.slice(0, TEXT_MAX),
-    about: key === undefined ? request.body && aboutOf(jsonOf(request.body)) : aboutOf({ key }),
-    outcome: response.status < 300 ? 'ok' : `HTTP ${response.status}`,
-  });
-  return response;
+  const { method, peer, headers } = request;
+  const who = whoOf(callers, { authorization: authorizationOf(headers), certificateName: peer?.certificateName });
+  let change: object | undefined;
+  let status = 500;
+  try {
+    const response = await serve((noted) => {
+      change = noted;
+    });
+    ({ status } = response);
+    return response;
+  } finally {
+    const [path = ''] = request.path.split('?', 1);
+    // A refused join has status 500 unless the caller accepts JSON.
+    const isDenied = DENIED.has(status) || (change === undefined && path === '/register-follower' && status === 500);
+    if (change !== undefined || isDenied) {
+      const key = path.startsWith(KEYS) ? decodeKeySegment(path.slice(KEYS.length)) : undefined;
+      const fields = fieldsOf(change ?? (key && ofKey(key)));
+      audit.record({
+        ...who(),
+        address: peer?.address ?? '',
+        call: `${method} ${key === undefined ? path : '/key'}`.slice(0, TEXT_MAX),
+        about: isDenied ? brieflyAbout(fields) : aboutOf(fields),
+        outcome: status < 300 ? 'ok' : `HTTP ${status}`,
+      });
+    }
+  }
 }
 
 /**
@@ -50,12 +120,4 @@ export function auditedForeign(audit: Audit): ForeignListener {
       outcome: `foreign ${header}: ${value}`.slice(0, TEXT_MAX),
     });
   };
-}
-
-function jsonOf(body: Uint8Array): unknown {
-  try {
-    return JSON.parse(Buffer.from(body).toString());
-  } catch {
-    return undefined;
-  }
 }

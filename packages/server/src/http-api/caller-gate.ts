@@ -45,6 +45,8 @@ function needOf(method: string, path: string): Need {
 export interface Handlers {
   readonly keys: KeyCalls;
   readonly cluster: ClusterCalls;
+  /** Returns the same handlers for one audited request. They pass each change to `note`. */
+  noting(note: (change: object) => void): Handlers;
 }
 
 type Serve = (handlers: Handlers) => Answer;

@@ -1,0 +1,118 @@
+/**
+ * The field `about` of an audit line. It is built from decoded operations, never from a request's text, so it names what was executed.
+ *
+ * Only the fields in ABOUT are taken, so a value, a password or a token never gets into the log. A call that may have changed something
+ * is described in full, which the limit of a request's size bounds. Any other call gets at most BRIEF_MAX characters, because anyone can
+ * send one.
+ */
+import { isUtf8 } from 'node:buffer';
+import { createHash } from 'node:crypto';
+import type { TxnResponse } from '@quorate/proto';
+
+/** Request fields that are safe to log. */
+const ABOUT: ReadonlySet<string> = new Set([
+  'key',
+  'rangeEnd',
+  'ID',
+  'lease',
+  'change',
+  'TTL',
+  'ttlMs',
+  'name',
+  'user',
+  'role',
+  'perm',
+  'permType',
+  'action',
+  'alarm',
+  'memberID',
+  'targetID',
+  'revision',
+  'peerURLs',
+  'peerUrls',
+  'peerAddress',
+  'clientAddress',
+  'leader',
+  'version',
+  'success',
+  'failure',
+  'requestPut',
+  'requestDeleteRange',
+  'requestTxn',
+  'createRequest',
+]);
+/** Maximum length of a logged text or key. */
+export const TEXT_MAX = 1024;
+const BRIEF_MAX = 2048;
+
+/** The loggable fields of a request, copied from its buffers. Lists keep a gap for each item without such fields. */
+export type Fields = Readonly<Record<string, unknown>>;
+
+/** Returns the request's fields that are safe to log, or undefined if there are none. The decoders limit how deeply a request is nested. */
+export function fieldsOf(request: unknown): Fields | undefined {
+  return partOf(request) as Fields | undefined;
+}
+
+/** Describes a call in full. With the `response` of a transaction, the branches that did not run are left out. */
+export function aboutOf(fields: Fields | undefined, response?: TxnResponse): object | undefined {
+  return withoutGaps(response === undefined ? fields : branchesRun(fields, response)) as object | undefined;
+}
+
+/** Describes a call that changed nothing. */
+export function brieflyAbout(fields: Fields | undefined): object | undefined {
+  const about = aboutOf(fields);
+  const text = JSON.stringify(about ?? {});
+  return text.length <= BRIEF_MAX ? about : { truncated: text.slice(0, BRIEF_MAX) };
+}
+
+function partOf(request: unknown): unknown {
+  if (typeof request === 'string') return request === '' ? undefined : request.slice(0, TEXT_MAX);
+  if (typeof request === 'number') return request === 0 ? undefined : request;
+  if (typeof request === 'bigint') return request === 0n ? undefined : request.toString();
+  if (request instanceof Uint8Array) return request.length === 0 ? undefined : textOfBytes(request);
+  if (Array.isArray(request)) {
+    const items = request.map(partOf);
+    return items.some((item) => item !== undefined) ? items : undefined;
+  }
+  if (typeof request !== 'object' || request === null) return undefined;
+  const { ignoreLease } = request as { readonly ignoreLease?: unknown };
+  return objectOf(
+    Object.entries(request)
+      .filter(([name]) => ABOUT.has(name))
+      // Omit put fields that have no effect: `lease` if ignore_lease is set, and `change` if it has its default value, SET.
+      .filter(([name, value]) => !(name === 'lease' && ignoreLease === true) && !(name === 'change' && value === 'SET'))
+      .map(([name, value]) => [name, partOf(value)]),
+  );
+}
+
+/** Different keys must not look alike, so a key that is not UTF-8 is logged as base64, and a long key gets a digest. */
+function textOfBytes(bytes: Uint8Array): string | object {
+  const shown = Buffer.from(bytes.subarray(0, TEXT_MAX));
+  const text = isUtf8(bytes) ? shown.toString() : { base64: shown.toString('base64') };
+  if (bytes.length <= TEXT_MAX) return text;
+  return { start: text, bytes: bytes.length, sha256: createHash('sha256').update(bytes).digest('hex') };
+}
+
+function branchesRun(fields: Fields | undefined, { succeeded, responses }: TxnResponse): Fields {
+  const branch = succeeded ? 'success' : 'failure';
+  const operations = (fields?.[branch] ?? []) as readonly (Fields | undefined)[];
+  const run = operations.map((operation, index) => {
+    const nested = responses[index]?.responseTxn;
+    return nested === undefined
+      ? operation
+      : { requestTxn: branchesRun(operation?.['requestTxn'] as Fields | undefined, nested) };
+  });
+  return { [branch]: run };
+}
+
+function withoutGaps(part: unknown): unknown {
+  if (typeof part !== 'object' || part === null) return part;
+  if (!Array.isArray(part)) return objectOf(Object.entries(part).map(([name, value]) => [name, withoutGaps(value)]));
+  const items = part.map(withoutGaps).filter((item) => item !== undefined);
+  return items.length === 0 ? undefined : items;
+}
+
+function objectOf(fields: readonly (readonly [name: string, value: unknown])[]): Fields | undefined {
+  const present = fields.filter(([, value]) => value !== undefined);
+  return present.length === 0 ? undefined : Object.fromEntries(present);
+}
