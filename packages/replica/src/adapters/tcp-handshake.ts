@@ -9,6 +9,7 @@
  * the dialling member then retries with a version 1 hello (tcp-link.ts).
  *
  * A process that has not joined a cluster yet sends a membership query instead, and gets the peer's view of the cluster (tcp-query.ts).
+ * Members that have a join token prove it before the answer or the view (tcp-proof.ts).
  *
  * Other clients, such as browsers, port scanners and members of other clusters, are refused after at most a few hundred bytes.
  */
@@ -51,10 +52,6 @@ export interface Answer {
 /** Maximum body size of a handshake message, in every protocol version. */
 export const HANDSHAKE_BYTES_MAX = 512;
 
-const HELLO_MAGIC: readonly number[] = [0x51, 0x52, 0x54, 0x31]; // "QRT1"
-const ANSWER_MAGIC: readonly number[] = [0x51, 0x52, 0x54, 0x32]; // "QRT2"
-const QUERY_MAGIC: readonly number[] = [0x51, 0x52, 0x54, 0x33]; // "QRT3"
-const VIEW_MAGIC: readonly number[] = [0x51, 0x52, 0x54, 0x34]; // "QRT4"
 const ENVELOPE_BYTES = 12;
 /** Refusal reasons, indexed by their wire code. Code 0 means that the connection was accepted. */
 const REFUSALS: readonly (RefusalReason | undefined)[] = [
@@ -68,13 +65,32 @@ const REFUSALS: readonly (RefusalReason | undefined)[] = [
 /** Format version of membership queries and their responses. Adding JSON fields does not require a new version. */
 const QUERY_VERSION = 1;
 
-export type HandshakeSide = 'hello' | 'answer' | 'query' | 'view';
+export type HandshakeSide = 'hello' | 'answer' | 'query' | 'view' | 'challenge' | 'proof' | 'confirmation';
 
-const SIDES: Readonly<Record<HandshakeSide, { readonly magic: readonly number[]; readonly bytesMax: number }>> = {
-  hello: { magic: HELLO_MAGIC, bytesMax: HANDSHAKE_BYTES_MAX },
-  answer: { magic: ANSWER_MAGIC, bytesMax: HANDSHAKE_BYTES_MAX },
-  query: { magic: QUERY_MAGIC, bytesMax: HANDSHAKE_BYTES_MAX },
-  view: { magic: VIEW_MAGIC, bytesMax: DIRECTORY_BYTES_MAX },
+export interface HandshakeMessage {
+  readonly side: HandshakeSide;
+  readonly body: Uint8Array;
+  /** The bytes that arrived after the message. */
+  readonly rest: Uint8Array;
+}
+
+interface Kind {
+  readonly magic: readonly number[];
+  readonly bytesMax: number;
+}
+
+function kind(magic: string, bytesMax = HANDSHAKE_BYTES_MAX): Kind {
+  return { magic: [...Buffer.from(magic, 'latin1')], bytesMax };
+}
+
+const SIDES: Readonly<Record<HandshakeSide, Kind>> = {
+  hello: kind('QRT1'),
+  answer: kind('QRT2'),
+  query: kind('QRT3'),
+  view: kind('QRT4', DIRECTORY_BYTES_MAX),
+  challenge: kind('QRT5'),
+  proof: kind('QRT6'),
+  confirmation: kind('QRT7'),
 };
 
 /** Returns a member's address in a form that a handshake message can carry, or '' if the address has no such form. */
@@ -92,7 +108,7 @@ export function encodeHello(platform: Platform, hello: Hello): Uint8Array {
   writer.varint(hello.to);
   writer.u8(CHANNELS.indexOf(hello.channel));
   writer.shortString(hello.address, ADDRESS_CHARS_MAX);
-  return envelope(platform, HELLO_MAGIC, writer.take());
+  return envelope(platform, 'hello', writer.take());
 }
 
 /**
@@ -125,7 +141,7 @@ export function encodeAnswer(platform: Platform, answer: Answer): Uint8Array {
   writeVersions(writer, answer.speaks);
   writer.varint(answer.from);
   writer.u8(REFUSALS.indexOf(answer.refusal));
-  return envelope(platform, ANSWER_MAGIC, writer.take());
+  return envelope(platform, 'answer', writer.take());
 }
 
 /** Throws a WireError if the body is malformed. */
@@ -137,6 +153,11 @@ export function decodeAnswer(body: Uint8Array): Answer {
   if (code >= REFUSALS.length) throw new WireError(`no refusal has the code ${code}`);
   endOf(reader, speaks);
   return { speaks, from, refusal: REFUSALS[code] };
+}
+
+/** Returns the versions that the body of a hello or an answer offers. Throws a WireError if the body is malformed. */
+export function offerOf(body: Uint8Array): Versions {
+  return readVersions(new ByteReader(body));
 }
 
 function writeVersions(writer: ByteWriter, { lowest, highest }: Versions): void {
@@ -165,7 +186,7 @@ export function encodeQuery(platform: Platform, about: number): Uint8Array {
   const writer = new ByteWriter(platform);
   writer.varint(QUERY_VERSION);
   writer.varint(about);
-  return envelope(platform, QUERY_MAGIC, writer.take());
+  return envelope(platform, 'query', writer.take());
 }
 
 /** Returns the member id in a query, or undefined if the query's version is unsupported. Throws a WireError if malformed. */
@@ -182,7 +203,7 @@ export function encodeView(platform: Platform, json: Uint8Array): Uint8Array {
   const writer = new ByteWriter(platform);
   writer.varint(QUERY_VERSION);
   writer.bytes(json);
-  return envelope(platform, VIEW_MAGIC, writer.take(), DIRECTORY_BYTES_MAX);
+  return envelope(platform, 'view', writer.take());
 }
 
 /**
@@ -208,9 +229,7 @@ export class HandshakeReader {
   }
 
   /** Returns the message and the bytes after it, or undefined if more bytes are needed. Throws a WireError at the first wrong byte. */
-  push(
-    chunk: Uint8Array,
-  ): { readonly side: HandshakeSide; readonly body: Uint8Array; readonly rest: Uint8Array } | undefined {
+  push(chunk: Uint8Array): HandshakeMessage | undefined {
     const before = this.#gatheredBytes;
     const bytesMax = Math.max(...this.#sides.map((side) => SIDES[side].bytesMax));
     // Copy no more than the maximum message size. Any remaining bytes stay in the chunk.
@@ -239,12 +258,9 @@ export class HandshakeReader {
   }
 }
 
-function envelope(
-  platform: Platform,
-  magic: readonly number[],
-  body: Uint8Array,
-  bytesMax = HANDSHAKE_BYTES_MAX,
-): Uint8Array {
+/** Throws a RangeError if the body is too long for this kind of message. */
+export function envelope(platform: Platform, side: HandshakeSide, body: Uint8Array): Uint8Array {
+  const { magic, bytesMax } = SIDES[side];
   if (body.length > bytesMax) throw new RangeError(`a handshake of ${body.length} bytes`);
   const writer = new ByteWriter(platform);
   for (const byte of magic) writer.u8(byte);

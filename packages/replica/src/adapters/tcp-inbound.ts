@@ -1,6 +1,6 @@
 /**
  * One accepted connection: checks the peer's handshake message (the hello), answers it, and then receives frames. This side sends only
- * that answer and acknowledgements (tcp-link.ts).
+ * its part of the handshake and acknowledgements (tcp-link.ts).
  *
  * The hello must arrive within handshakeTimeoutMs, and at most a few hundred bytes are buffered for it. Malformed input closes the
  * connection and has no other effect.
@@ -12,17 +12,11 @@ import { WireError } from '../wire/error.js';
 import { DIRECTORY_BYTES_MAX } from '../wire/limits.js';
 import { commonVersion, FIRST_VERSION, type Versions } from '../wire/versions.js';
 import { readDirectly } from './direct-reads.js';
+import type { JoinToken } from './join-token.js';
 import { FRAME_HEADER_BYTES, FrameError, FrameParser } from './tcp-framing.js';
-import {
-  type Answer,
-  decodeHello,
-  decodeQuery,
-  encodeAnswer,
-  encodeView,
-  HandshakeReader,
-  type Hello,
-} from './tcp-handshake.js';
+import { type Answer, decodeHello, decodeQuery, encodeAnswer, encodeView, type Hello } from './tcp-handshake.js';
 import type { PeerCounters, TcpLimits } from './tcp-limits.js';
+import { AcceptingHandshake } from './tcp-proof.js';
 import { forget, later } from './timers.js';
 
 /** A one-byte acknowledgement that tells the sender its data is arriving. */
@@ -35,6 +29,7 @@ export interface TcpInboundOptions {
   readonly platform: Platform;
   readonly limits: TcpLimits;
   readonly versions: Versions;
+  readonly token: JoinToken | undefined;
   /** Decides whether to accept a peer, given its handshake message. Called only if the protocol versions are compatible. */
   readonly judge: (hello: Hello) => Answer['refusal'];
   /** Answers a query from a process that is not a member yet. */
@@ -57,6 +52,8 @@ export class TcpInbound {
   readonly remoteAddress: string;
   #hello: Hello | undefined;
   #counters: PeerCounters | undefined;
+  /** True if the peer runs an old release, and has not proved the join token. */
+  #isExcused = false;
   #ended = false;
   #received = false;
   #sweepsSilent = 0;
@@ -70,7 +67,7 @@ export class TcpInbound {
     this.remoteAddress = `${socket.remoteAddress ?? '?'}:${socket.remotePort ?? '?'}`;
     this.#parser = new FrameParser(platform, limits.frameBytesMax);
     this.#timer = later(() => this.#abort('no hello in time', true), limits.handshakeTimeoutMs).unref();
-    const handshake = new HandshakeReader(platform, 'hello', 'query');
+    const handshake = new AcceptingHandshake(options, options.versions);
     readDirectly(socket, 'large');
     socket.on('data', (chunk: Uint8Array) => this.#data(handshake, chunk));
     socket.on('error', (error) => {
@@ -90,6 +87,10 @@ export class TcpInbound {
   /** Called every keepaliveMs. */
   sweep(): void {
     if (this.#hello === undefined) return;
+    if (this.#isExcused && this.#options.token?.admitsOldCallers !== true) {
+      this.#abort('it has not proved the join token', false);
+      return;
+    }
     if (this.#received) {
       this.#received = false;
       this.#sweepsSilent = 0;
@@ -105,7 +106,7 @@ export class TcpInbound {
     this.#abort(reason, false);
   }
 
-  #data(handshake: HandshakeReader, chunk: Uint8Array): void {
+  #data(handshake: AcceptingHandshake, chunk: Uint8Array): void {
     if (this.#ended || this.#socket.destroyed) return;
     try {
       if (this.#hello === undefined) this.#greet(handshake, chunk);
@@ -117,7 +118,7 @@ export class TcpInbound {
     }
   }
 
-  #greet(handshake: HandshakeReader, chunk: Uint8Array): void {
+  #greet(handshake: AcceptingHandshake, chunk: Uint8Array): void {
     const { platform, memberId, versions, judge, onAccepted } = this.#options;
     const complete = handshake.push(chunk);
     if (complete === undefined) return;
@@ -143,6 +144,7 @@ export class TcpInbound {
       return;
     }
     this.#hello = hello;
+    this.#isExcused = complete.isExcused;
     this.#counters = onAccepted(this, hello);
     if (complete.rest.length > 0) this.#frames(hello, complete.rest);
   }

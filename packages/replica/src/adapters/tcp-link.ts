@@ -28,15 +28,18 @@ import type { RandomStream } from '../seams/random.js';
 import type { Tracer } from '../seams/trace.js';
 import { describeMismatch, nextOffer, type Versions } from '../wire/versions.js';
 import { FrameQueue, frameBytes } from './frame-queue.js';
+import type { JoinToken } from './join-token.js';
 import { FRAME_HEADER_BYTES, frameBatch, KEEPALIVE_FRAME } from './tcp-framing.js';
-import { type Answer, decodeAnswer, HandshakeReader, type RefusalReason } from './tcp-handshake.js';
+import { type Answer, decodeAnswer, type RefusalReason } from './tcp-handshake.js';
 import type { PeerCounters, TcpLimits } from './tcp-limits.js';
+import { DiallingHandshake } from './tcp-proof.js';
 import { forget, later } from './timers.js';
 
 export interface TcpLinkOptions {
   readonly peer: PeerAddress;
   readonly channel: Channel;
   readonly dial: (address: string) => Socket;
+  readonly token: JoinToken | undefined;
   readonly platform: Platform;
   readonly limits: TcpLimits;
   readonly jitter: RandomStream;
@@ -66,6 +69,8 @@ export class TcpLink {
   #failures = 0;
   /** The protocol versions that this link offered in its last handshake. */
   #offer: Versions;
+  /** True if the peer runs an old release, and has not proved the join token. */
+  #isExcused = false;
   #sweepsSilent = 0;
   #sweepsIdle = 0;
 
@@ -129,7 +134,8 @@ export class TcpLink {
     socket.on('close', () => {
       if (socket === this.#socket) this.#lost(reason);
     });
-    const handshake = new HandshakeReader(this.#options.platform, 'answer');
+    const { platform, token, hello } = this.#options;
+    const handshake = new DiallingHandshake({ platform, socket, token }, hello(offer), 'answer');
     socket.on('data', (chunk: Uint8Array) => {
       if (socket !== this.#socket) return;
       // After the handshake, any incoming byte is an acknowledgement that the peer is receiving.
@@ -137,7 +143,6 @@ export class TcpLink {
       else this.#answered(socket, handshake, chunk);
     });
     socket.on('drain', () => this.flush());
-    socket.write(this.#options.hello(offer));
   }
 
   /** Writes queued frames to the socket until its buffer reaches the `handoverBytes` limit. Writing resumes on the `drain` event. */
@@ -158,6 +163,10 @@ export class TcpLink {
     const { limits, channel } = this.#options;
     const socket = this.#socket;
     if (this.#state !== 'open' || socket === undefined) return;
+    if (this.#isExcused && this.#options.token?.mayHaveOldPeers !== true) {
+      socket.destroy(new Error('it has not proved the join token'));
+      return;
+    }
     // Reset the backoff only after the peer acknowledges data, not when it merely accepts the connection.
     if (this.#sweepsSilent === 0) this.#failures = 0;
     this.#sweepsSilent += 1;
@@ -198,13 +207,13 @@ export class TcpLink {
     socket.destroySoon();
   }
 
-  #answered(socket: Socket, handshake: HandshakeReader, chunk: Uint8Array): void {
+  #answered(socket: Socket, handshake: DiallingHandshake, chunk: Uint8Array): void {
     try {
       const complete = handshake.push(chunk);
       if (complete === undefined) return;
       const answer = decodeAnswer(complete.body);
       const offer = answer.refusal === 'version' ? nextOffer(this.#offer, answer.speaks) : undefined;
-      if (answer.refusal === undefined && answer.from === this.#options.peer.id) this.#opened();
+      if (answer.refusal === undefined && answer.from === this.#options.peer.id) this.#opened(complete.isExcused);
       else if (offer === undefined) this.#refused(socket, answer);
       else this.#dialAgain(socket, offer);
     } catch (error) {
@@ -212,12 +221,14 @@ export class TcpLink {
     }
   }
 
-  #opened(): void {
+  #opened(isExcused: boolean): void {
     forget(this.#timer);
     this.#state = 'open';
+    this.#isExcused = isExcused;
     this.#sweepsSilent = 1;
     this.#sweepsIdle = 0;
-    const { trace, peer, channel } = this.#options;
+    const { trace, peer, channel, token } = this.#options;
+    token?.notePeer(peer.id, isExcused);
     trace.event('network.connected', { peer: peer.id, channel, address: peer.address });
     this.flush();
   }

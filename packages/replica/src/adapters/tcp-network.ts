@@ -43,6 +43,8 @@ export interface TcpNetworkOptions {
   readonly memberId: number;
   /** Returns true for a member that was removed from the cluster. Connections from that member are refused with the reason `removed`. */
   readonly isRemoved: (id: number) => boolean;
+  /** Returns the cluster version, which decides whether old releases get in without the join token. Default: they do not. */
+  readonly clusterVersion?: (() => number) | undefined;
   readonly platform: Platform;
   /** Source of random numbers for the jitter of the reconnect backoff. Only its random stream named `network` is used. */
   readonly random: Random;
@@ -101,6 +103,7 @@ export class TcpNetwork implements Network {
   constructor(options: TcpNetworkOptions) {
     this.#options = options;
     this.#transport = options.transport ?? plainTransport;
+    if (this.#transport.token && options.clusterVersion) this.#transport.token.clusterVersion = options.clusterVersion;
     this.#limits = { ...TCP_LIMITS, ...options.limits };
     checkTcpLimits(this.#limits);
     this.#versions = options.versions ?? VERSIONS;
@@ -156,6 +159,7 @@ export class TcpNetwork implements Network {
       if (wanted.get(id)?.address === peer.address.address) continue;
       for (const link of peer.links.values()) link.close(false);
       this.#peers.delete(id);
+      if (!wanted.has(id)) this.#transport.token?.notePeer(id, false);
     }
     for (const [id, address] of wanted) {
       if (this.#peers.has(id)) continue;
@@ -235,6 +239,7 @@ export class TcpNetwork implements Network {
       peer: peer.address,
       channel,
       dial: (address) => this.#transport.dial(address),
+      token: this.#transport.token,
       platform,
       limits: this.#limits,
       jitter: this.#jitter,
@@ -267,6 +272,7 @@ export class TcpNetwork implements Network {
       limits: this.#limits,
       memberId,
       versions: this.#versions,
+      token: this.#transport.token,
       judge: (hello) => this.#judge(hello),
       view: (about) => this.#options.view?.(about) ?? new Uint8Array(0),
       onAccepted: (accepted, hello) => this.#accepted(accepted, hello),

@@ -5,16 +5,9 @@
 import type { Server, Socket } from 'node:net';
 import type { Platform } from '../seams/platform.js';
 import { VERSIONS } from '../wire/versions.js';
-import {
-  decodeHello,
-  decodeQuery,
-  decodeView,
-  encodeQuery,
-  encodeView,
-  HandshakeReader,
-  type Hello,
-} from './tcp-handshake.js';
+import { decodeHello, decodeQuery, decodeView, encodeQuery, encodeView, type Hello } from './tcp-handshake.js';
 import { TCP_LIMITS } from './tcp-limits.js';
+import { AcceptingHandshake, DiallingHandshake } from './tcp-proof.js';
 import { type HostPort, listenAt, plainTransport, type Transport } from './tcp-sockets.js';
 import { forget, later } from './timers.js';
 
@@ -29,7 +22,11 @@ export function askPeer(
 ): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
     const socket = transport.dial(address);
-    const reader = new HandshakeReader(platform, 'view');
+    const reader = new DiallingHandshake(
+      { platform, socket, token: transport.token },
+      encodeQuery(platform, about),
+      'view',
+    );
     const end = (error: Error | undefined, view?: Uint8Array): void => {
       forget(timer);
       signal?.removeEventListener('abort', onAbort);
@@ -53,7 +50,6 @@ export function askPeer(
         end(error as Error);
       }
     });
-    socket.write(encodeQuery(platform, about));
   });
 }
 
@@ -112,10 +108,14 @@ export class QueryListener {
       forget(timer);
       this.#sockets.delete(socket);
     });
-    const reader = new HandshakeReader(this.#platform, 'query', 'hello');
+    // A hello needs no proof here: it gets no answer, and can only keep this process from creating a second cluster.
+    const reader = new AcceptingHandshake(
+      { platform: this.#platform, socket, token: this.#transport.token },
+      undefined,
+    );
     socket.on('data', (chunk: Uint8Array) => {
       try {
-        const complete = reader.push(chunk);
+        const complete = socket.writableEnded ? undefined : reader.push(chunk);
         if (complete === undefined) return;
         if (complete.side === 'hello') {
           const hello = decodeHello(this.#platform, complete.body, VERSIONS);

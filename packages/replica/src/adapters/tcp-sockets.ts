@@ -1,5 +1,6 @@
 /** Creates the plain TCP sockets between members. See tcp-tls.ts for the TLS equivalent. */
 import { connect, createServer, type Server, type Socket } from 'node:net';
+import type { JoinToken } from './join-token.js';
 import { type Listening, listenAtHost } from './listen.js';
 
 export interface HostPort {
@@ -15,6 +16,8 @@ export interface Transport {
   server(onSocket: (socket: Socket) => void, connectionsMax: number): Server;
   /** Whether outbound connections begin with a TLS handshake. */
   readonly isSecure: boolean;
+  /** The secret that members prove to each other in their handshakes. */
+  readonly token?: JoinToken | undefined;
   /** Closes accepted connections that have not been passed to `onSocket` yet. */
   closeGreeting(): void;
 }

@@ -6,6 +6,7 @@
  */
 import { isIP, type Server, type Socket } from 'node:net';
 import { connect } from 'node:tls';
+import type { JoinToken } from './join-token.js';
 import { RareReports } from './rare-reports.js';
 import { TCP_LIMITS } from './tcp-limits.js';
 import { dialSocket, parseAddress, resetIfOwn, socketServer, type Transport } from './tcp-sockets.js';
@@ -33,6 +34,7 @@ class Refusal extends Error {}
 
 export class TlsTransport implements Transport {
   readonly isSecure = true;
+  readonly token: JoinToken | undefined;
   readonly #credentials: TlsCredentials;
   readonly #events: TlsTransportEvents;
   readonly #acceptors: TlsAcceptor[] = [];
@@ -46,7 +48,8 @@ export class TlsTransport implements Transport {
   readonly #dialled: RevocableConnections;
   readonly #reports = new RareReports(() => performance.now());
 
-  constructor(credentials: TlsCredentials, events: TlsTransportEvents) {
+  constructor(credentials: TlsCredentials, events: TlsTransportEvents, token?: JoinToken) {
+    this.token = token;
     this.#credentials = credentials;
     this.#events = events;
     this.#dialled = new RevocableConnections({ credentials }, (socket) => socket.destroy(new Refusal(REVOKED)));

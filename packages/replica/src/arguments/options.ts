@@ -16,6 +16,7 @@ import {
   callback,
   flag,
   integer,
+  invalidArgument,
   kind,
   listOf,
   memberName,
@@ -38,6 +39,10 @@ export interface PeerOptions {
   readonly advertise?: string;
   /** More addresses to listen on. */
   readonly alsoListen?: readonly string[];
+  /** Secret of all members, at least 16 characters. Members without certificates prove it to each other on every connection. */
+  readonly token?: string;
+  /** Whether other members must prove `token`. Use `optional` while a running cluster gets a new token. Default: `required`. */
+  readonly tokenProof?: 'required' | 'optional';
 }
 
 /** Return value of the `join` callback when no cluster exists yet. */
@@ -275,10 +280,18 @@ function isAddress(value: string, portMin: 0 | 1): boolean {
 
 export const segmentBytes: Check<number> = integer(64 * KiB, 1024 * MiB);
 
+/** Checks a token without showing it in the error. */
+const peerToken: Check<string> = (name, value) => {
+  if (typeof value === 'string' && value.length >= 16) return value;
+  throw invalidArgument(`${name} must be a string of at least 16 characters`);
+};
+
 const PEER: Shape<PeerOptions> = {
   listen: address(0),
   advertise: optional(address(1)),
   alsoListen: optional(listOf(address(1), 'a list of host:port')),
+  token: optional(peerToken),
+  tokenProof: optional(oneOf('required', 'optional')),
 };
 
 const tlsVersion: Check<'TLSv1.2' | 'TLSv1.3'> = oneOf('TLSv1.2', 'TLSv1.3');

@@ -41,7 +41,7 @@ export async function open(options: OpenOptions): Promise<Member> {
 /** Loads the TLS credentials, if any, and opens the member. Releases the credentials when the member stops. */
 async function openSecured(folder: OpenFolder, settings: MemberSettings): Promise<Member> {
   const trace = guardedTrace(settings.trace, settings.onFault);
-  const { transport, close } = await peerTransport(settings.tls, trace);
+  const { transport, close } = await peerTransport(settings, trace);
   try {
     const member = await openIn(folder, settings, transport, trace);
     void member.stopped.then(close);

@@ -1,8 +1,9 @@
-/** The connections between members: plain, or over TLS if the options say so. */
+/** The connections between members: plain or over TLS, with or without a join token. */
+import { JoinToken } from '../adapters/join-token.js';
 import { plainTransport, type Transport } from '../adapters/tcp-sockets.js';
 import type { TlsCredentials } from '../adapters/tls-credentials.js';
-import type { TlsOptions } from '../adapters/tls-options.js';
 import { invalidArgument } from '../arguments/kinds.js';
+import type { MemberSettings } from '../arguments/options.js';
 import type { Tracer } from '../seams/index.js';
 
 export interface PeerTransport {
@@ -12,8 +13,10 @@ export interface PeerTransport {
 }
 
 /** Creates the transport for peer connections. If a TLS file is unusable, rejects with a QuorateError that names the file. */
-export async function peerTransport(options: TlsOptions | undefined, trace: Tracer): Promise<PeerTransport> {
-  if (options === undefined) return { transport: plainTransport, close: () => {} };
+export async function peerTransport(settings: MemberSettings, trace: Tracer): Promise<PeerTransport> {
+  const { tls: options } = settings;
+  const token = joinTokenOf(settings, trace);
+  if (options === undefined) return { transport: { ...plainTransport, token }, close: () => {} };
   // Imported lazily, because loading node:tls takes several milliseconds.
   const [{ TlsTransport }, tls, { watchExpiry }] = await Promise.all([
     import('../adapters/tcp-tls.js'),
@@ -32,10 +35,14 @@ export async function peerTransport(options: TlsOptions | undefined, trace: Trac
   });
   const stopWarning = watchExpiry(credentials, (expiry) => trace.event('certificate-expires', { ...expiry }));
   for (const reason of credentials.unfitFor('serverAuth', 'clientAuth')) trace.event('certificate-unfit', { reason });
-  const transport = new TlsTransport(credentials, {
-    refused: (remote, reason) => trace.event('tls-refused', { remote, reason }),
-    failed: (address, reason) => trace.event('tls-failed', { address, reason }),
-  });
+  const transport = new TlsTransport(
+    credentials,
+    {
+      refused: (remote, reason) => trace.event('tls-refused', { remote, reason }),
+      failed: (address, reason) => trace.event('tls-failed', { address, reason }),
+    },
+    token,
+  );
   const close = (): void => {
     stopListening();
     stopWarning();
@@ -43,4 +50,14 @@ export async function peerTransport(options: TlsOptions | undefined, trace: Trac
     credentials.close();
   };
   return { transport, close };
+}
+
+function joinTokenOf({ peer, clusterVersionMax: versionMax }: MemberSettings, trace: Tracer): JoinToken | undefined {
+  if (peer?.token === undefined) return undefined;
+  return new JoinToken({
+    token: peer.token,
+    isOptional: peer.tokenProof === 'optional',
+    versionMax,
+    onRefused: (remote, reason) => trace.event('join-token-refused', { remote, reason }),
+  });
 }

@@ -58,8 +58,8 @@ export class RoundTrips {
       // Record nothing for a failed probe. Other metrics already show unreachable members.
       return;
     }
-    // TCP's handshake, the TLS 1.3 handshake and the query take one round trip each.
-    const roundTrips = this.#transport.isSecure ? 3 : 2;
+    // TCP's handshake and the query take one round trip each. So does the TLS 1.3 handshake, or else the proof of the join token.
+    const roundTrips = this.#transport.isSecure || this.#transport.token !== undefined ? 3 : 2;
     this.#histogram(id).observe((systemClock.nowMs() - begunMs) / 1000 / roundTrips);
   }
 

@@ -269,6 +269,7 @@ function makeNetwork(options: RunningOptions, listen: string, driver: () => Driv
     alsoListen: options.alsoListen.map(parseAddress),
     view: (about) => encodePeerView(driver().replica.peerView(about)),
     isRemoved: (id) => directory().isRemoved(id),
+    clusterVersion: () => driver().replica.state.store.clusterVersion,
     random: systemRandom,
     trace,
     versions: { ...VERSIONS, highest },

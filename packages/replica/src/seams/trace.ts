@@ -63,6 +63,8 @@ export interface TraceEvents {
   'tls-refused': { remote: string; reason: string };
   /** An outgoing connection failed because of a certificate problem. */
   'tls-failed': { address: string; reason: string };
+  /** A connection between members was ended because the other side did not prove the join token. */
+  'join-token-refused': { remote: string; reason: string };
   /** A member of another cluster dialled this member, and was refused. `address` is the caller's peer address. */
   'network.other-cluster': { clusterId: number; address: string };
   'network.listen-error': { reason: string };

@@ -23,6 +23,7 @@ export interface TlsConfig {
   readonly peerTlsAllowedHosts: readonly string[];
   readonly peerTlsPlain: 'refused' | 'allowed';
   readonly joinToken: string | undefined;
+  readonly joinTokenProof: 'required' | 'optional';
 }
 
 const file = text('the path of a file, without quotes around it', /^(?!(["'`]).*\1$)\P{Cc}+$/u);
@@ -106,7 +107,13 @@ export const tlsSettings: { readonly [K in keyof TlsConfig]: Setting<NonNullable
   joinToken: setting(
     'QUORATE_JOIN_TOKEN',
     text('16 to 256 printable characters without spaces', TOKEN),
-    'secret of all members: whoever joins over HTTP must know it, or have the certificate of a member',
+    'secret of all members: joining and connecting to the peer port need it, or the certificate of a member',
     { secret: true },
+  ),
+  joinTokenProof: setting(
+    'QUORATE_JOIN_TOKEN_PROOF',
+    choice('required', 'optional'),
+    'optional: the peer port also serves members without this token, while a running cluster changes it',
+    { default: 'required' },
   ),
 };

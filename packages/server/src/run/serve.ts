@@ -27,6 +27,7 @@ import type { Log } from './log.js';
 import { locateMembers } from './moved-members.js';
 import { openTls, type PortSecurity } from './open-tls.js';
 import { openUsers, type ServerUsers } from './open-users.js';
+import { warnIfPeerPortIsOpen } from './peer-port-warning.js';
 import { ForeignCallers, SecondClusterWatch } from './second-cluster-watch.js';
 import { secureStart } from './secure-start.js';
 
@@ -177,7 +178,9 @@ async function startWith(
   announceReady(member, log);
   const addresses = [config.serverAddress, ...(etcdOptions?.clientAddresses ?? [])];
   const requireCertificates = tls.isRequired && tls.clients?.requiresCertificate === true;
-  void secureStart(member, config, { addresses, requireCertificates }, log);
+  void secureStart(member, config, { addresses, requireCertificates }, log).then(() =>
+    warnIfPeerPortIsOpen(member, config, tls, log),
+  );
   const access = { security: tls.calls, token: config.joinToken };
   const hasCredentials = config.joinToken !== undefined || tls.members?.requiresCertificate === true;
   const second = new SecondClusterWatch({
@@ -242,6 +245,7 @@ async function openMember(
     peer: {
       listen: raftAddress,
       advertise: raftAdvertiseAddress ?? raftAddress,
+      ...(token !== undefined && { token, tokenProof: config.joinTokenProof }),
       ...(etcdOptions && { alsoListen: etcdOptions.peerAddresses }),
     },
     clientAddress,

@@ -37,6 +37,7 @@ const LEVELS: ReadonlyMap<string, Level> = new Map<TraceEventName, Level>([
   ['certificates-refused', 'error'],
   ['tls-refused', 'warn'],
   ['tls-failed', 'warn'],
+  ['join-token-refused', 'warn'],
   ['network.connection-dropped', 'warn'],
   ['network.listen-error', 'error'],
   ['slow-turn', 'warn'],
