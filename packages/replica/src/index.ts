@@ -85,7 +85,6 @@ export type { NewCluster, OpenOptions, PeerOptions } from './arguments/options.j
 export type { RestoredMember, RestoreOptions, SavedState } from './arguments/restore-options.js';
 export { type StaticCluster, type StaticMember, staticIds } from './arguments/static-cluster.js';
 export type { ClusterOptions } from './embedded/addresses.js';
-export { declareRoot } from './embedded/declared-auth.js';
 export type { MemberKv, MemberPutOptions } from './embedded/kv.js';
 export type { AuthPermission, MemberAuth } from './embedded/member-auth.js';
 export { MemberStore, open, openStandalone } from './embedded/member-store.js';

@@ -17,6 +17,7 @@ type Check = (member: Member) => Promise<string | undefined>;
 
 /** The key that the health checks read. It need not exist, because any answer counts as success. */
 const PROBE_KEY = 'health';
+const AWAITS_AUTH = 'authentication is not enabled yet';
 
 function readCheck(options: ReadOptions): Check {
   return async (member) => {
@@ -92,6 +93,8 @@ export class Health {
    * member runs alone while its former cluster still lists it.
    */
   misplaced: string | undefined;
+  /** Whether the member refuses clients because it has yet to enable authentication. */
+  awaitsAuth: () => boolean = () => false;
 
   /** All checks by type and name, including those that never ran. */
   readonly checks: readonly CheckCounts[] = [
@@ -112,6 +115,7 @@ export class Health {
     const parameters = new URLSearchParams(query);
     const reason =
       this.misplaced ??
+      (this.awaitsAuth() ? AWAITS_AUTH : undefined) ??
       (await healthReason(life, parameters.get('serializable') === 'true', parameters.getAll('exclude')));
     const body = JSON.stringify({ health: reason === '' ? 'true' : 'false', reason });
     if (reason !== '') {
@@ -137,6 +141,7 @@ export class Health {
     if (life.stopping) return textError(503, '[-]running failed: this member is stopping');
     if (life.member === undefined) return textError(503, '[-]running failed: starting');
     if (this.misplaced !== undefined) return textError(503, `[-]own_cluster failed: ${this.misplaced}`);
+    if (this.awaitsAuth()) return textError(503, `[-]running failed: ${AWAITS_AUTH}`);
     return this.#run('readyz', checks, life.member, query);
   }
 

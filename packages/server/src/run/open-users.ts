@@ -6,6 +6,7 @@ import { Callers, NO_RIGHTS } from '../auth/callers.js';
 import { RequestLimits } from '../auth/request-limits.js';
 import { errorFields } from '../common/error-fields.js';
 import type { AuthConfig } from '../config/auth-settings.js';
+import { declaresRoot } from '../config/root-relations.js';
 import type { Log } from './log.js';
 
 export interface ServerUsers {
@@ -17,7 +18,8 @@ export interface ServerUsers {
 
 /** The `member` callback returns the server's member, or undefined while the member is not open yet. */
 export async function openUsers(config: AuthConfig, log: Log, member: () => Member | undefined): Promise<ServerUsers> {
-  const callers = new Callers(() => member()?.door.rights() ?? NO_RIGHTS, await callerOptions(config));
+  const options = { ...(await callerOptions(config)), isAuthRequired: declaresRoot(config) };
+  const callers = new Callers(() => member()?.door.rights() ?? NO_RIGHTS, options);
   const { auditLog, userRequestsPerSecond: perUser, addressRequestsPerSecond: perAddress } = config;
   const hasLimits = perUser !== undefined || perAddress !== undefined;
   const requestLimits = hasLimits ? new RequestLimits(callers, { perUser, perAddress }) : undefined;

@@ -3,9 +3,9 @@ import { isIP } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Member } from '@quorate/replica';
 import { declareRoot } from '@quorate/replica/declared-auth';
+import type { ClientGate } from '@quorate/replica/internal';
 import { errorFields } from '../common/error-fields.js';
 import { parseAddress } from '../config/address.js';
-import { declaresRoot } from '../config/root-relations.js';
 import type { Config } from '../config/settings.js';
 import type { Log } from './log.js';
 
@@ -13,6 +13,7 @@ import type { Log } from './log.js';
 const RETRY_MS = 5_000;
 
 export interface ClientPorts {
+  readonly gate: Pick<ClientGate, 'awaitsAuth'>;
   /** The host:port of each listener for clients. */
   readonly addresses: readonly string[];
   /** True if no client gets in without a certificate. */
@@ -27,12 +28,13 @@ export async function secureStart(member: Member, config: Config, ports: ClientP
     try {
       await member.ready();
       if (member.door.rights().auth.isEnabled) return;
-      if (!declaresRoot(config)) return warnIfOpen(ports, log);
+      // If root has disabled authentication, it stays disabled.
+      if (!ports.gate.awaitsAuth) return warnIfOpen(ports, log);
       await declareRoot(member, config.rootPassword, config.raftTimeoutMs);
       return log.info('authentication is enabled, with the user root');
     } catch (error) {
       const isStopping = stopped.signal.aborted || (error as { readonly code?: unknown }).code === 'stopped';
-      if (isStopping || !declaresRoot(config)) return;
+      if (isStopping || !ports.gate.awaitsAuth) return;
       log.error(errorFields(error), 'cannot enable authentication, so no client is served');
       await delay(RETRY_MS, undefined, { signal: stopped.signal }).catch(() => {});
     }

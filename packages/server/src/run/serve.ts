@@ -5,7 +5,15 @@
  * Shutdown takes at most SERVER_SHUTDOWN_TIMEOUT. First the server fails `/readyz` and stops accepting connections. Requests in flight then
  * get up to half of the timeout to finish. Finally the member transfers leadership and stops, answering any remaining requests.
  */
-import type { JoinRequest, JoinResult, Member, NewCluster, OpenOptions, PeerOptions } from '@quorate/replica';
+import type {
+  JoinRequest,
+  JoinResult,
+  Member,
+  NewCluster,
+  OpenOptions,
+  PeerOptions,
+  ServedDoor,
+} from '@quorate/replica';
 import type { Cofounder } from '@quorate/replica/internal';
 import { errorFields } from '../common/error-fields.js';
 import { VERSION_BODY } from '../common/version.js';
@@ -175,12 +183,13 @@ async function startWith(
   const { member } = opened;
   api.attach(member, recordedFounders(config, member));
   etcd.attach(member);
-  announceReady(member, log);
+  const gate = users.callers.gateOf(member.door as ServedDoor);
+  api.health.awaitsAuth = () => gate.awaitsAuth;
   const addresses = [config.serverAddress, ...(etcdOptions?.clientAddresses ?? [])];
   const requireCertificates = tls.isRequired && tls.clients?.requiresCertificate === true;
-  void secureStart(member, config, { addresses, requireCertificates }, log).then(() =>
-    warnIfPeerPortIsOpen(member, config, tls, log),
-  );
+  const secured = secureStart(member, config, { gate, addresses, requireCertificates }, log);
+  void secured.then(() => warnIfPeerPortIsOpen(member, config, tls, log));
+  announceReady(member, secured, log);
   const access = { security: tls.calls, token: config.joinToken };
   const hasCredentials = config.joinToken !== undefined || tls.members?.requiresCertificate === true;
   const second = new SecondClusterWatch({
@@ -264,9 +273,9 @@ async function openMember(
   });
 }
 
-function announceReady(member: Member, log: Log): void {
+function announceReady(member: Member, secured: Promise<void>, log: Log): void {
   const startedAtMs = performance.now();
-  member.ready().then(
+  Promise.all([member.ready(), secured]).then(
     () => {
       const { id, role, leaderId } = member.cluster.status();
       log.info({ id, role, leaderId, afterMs: Math.round(performance.now() - startedAtMs) }, 'ready');
