@@ -42,6 +42,7 @@ export type { ReplicaOptions } from './replica/common/options.js';
 export { Driver, EscapedError, type HaltReason } from './replica/driver.js';
 export type { AddRequest } from './replica/members/membership.js';
 export type { PeerView } from './replica/members/peer-view.js';
+export { RESTORED_PREFIX, restoredMarks } from './replica/members/restores.js';
 export { type ClusterReport, type SecondCluster, secondCluster } from './replica/members/second-cluster.js';
 export type { ReplicaOwner, ReplicaSeams } from './replica/owner.js';
 export type { Replica } from './replica/replica.js';

@@ -1,6 +1,6 @@
 /** A leader removes members that have been silent for too long (QUORATE_REMOVE_ABSENT_AFTER). */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { mock, test } from 'node:test';
 import type { MemberMetrics } from '@quorate/replica';
 import { AbsentMembers } from '../src/run/absent-members.js';
 import { createLog } from '../src/run/log.js';
@@ -51,6 +51,20 @@ test('a member that is silent for long enough is removed, and one that was heard
 test('the expected members stay, however long they are silent', async () => {
   const scene = new Scene(3);
   assert.deepEqual(await scene.pass(600, 2), [1, 2, 3]);
+});
+
+test('a learner does not stand in for a silent voter, and is itself removed when it is silent', async () => {
+  const scene = new Scene(4);
+  scene.member.members = scene.member.members.map((member) => ({ ...member, voter: member.id !== 4 }));
+  assert.deepEqual(await scene.pass(600, 2, 4), [1, 2, 3, 4]);
+  assert.deepEqual(await scene.pass(600, 2), [1, 2, 3]);
+});
+
+test('a member that is removed for its absence may rejoin', async () => {
+  const scene = new Scene(4);
+  const remove = mock.method(scene.member.cluster, 'remove');
+  await scene.pass(70, 2, 3);
+  assert.deepEqual(remove.mock.calls[0]?.arguments, [4, { mayRejoin: true }]);
 });
 
 test('time in which this member stood still or did not lead counts for nothing', async () => {

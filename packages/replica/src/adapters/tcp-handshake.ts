@@ -15,6 +15,7 @@
  */
 
 import { readU32 } from '../codec/integers.js';
+import type { RestoredMark } from '../replica/members/restores.js';
 import type { Channel } from '../seams/network.js';
 import { CHANNELS } from '../seams/network.js';
 import type { Platform } from '../seams/platform.js';
@@ -34,7 +35,12 @@ export interface Hello {
   readonly channel: Channel;
   /** host:port at which the dialling member accepts connections; '' if the address does not fit into a handshake message. */
   readonly address: string;
+  /** The restored data directories that the dialling member knows (restores.ts). Absent if there are none. */
+  readonly restored?: readonly RestoredMark[];
 }
+
+/** First protocol version whose hello lists restored data directories. */
+const RESTORED_VERSION = 4;
 
 /**
  * Why a connection was refused. `other-member` means that the address belongs to a different member than the one dialled.
@@ -108,6 +114,7 @@ export function encodeHello(platform: Platform, hello: Hello): Uint8Array {
   writer.varint(hello.to);
   writer.u8(CHANNELS.indexOf(hello.channel));
   writer.shortString(hello.address, ADDRESS_CHARS_MAX);
+  if (hello.speaks.highest >= RESTORED_VERSION) writeRestored(writer, hello.restored ?? []);
   return envelope(platform, 'hello', writer.take());
 }
 
@@ -132,8 +139,22 @@ export function decodeHello(
   const channel = CHANNELS[reader.u8()];
   if (channel === undefined) throw new WireError('no such channel');
   const address = reader.shortString(platform, ADDRESS_CHARS_MAX, 'address');
+  const restored = speaks.highest >= RESTORED_VERSION ? readRestored(reader) : [];
   endOf(reader, speaks);
-  return { speaks, clusterId, from, to, channel, address };
+  return { speaks, clusterId, from, to, channel, address, ...(restored.length > 0 && { restored }) };
+}
+
+function writeRestored(writer: ByteWriter, marks: readonly RestoredMark[]): void {
+  writer.varint(marks.length);
+  for (const { id, mark } of marks) {
+    writer.varint(id);
+    writer.u32(mark);
+  }
+}
+
+function readRestored(reader: ByteReader): readonly RestoredMark[] {
+  const length = reader.count(5, 'restored directories');
+  return Array.from({ length }, () => ({ id: reader.varint(), mark: reader.u32() }));
 }
 
 export function encodeAnswer(platform: Platform, answer: Answer): Uint8Array {

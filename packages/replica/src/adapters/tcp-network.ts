@@ -12,6 +12,7 @@
  * Callers may also call flush() earlier.
  */
 import type { Server, Socket } from 'node:net';
+import { isOtherRestore, type RestoredMark } from '../replica/members/restores.js';
 import type { Channel, Network, NetworkInput, PeerAddress } from '../seams/network.js';
 import type { Platform } from '../seams/platform.js';
 import type { Random, RandomStream } from '../seams/random.js';
@@ -45,6 +46,8 @@ export interface TcpNetworkOptions {
   readonly isRemoved: (id: number) => boolean;
   /** Returns the cluster version, which decides whether old releases get in without the join token. Default: they do not. */
   readonly clusterVersion?: (() => number) | undefined;
+  /** Returns the restored data directories that this member knows. Default: none. */
+  readonly restored?: (() => readonly RestoredMark[]) | undefined;
   readonly platform: Platform;
   /** Source of random numbers for the jitter of the reconnect backoff. Only its random stream named `network` is used. */
   readonly random: Random;
@@ -247,7 +250,8 @@ export class TcpNetwork implements Network {
       versions: this.#versions,
       hello: (speaks) => {
         const address = helloAddress(this.#options.presentAddress?.() ?? this.#address);
-        return encodeHello(platform, { speaks, clusterId, from: memberId, to: id, channel, address });
+        const restored = this.#options.restored?.() ?? [];
+        return encodeHello(platform, { speaks, clusterId, from: memberId, to: id, channel, address, restored });
       },
       onUnreachable: () => this.#input?.unreachable(id),
       onRefused: (reason, why) => {
@@ -296,7 +300,8 @@ export class TcpNetwork implements Network {
    * accept an unknown peer's messages.
    */
   #judge(hello: Hello): RefusalReason | undefined {
-    if (hello.clusterId !== this.#options.clusterId) {
+    const isForked = isOtherRestore(this.#options.restored?.() ?? [], hello.restored ?? []);
+    if (hello.clusterId !== this.#options.clusterId || isForked) {
       this.#trace.event('network.other-cluster', { clusterId: hello.clusterId, address: hello.address });
       return 'other-cluster';
     }

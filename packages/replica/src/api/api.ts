@@ -168,6 +168,8 @@ export interface RemoveOptions {
    * - `unhealthy` if the voter to remove is live, and no quorum of the remaining voters has been connected for five seconds.
    */
   readonly isStrict?: boolean;
+  /** Lets the member rejoin by itself (QUORATE_REJOIN). By default, the member's data directory must be emptied first. */
+  readonly mayRejoin?: boolean;
 }
 
 export interface JoinRequest {
@@ -181,7 +183,7 @@ export interface JoinRequest {
    * If `instance` is omitted, an existing member is recognized by its name and address.
    */
   readonly instance?: string;
-  /** The member's id before its removal, if it rejoins. Such a member never bootstraps a cluster. */
+  /** The member's id before its removal, if it rejoins. Such a member never bootstraps, and joins only if its removal allows it. */
   readonly formerId?: number;
 }
 

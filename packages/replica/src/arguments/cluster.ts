@@ -57,7 +57,7 @@ function limited<Request extends JoinRequest>(check: Check<Request>): Check<Requ
 const joinRequest = limited(foreignRecord(JOIN));
 const addRequest = limited(record<AddRequest>({ ...JOIN, promoteWhenCaughtUp: optional(flag) }));
 const addByUrls = record<AddByUrls>({ peerUrls: publishedUrls, isLearner: optional(flag), isStrict: optional(flag) });
-const removeOptions = optionsOf<RemoveOptions>({ isStrict: optional(flag) });
+const removeOptions = optionsOf<RemoveOptions>({ isStrict: optional(flag), mayRejoin: optional(flag) });
 const promoteOptions = optionsOf<{ readonly learnerOnly?: boolean }>({ learnerOnly: optional(flag) });
 
 export const memberAddresses: Check<readonly MemberAddress[]> = listOf(

@@ -110,8 +110,8 @@ export class MemberCluster implements Cluster {
     await this.#administer({ kind: 'promote', id, learnerOnly: options.learnerOnly ?? false });
   }
 
-  async remove(id: number, { isStrict = false }: RemoveOptions = {}): Promise<void> {
-    await this.#administer({ kind: 'remove', id, isStrict });
+  async remove(id: number, { isStrict = false, mayRejoin = false }: RemoveOptions = {}): Promise<void> {
+    await this.#administer({ kind: 'remove', id, isStrict, mayRejoin });
   }
 
   async transferLeadership(target = 0): Promise<void> {
@@ -146,6 +146,6 @@ function addition(request: AddByUrls | (JoinRequest & { readonly promoteWhenCaug
     const { peerUrls, isLearner = false, isStrict = false } = request;
     return { kind: 'admit', request: { peerUrls, isLearner, isStrict } };
   }
-  const { name, peerAddress, clientAddress = '', instance = '', promoteWhenCaughtUp = false } = request;
-  return { kind: 'add', request: { name, peerAddress, clientAddress, instance, promoteWhenCaughtUp } };
+  const { name, peerAddress, clientAddress = '', instance = '', promoteWhenCaughtUp = false, formerId } = request;
+  return { kind: 'add', request: { name, peerAddress, clientAddress, instance, promoteWhenCaughtUp, formerId } };
 }

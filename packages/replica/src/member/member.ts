@@ -99,6 +99,7 @@ async function openIn(
       clusterId,
       memberId,
       peers,
+      instance,
       folderOfGivenId: cluster !== undefined || isListed ? instance : undefined,
       faulted: faultsTo(onFault),
       listen,

@@ -11,6 +11,7 @@ import type { MemberSettings } from '../arguments/options.js';
 import type { RecoveredState } from '../replica/boot/recovery.js';
 import { Driver, type HaltReason } from '../replica/driver.js';
 import { encodePeerView } from '../replica/members/peer-view.js';
+import { restoredMarks } from '../replica/members/restores.js';
 import type { Network, PeerAddress, Tracer } from '../seams/index.js';
 import type { OpenFolder } from '../start/open-folder.js';
 import { type Command, type Response, type Store, StoreCodecError } from '../store/index.js';
@@ -50,6 +51,7 @@ export interface RunningOptions extends MemberSettings {
   readonly transport: Transport;
   /** See ReplicaOptions. */
   readonly folderOfGivenId: string | undefined;
+  readonly instance: string;
   readonly trace: Tracer;
   readonly faulted: (error: unknown) => void;
 }
@@ -270,6 +272,7 @@ function makeNetwork(options: RunningOptions, listen: string, driver: () => Driv
     view: (about) => encodePeerView(driver().replica.peerView(about)),
     isRemoved: (id) => directory().isRemoved(id),
     clusterVersion: () => driver().replica.state.store.clusterVersion,
+    restored: () => restoredMarks(options, directory()),
     random: systemRandom,
     trace,
     versions: { ...VERSIONS, highest },

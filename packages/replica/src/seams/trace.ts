@@ -9,6 +9,8 @@ export interface TraceEvents {
   recovered: { snapshotIndex: number; appliedIndex: number; lastIndex: number };
   'log-torn-tail': { file: string; offset: number; bytes: number };
   'forced-new-cluster': { memberId: number; index: number | undefined };
+  /** `forceNewCluster` had no effect, because the last start had it too. */
+  'force-ignored': { advice: string };
   'waiting-for-members': { reason: string; problems: string };
   /** `leader` is 0 while no leader is known. */
   role: { role: string; term: number; leader: number };
@@ -65,7 +67,7 @@ export interface TraceEvents {
   'tls-failed': { address: string; reason: string };
   /** A connection between members was ended because the other side did not prove the join token. */
   'join-token-refused': { remote: string; reason: string };
-  /** A member of another cluster dialled this member, and was refused. `address` is the caller's peer address. */
+  /** A member of another cluster, or of another restore with this cluster's id, was refused. `address` is the caller's peer address. */
   'network.other-cluster': { clusterId: number; address: string };
   'network.listen-error': { reason: string };
   'network.connection-dropped': { connectionsMax: number };

@@ -19,6 +19,7 @@ import {
 } from '../arguments/restore-options.js';
 import { RestoredFolder } from '../replica/boot/restored-folder.js';
 import { Directory } from '../replica/members/directory.js';
+import { RESTORED_PREFIX } from '../replica/members/restores.js';
 import { restoredPosition } from '../replica/state/restore.js';
 import { encodeHead } from '../replica/state/state-stream.js';
 import type { DiskError } from '../seams/index.js';
@@ -231,7 +232,7 @@ class Target {
       disk.close(() => lock.release());
       throw error;
     }
-    const identity = { clusterId, memberId, name, instance: randomBytes(16).toString('hex') };
+    const identity = { clusterId, memberId, name, instance: RESTORED_PREFIX + randomBytes(16).toString('hex') };
     const seams = { disk, platform: nodePlatform };
     const folder = new RestoredFolder(seams, identity, restoredPosition(members), segmentBytes);
     this.#open = { lock, disk, folder };

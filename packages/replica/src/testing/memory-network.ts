@@ -12,6 +12,7 @@
  * receiver must copy any bytes that it keeps.
  */
 import { FrameQueue, frameBytes, type QueueLimits } from '../adapters/frame-queue.js';
+import { isOtherRestore, type RestoredMark } from '../replica/members/restores.js';
 import { CHANNELS, type Channel, type Network, type NetworkInput, type PeerAddress } from '../seams/network.js';
 import type { RandomStream } from '../seams/random.js';
 import { commonVersion, FIRST_VERSION, nextOffer, VERSIONS, type Versions } from '../wire/versions.js';
@@ -30,6 +31,8 @@ export interface MemoryEndpointOptions {
   /** Identifies the member's cluster. Members of different clusters refuse each other. */
   readonly clusterId?: number;
   readonly isRemoved?: (id: number) => boolean;
+  /** Returns the restored data directories that the member knows. Members of different restores refuse each other. */
+  readonly restored?: () => readonly RestoredMark[];
   /** Keeps the member's previous endpoint open. That endpoint can still send, but no longer receives. */
   readonly isBesideFormer?: boolean;
   /** Protocol versions of this member; default VERSIONS. */
@@ -337,6 +340,7 @@ export class MemoryEndpoint implements Network {
     const next = nextOffer(other.versions, this.versions);
     if (!reads(this.versions, other.versions) && (next === undefined || !reads(this.versions, next))) return 'version';
     if (this.#options.clusterId !== other.#options.clusterId) return 'other-cluster';
+    if (isOtherRestore(this.#options.restored?.() ?? [], other.#options.restored?.() ?? [])) return 'other-cluster';
     return this.#options.isRemoved?.(other.id) === true ? 'removed' : undefined;
   }
 

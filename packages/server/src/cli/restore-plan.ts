@@ -1,7 +1,10 @@
 /**
  * Derives the restored cluster's configuration from the same flags that `etcdctl snapshot restore` takes. The operator runs the command
  * once per member, with that member's name and the same backup file. Every run computes the same cluster id and member ids.
+ *
+ * A cluster of one member has nobody to agree with, so each of its restores draws new ids.
  */
+import { randomUUID } from 'node:crypto';
 import { type RestoredMember, type SnapshotSummary, type StaticMember, staticIds } from '@quorate/replica';
 import { restoredToken, type StaticIds } from '@quorate/replica/internal';
 import { parseInitialCluster } from '../config/urls.js';
@@ -56,7 +59,8 @@ export function planRestore(flags: RestoreFlags, saved: SavedPosition): RestoreP
       `--initial-cluster has ${own.peerUrls.join(',')} for "${name}", --initial-advertise-peer-urls ${urls.join(',')}`,
     );
   }
-  const ids = idsOf(restoredToken(flags.initialClusterToken, { ...saved, bumpRevision }), members);
+  const token = members.length === 1 ? randomUUID() : flags.initialClusterToken;
+  const ids = idsOf(restoredToken(token, { ...saved, bumpRevision }), members);
   return {
     clusterId: ids.clusterId,
     name,

@@ -149,13 +149,13 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   rejoin: setting(
     'QUORATE_REJOIN',
     boolean,
-    'a removed member joins again with an empty folder when it starts; its old folder is kept as <folder>.removed',
+    'a member that was removed for its absence, or with --rejoin, joins again when it starts; its old data is kept as <folder>.removed',
     { default: false },
   ),
   removeAbsentAfterMs: setting(
     'QUORATE_REMOVE_ABSENT_AFTER',
     duration(1000, 1000 * HOUR_MS),
-    'the leader removes members that are silent for this long, such as 10m, but keeps QUORATE_EXPECT members (or 3)',
+    'the leader removes members that are silent for this long, such as 10m, but keeps QUORATE_EXPECT voters (or 3)',
   ),
   raftTimeoutMs: setting('SERVICE_RAFT_TIMEOUT', duration(1, HOUR_MS), 'longest time to join, and for one write', {
     default: 20_000,

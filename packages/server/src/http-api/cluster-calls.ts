@@ -13,7 +13,7 @@ import type { HttpRequest, HttpResponse } from '../listen/types.js';
 import { decodeStringFields } from './json-body.js';
 import { readOptions } from './key-calls.js';
 
-const REGISTRATION_FIELDS = ['follower_id', 'follower_addr', 'client_addr', 'instance'] as const;
+const REGISTRATION_FIELDS = ['follower_id', 'follower_addr', 'client_addr', 'instance', 'former_id'] as const;
 /** The store's errors for a caller who lacks the role `root`. */
 const DENIALS: ReadonlySet<string> = new Set(['user-empty', 'user-not-found', 'auth-old', 'permission-denied']);
 
@@ -52,6 +52,7 @@ export class ClusterCalls {
       peerAddress,
       ...(clientAddress === undefined ? {} : { clientAddress }),
       ...(instance === undefined ? {} : { instance }),
+      ...(fields.former_id === undefined ? {} : { formerId: Number(fields.former_id) }),
     };
     try {
       const result = await this.#cluster.join(join);
@@ -118,9 +119,11 @@ export class ClusterCalls {
     }
   }
 
-  async remove(idOrName: string, _query: string): Promise<HttpResponse> {
+  async remove(idOrName: string, query: string): Promise<HttpResponse> {
+    const rejoin = new URLSearchParams(query).get('rejoin') ?? 'false';
+    if (rejoin !== 'true' && rejoin !== 'false') return badRequest('rejoin must be true or false');
     return this.#withMember(idOrName, async (member) => {
-      await this.#cluster.remove(member.id);
+      await this.#cluster.remove(member.id, { mayRejoin: rejoin === 'true' });
       return answers.json(200, { removed: member });
     });
   }

@@ -1,9 +1,10 @@
 /**
  * Implements QUORATE_REMOVE_ABSENT_AFTER: the leader removes unresponsive members, one at a time, while the cluster is above its expected
- * size. Members that never return would otherwise still count towards the quorum size.
+ * size. Members that never return would otherwise still count towards the quorum size. A member that is removed in this way may rejoin.
  *
  *     expected 3, members node1 to node4, node4 is silent     remove node4
  *     expected 3, members node1 to node3, node3 is silent     wait for node3
+ *     the same, with node4 as a learner                       wait for node3: a learner cannot replace a voter
  */
 import type { Member, MemberStatus } from '@quorate/replica';
 import { memberIdText } from '../common/member-id.js';
@@ -13,7 +14,7 @@ const LOOK_EVERY_MS = 1000;
 
 export interface AbsenceOptions {
   readonly afterMs: number;
-  /** Minimum cluster size. No member is removed at or below it. */
+  /** Minimum number of voters, and of members. */
   readonly keep: number;
   readonly nowMs?: () => number;
 }
@@ -60,13 +61,15 @@ export class AbsentMembers {
   }
 
   #removeOne({ id: own, members }: MemberStatus, nowMs: number): void {
-    const { afterMs } = this.#options;
-    const absent = members.find(({ id }) => id !== own && nowMs - (this.#heard.get(id)?.atMs ?? nowMs) >= afterMs);
+    const { afterMs, keep } = this.#options;
+    const hasSpareVoter = members.filter(({ voter }) => voter).length > keep;
+    const spare = members.filter(({ id, voter }) => id !== own && (hasSpareVoter || !voter));
+    const absent = spare.find(({ id }) => nowMs - (this.#heard.get(id)?.atMs ?? nowMs) >= afterMs);
     if (absent === undefined) return;
     const about = { name: absent.name, id: memberIdText(absent.id), afterMs };
     this.#isRemoving = true;
     this.#member.cluster
-      .remove(absent.id)
+      .remove(absent.id, { mayRejoin: true })
       .then(
         () => this.#log.warn(about, 'removed a member that was absent for too long (QUORATE_REMOVE_ABSENT_AFTER)'),
         (error: unknown) =>

@@ -24,6 +24,7 @@ const LEVELS: ReadonlyMap<string, Level> = new Map<TraceEventName, Level>([
   ['member-replaced', 'warn'],
   ['waiting-for-members', 'info'],
   ['forced-new-cluster', 'warn'],
+  ['force-ignored', 'warn'],
   ['snapshot-end', 'info'],
   ['snapshot-installed', 'info'],
   ['snapshot-sent', 'info'],

@@ -12,7 +12,7 @@ function configure(member: ProcessMember, lines: string): void {
   appendFileSync(`${member.dataFolder}.env`, lines);
 }
 
-it('[M9] founders that were all removed bootstrap nothing, and rejoin through a later address', async (t) => {
+it('[M9] founders that were all removed bootstrap nothing, rejoin through a later address, and stay out after a removal by hand', async (t) => {
   const env = { QUORATE_EXPECT: '2', SERVICE_RAFT_LEADER: 'false', QUORATE_REJOIN: 'true' };
   const cluster = await startCluster({ size: 2, env });
   t.after(() => cluster.stop());
@@ -39,4 +39,13 @@ it('[M9] founders that were all removed bootstrap nothing, and rejoin through a 
   const lines = metrics.kind === 'answer' ? metrics.body.split('\n') : [];
   assert.ok(lines.includes(`quorate_cluster_info{cluster_id="${clusterId.toString(16)}"} 1`));
   assert.ok(lines.includes('quorate_second_cluster 0'));
+
+  await cluster.waitReady();
+  expectStatus(await removeMember(last, `${first.name}?rejoin=perhaps`), 400);
+  expectStatus(await removeMember(last, first.name), 200);
+  await first.waitExit();
+  first.start();
+  await first.waitLog(/node1 was removed by an operator/);
+  assert.equal((await first.waitExit()).code, 1);
+  assert.equal((await statusOf(last)).members.length, 1);
 });

@@ -72,8 +72,11 @@ const CALLER_MS = 1_500;
 const INSTANCE_PARTS = 4;
 const INSTANCE_DIGITS = 8;
 
+/** An empty file that exists if the last start had `forceNewCluster`. */
+const FORCED_FILE = 'forced';
+
 /** The files and directories that hold a member's data, apart from its identity. */
-export const MEMBER_DATA: readonly string[] = [WAL_DIRECTORY, SNAPSHOT_DIRECTORY];
+export const MEMBER_DATA: readonly string[] = [WAL_DIRECTORY, SNAPSHOT_DIRECTORY, FORCED_FILE];
 
 /** Runs the boot sequence. Throws StartRefused if the member must not start, or WalError if the folder has lost acknowledged data. */
 export function* boot(options: BootOptions, seams: BootSeams): Booting<Booted> {
@@ -88,7 +91,7 @@ export function* boot(options: BootOptions, seams: BootSeams): Booting<Booted> {
   const { clusterId, memberId } = identity;
   const log: WalOptions = { clusterId, memberId, segmentBytes, mustExist: true, clock: seams.clock };
   const logOptions = { ...log, onSync, onWrite };
-  if (options.forceNewCluster && !isFresh) yield* becomeOnlyMember(seams, logOptions);
+  yield* forceOnce(seams, logOptions, options.forceNewCluster, isFresh);
   const recovered = yield* recoverInSlices(seams, logOptions);
   const refusal = outgrown(recovered.state.store.clusterVersion, options.versions ?? VERSIONS);
   if (refusal !== undefined) throw new StartRefused(refusal);
@@ -216,11 +219,28 @@ function* recoverInSlices(seams: RecoverySeams, options: WalOptions): Booting<Re
   }
 }
 
+/**
+ * Applies `forceNewCluster` only at the first of several starts in a row that have it. A flag that stays in a unit after a recovery would
+ * otherwise split the new cluster at the next restart.
+ */
+function* forceOnce(seams: RecoverySeams, options: WalOptions, isForced: boolean, isFresh: boolean): Booting<void> {
+  const { disk, trace } = seams;
+  const wasForced = disk.list('').includes(FORCED_FILE);
+  if (isForced && wasForced) {
+    const advice = `the last start had --force-new-cluster too: remove the flag. To force again, delete the file \`${FORCED_FILE}\` in the data directory`;
+    trace.event('force-ignored', { advice });
+  }
+  if (isForced === wasForced) return;
+  if (isForced && !isFresh) yield* becomeOnlyMember(seams, options);
+  yield written((done) => (isForced ? disk.create(FORCED_FILE, 0, done) : disk.remove(FORCED_FILE, done)));
+  yield written((done) => disk.syncDirectory('', done));
+}
+
 /** Durably appends the entries that make this member the only one in its cluster. Idempotent, so it can be repeated after a crash. */
 function* becomeOnlyMember(seams: RecoverySeams, options: WalOptions): Booting<void> {
-  const { initial, wal } = yield* recoverInSlices(seams, options);
+  const { initial, wal, state } = yield* recoverInSlices(seams, options);
   yield written((done) => wal.whenStarted(done));
-  const plan = planSoleMember(initial, options.memberId);
+  const plan = planSoleMember(initial, options.memberId, state.store.clusterVersion);
   if (plan.kind === 'change') {
     yield written((done) => wal.append(plan.batch, done));
     seams.trace.event('forced-new-cluster', { memberId: options.memberId, index: plan.batch.hardState?.commit });

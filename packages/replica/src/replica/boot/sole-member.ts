@@ -10,7 +10,7 @@
  * ids, so those members are refused if they reconnect.
  *
  * Use the flag only if the cluster has permanently lost its majority. If the other members are still running, the result is two clusters
- * that share an id and refuse each other's connections.
+ * that share an id and refuse each other's connections (second-cluster.ts).
  */
 import {
   applyConfigChange,
@@ -25,7 +25,7 @@ import {
   type MemberId,
 } from '@quorate/raft';
 import type { WalBatch } from '../../wal/wal.js';
-import { SEVERED_CONTEXT } from '../members/directory.js';
+import { removalContext } from '../members/directory.js';
 
 /**
  * The plan for making this member the only one in its cluster.
@@ -37,7 +37,7 @@ export type SoleMemberPlan =
   | { readonly kind: 'change'; readonly batch: WalBatch }
   | { readonly kind: 'done' | 'stranger' };
 
-export function planSoleMember(initial: InitialState, self: MemberId): SoleMemberPlan {
+export function planSoleMember(initial: InitialState, self: MemberId, clusterVersion: number = 1): SoleMemberPlan {
   let { config } = initial.applied;
   let last = initial.compacted.index;
   for (const entry of initial.entries) {
@@ -47,7 +47,7 @@ export function planSoleMember(initial: InitialState, self: MemberId): SoleMembe
     }
   }
   if (!configMembers(config).includes(self)) return { kind: 'stranger' };
-  const changes = changesToSole(config, self);
+  const changes = changesToSole(config, self, removalContext({ barred: true, severed: true }, clusterVersion));
   if (changes.length === 0) return { kind: 'done' };
   const { term, vote } = initial.hardState;
   const entries = changes.map(
@@ -66,11 +66,11 @@ export function planSoleMember(initial: InitialState, self: MemberId): SoleMembe
  * Builds the configuration changes that leave `self` as the only member. They change one voter at a time, because a change by joint
  * consensus could not complete without the other members.
  */
-function changesToSole(config: ConfigState, self: MemberId): ConfigChange[] {
+function changesToSole(config: ConfigState, self: MemberId, severing: Uint8Array): ConfigChange[] {
   const changes: ConfigChange[] = [];
   let present = config;
   const take = (steps: ConfigChange['changes']): void => {
-    const context = steps.length === 0 ? new Uint8Array(0) : SEVERED_CONTEXT;
+    const context = steps.length === 0 ? new Uint8Array(0) : severing;
     const change: ConfigChange = { changes: steps, transition: 'auto', context };
     present = applyConfigChange(present, change);
     changes.push(change);

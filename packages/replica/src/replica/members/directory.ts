@@ -91,10 +91,28 @@ interface DirectoryRecord {
   readonly removed: readonly MemberId[];
   /** True if `--force-new-cluster` was used (see Directory.isSevered). Omitted when false. */
   readonly severed?: true;
+  /** The removed members that may not rejoin by themselves. Omitted when empty. */
+  readonly barred?: readonly MemberId[];
 }
 
-/** The `context` of a configuration change made by `--force-new-cluster` (sole-member.ts). An ordinary removal has an empty context. */
+/** The `context` of a configuration change made by `--force-new-cluster` (sole-member.ts) below BARRING_VERSION. */
 export const SEVERED_CONTEXT: Uint8Array = encodeMembers([]);
+
+/** First cluster version in which a removal can bar the member from rejoining. */
+const BARRING_VERSION = 4;
+
+export interface Removal {
+  /** True if the member may not rejoin by itself. */
+  readonly barred: boolean;
+  /** True if `--force-new-cluster` removes the member. */
+  readonly severed: boolean;
+}
+
+/** Encodes the `context` of a configuration change that removes a member. */
+export function removalContext({ barred, severed }: Removal, clusterVersion: number): Uint8Array {
+  if (barred && clusterVersion >= BARRING_VERSION) return new TextEncoder().encode(JSON.stringify({ barred, severed }));
+  return severed ? SEVERED_CONTEXT : new Uint8Array(0);
+}
 
 /**
  * First byte of a log entry that updates a member's name or addresses (a Publication). Store commands start with a version byte instead.
@@ -121,6 +139,7 @@ export function decodePublication(data: Uint8Array): Publication | undefined {
 export class Directory {
   readonly #members = new Map<MemberId, DirectoryMember>();
   readonly #removed = new Set<MemberId>();
+  readonly #barred = new Set<MemberId>();
   #isSevered = false;
   /** Cached results of encode() and list(), which are called often. Cleared on every change. */
   #encoded: Uint8Array | undefined;
@@ -153,6 +172,11 @@ export class Directory {
     return this.#removed.has(id);
   }
 
+  /** True if the member was removed and may not rejoin by itself. */
+  isBarred(id: MemberId): boolean {
+    return this.#barred.has(id);
+  }
+
   /** True if `--force-new-cluster` has removed the other members (sole-member.ts). They may still be running with the same cluster id. */
   get isSevered(): boolean {
     return this.#isSevered;
@@ -162,13 +186,15 @@ export class Directory {
   applyConfigChange(change: ConfigChange, config: ConfigState): void {
     this.#changed();
     const added = change.context.length === 0 ? undefined : decodeMembers(change.context);
-    if (added?.length === 0) this.#isSevered = true;
+    const removal = shaped<Removal>(change.context, { barred: isFlag, severed: isFlag });
+    if (added?.length === 0 || removal?.severed === true) this.#isSevered = true;
     const present = new Set(configMembers(config));
     for (const member of added ?? []) {
       if (present.has(member.id)) this.#members.set(member.id, member);
     }
     for (const { type, member: id } of change.changes) {
       const member = this.#members.get(id);
+      if (type === 'remove' && removal?.barred === true) this.#barred.add(id);
       if (type === 'add-voter' && member?.promoteWhenCaughtUp === true) {
         this.#members.set(id, { ...member, promoteWhenCaughtUp: false });
       }
@@ -216,7 +242,13 @@ export class Directory {
 
   #encode(): Uint8Array {
     const removed = [...this.#removed].toSorted((a, b) => a - b);
-    const record: DirectoryRecord = { members: this.list(), removed, ...(this.#isSevered ? { severed: true } : {}) };
+    const barred = removed.filter((id) => this.#barred.has(id));
+    const record: DirectoryRecord = {
+      members: this.list(),
+      removed,
+      ...(this.#isSevered ? { severed: true } : {}),
+      ...(barred.length > 0 ? { barred } : {}),
+    };
     return new TextEncoder().encode(JSON.stringify(record));
   }
 
@@ -233,6 +265,7 @@ export class Directory {
     const directory = new Directory();
     for (const member of record.members) directory.#members.set(member.id, complete(member));
     for (const id of record.removed) directory.#removed.add(id);
+    for (const id of record.barred ?? []) directory.#barred.add(id);
     directory.#isSevered = record.severed === true;
     return directory;
   }

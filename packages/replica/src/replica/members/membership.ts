@@ -26,6 +26,8 @@ export interface AddRequest {
   /** '' if the caller names no data folder. */
   readonly instance: string;
   readonly promoteWhenCaughtUp: boolean;
+  /** The member's id before its removal, if it rejoins by itself. */
+  readonly formerId?: MemberId | undefined;
 }
 
 /** A member by its URLs alone, as etcd adds one. */
@@ -76,8 +78,8 @@ interface Refused {
 export type Transience = false | 'new-leader' | 'silence';
 
 /** `newId` is an id that no member has or ever had. */
-export function planAdd(view: ClusterView, request: AddRequest, newId: MemberId): AddPlan {
-  const invalid = validate(request);
+export function planAdd(view: ClusterView, { formerId = 0, ...request }: AddRequest, newId: MemberId): AddPlan {
+  const invalid = validate(request) ?? (view.directory.isBarred(formerId) ? barred(request.name) : undefined);
   if (invalid !== undefined) return { kind: 'refused', failure: invalid, transient: false };
   const present = view.directory.byName(request.name);
   if (present !== undefined && isSameFolder(present, request)) return { kind: 'exists', member: present };
@@ -108,6 +110,13 @@ export function planAdd(view: ClusterView, request: AddRequest, newId: MemberId)
     if (unsafe !== undefined) return unsafe;
   }
   return { kind: 'change', change, member, replaces: present?.id };
+}
+
+function barred(name: string): Failure {
+  const message =
+    `${name} was removed by an operator. A member rejoins by itself only after a removal for absence, or one that allows it ` +
+    '(quorate member remove --rejoin). To add this member again, empty its data directory';
+  return failure('invalid-argument', 'invalid', message);
 }
 
 /**
@@ -239,15 +248,15 @@ function isCaughtUp(progress: { readonly match: number; readonly lastIndex: numb
   return progress.match >= progress.lastIndex * 0.9;
 }
 
-/** `isStrict`: by etcd's rules, and in its words. */
-export function planRemove(view: ClusterView, id: MemberId, isStrict = false): ChangePlan {
+/** `isStrict`: by etcd's rules, and in its words. `context` is the result of removalContext(). */
+export function planRemove(view: ClusterView, id: MemberId, isStrict = false, context?: Uint8Array): ChangePlan {
   if (view.directory.get(id) === undefined) return refused('member-not-found', `no member has the id ${id}`);
   if (isVoter(view.config, id)) {
     const unsafe = isStrict ? checkRemoval(view, id) : checkQuorum(view, id);
     if (unsafe !== undefined) return unsafe;
   }
   if (id === view.self) return { kind: 'hand-over' };
-  return { kind: 'change', change: singleChange('remove', id), event: 'member-removed' };
+  return { kind: 'change', change: singleChange('remove', id, context), event: 'member-removed' };
 }
 
 /** Without this voter a majority of the others must be up, or the cluster would stand still [M3]. */
@@ -280,8 +289,12 @@ function checkRemoval(view: ClusterView, removed: MemberId): Refused | undefined
   return unsafe && { ...unsafe, failure: failure('unhealthy', 'rejected', unsafe.failure.message) };
 }
 
-function singleChange(type: 'add-voter' | 'remove', member: MemberId): ConfigChange {
-  return { changes: [{ type, member }], transition: 'auto', context: new Uint8Array(0) };
+function singleChange(
+  type: 'add-voter' | 'remove',
+  member: MemberId,
+  context: Uint8Array = new Uint8Array(0),
+): ConfigChange {
+  return { changes: [{ type, member }], transition: 'auto', context };
 }
 
 function isSameFolder(present: DirectoryMember, request: AddRequest): boolean {

@@ -43,7 +43,9 @@ export function secondCluster(
   if (own.members.length === 0) return undefined;
   const met = others.map((other) => (other.clusterId === own.clusterId ? forked(own, other) : foreign(own, other)));
   if (diallingId !== undefined) {
-    const reason = `${describe(own)}, and cluster ${diallingId} dials its peer address`;
+    const caller =
+      diallingId === own.clusterId ? 'a member from another restore of the same backup' : `cluster ${diallingId}`;
+    const reason = `${describe(own)}, and ${caller} dials its peer address`;
     met.push({ reason, mustYield: own.members.length === 1 });
   }
   return met.find((one) => one?.mustYield === true) ?? met.find((one) => one !== undefined);

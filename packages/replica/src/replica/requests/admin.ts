@@ -34,7 +34,7 @@ type AdminTask =
   | { readonly kind: 'admit'; readonly request: AdmitRequest }
   | { readonly kind: 'update'; readonly id: MemberId; readonly peerUrls: readonly string[] }
   | { readonly kind: 'promote'; readonly id: MemberId; readonly learnerOnly?: boolean }
-  | { readonly kind: 'remove'; readonly id: MemberId; readonly isStrict?: boolean }
+  | { readonly kind: 'remove'; readonly id: MemberId; readonly isStrict?: boolean; readonly mayRejoin?: boolean }
   /** A `target` of 0 selects the voter with the longest log. */
   | { readonly kind: 'transfer'; readonly target: MemberId }
   | { readonly kind: 'publish'; readonly publication: Publication }
@@ -79,12 +79,13 @@ const OPERATIONS: { readonly [Kind in AdminOperation['kind']]: Shape<Extract<Adm
       clientAddress: isText,
       instance: isText,
       promoteWhenCaughtUp: isFlag,
+      formerId: [isInteger],
     },
   },
   admit: { kind: isText, request: { peerUrls: areTexts, isLearner: isFlag, isStrict: [isFlag] } },
   update: { kind: isText, id: isInteger, peerUrls: areTexts },
   promote: { kind: isText, id: isInteger, learnerOnly: [isFlag] },
-  remove: { kind: isText, id: isInteger, isStrict: [isFlag] },
+  remove: { kind: isText, id: isInteger, isStrict: [isFlag], mayRejoin: [isFlag] },
   transfer: { kind: isText, target: isInteger },
   publish: { kind: isText, publication: PUBLICATION },
   hold: { kind: isText, member: isInteger, revision: [isInteger], pausedRevision: [isInteger] },

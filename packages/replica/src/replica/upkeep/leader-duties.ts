@@ -5,7 +5,7 @@
 import { type ConfigChange, isLearner, isVoter, type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
 import type { RandomStream, Tracer } from '../../seams/index.js';
 import { type Failure, failure, success } from '../common/failure.js';
-import { encodePublication, type Publication } from '../members/directory.js';
+import { encodePublication, type Publication, removalContext } from '../members/directory.js';
 import {
   type AddPlan,
   type ChangePlan,
@@ -91,9 +91,15 @@ export class LeaderDuties {
         this.#change(request, planPromote(this.#view(request), id, this.#progress(id), learnerOnly), id);
         break;
       }
-      case 'remove':
-        this.#change(request, planRemove(this.#view(request), operation.id, operation.isStrict), operation.id);
+      case 'remove': {
+        const { id, isStrict, mayRejoin = false } = operation;
+        const context = removalContext(
+          { barred: !mayRejoin, severed: false },
+          this.#owner.state().store.clusterVersion,
+        );
+        this.#change(request, planRemove(this.#view(request), id, isStrict, context), id);
         break;
+      }
       case 'transfer':
         this.#transfer(request, operation.target);
         break;

@@ -3,11 +3,12 @@
 import type { ReplicaOptions } from '../common/options.js';
 import type { Directory, DirectoryMember, Publication } from '../members/directory.js';
 import { orderedPeerUrls, urlsOf } from '../members/peer-urls.js';
+import { RESTORED_PREFIX } from '../members/restores.js';
 import type { AdminOperation } from '../requests/admin.js';
 
 export type Publisher = Pick<
   ReplicaOptions,
-  'memberId' | 'name' | 'peerAddress' | 'isPeerSecure' | 'clientAddress' | 'clientUrls' | 'folderOfGivenId'
+  'memberId' | 'name' | 'peerAddress' | 'isPeerSecure' | 'clientAddress' | 'clientUrls' | 'folderOfGivenId' | 'instance'
 >;
 
 export class Publishing {
@@ -41,6 +42,9 @@ export function publicationOf(publisher: Publisher, directory: Directory): Publi
   const isPublished =
     known.name === name && known.clientAddress === clientAddress && clientUrls.join(',') === known.clientUrls.join(',');
   if (instance === undefined) {
+    if (known.instance === '' && publisher.instance?.startsWith(RESTORED_PREFIX) === true) {
+      return { id, instance: publisher.instance };
+    }
     if (!isPublished || known.peerAddress !== peerAddress) return { id, name, peerAddress, clientAddress, clientUrls };
   } else if (!isPublished || known.instance !== instance) {
     return { id, name, clientAddress, clientUrls, instance };
