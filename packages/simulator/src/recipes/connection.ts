@@ -5,11 +5,12 @@
  * If a call times out or the member dies, the call's outcome is unknown, and the next call chooses a member afresh. Watches resume after
  * the last revision that they reported.
  */
-import type { MemberDoor } from '@quorate/replica';
+import type { MemberDoor, PutWaiter, StoreRights } from '@quorate/replica';
 import {
-  type Command,
+  decodeCommand,
   encodeCommand,
   type Failure,
+  NO_AUTH,
   type Replica,
   type Response,
   type Result,
@@ -37,6 +38,9 @@ const REFUSED: Failure = { ok: false, code: 'no-leader', outcome: 'rejected', me
 const LOST_READ: Failure = { ok: false, code: 'timeout', outcome: 'rejected', message: 'the member was lost' };
 const LOST_WRITE: Failure = { ...LOST_READ, code: 'outcome-unknown', outcome: 'unknown' };
 
+/** The clusters of these runs have no users. */
+const NO_RIGHTS: StoreRights = { auth: NO_AUTH, refusalOf: () => undefined };
+
 type Answer<Value> = (result: Result<Value>) => void;
 
 export interface ConnectionOwner {
@@ -51,7 +55,7 @@ export interface ConnectionOwner {
 }
 
 export class Connection
-  implements Pick<MemberDoor, 'canWatch' | 'execute' | 'onStop' | 'read' | 'store' | 'timeMs' | 'watch'>
+  implements Pick<MemberDoor, 'canWatch' | 'onStop' | 'put' | 'read' | 'rights' | 'store' | 'timeMs' | 'watch'>
 {
   readonly canWatch = true;
   readonly #world: World;
@@ -67,16 +71,21 @@ export class Connection
     this.#owner = owner;
   }
 
-  execute({ operation }: Command, done: Answer<Response>): void {
+  rights(): StoreRights {
+    return NO_RIGHTS;
+  }
+
+  put(command: Uint8Array, waiter: PutWaiter): void {
+    const { operation } = decodeCommand(this.#world.platform, command);
     const isWrite = operation.kind === 'put' || operation.kind === 'txn';
     // Make each write's bytes unique, so that the simulator can detect a write that enters the log twice. A unique number is added to the
     // `keysMax` limit for this purpose. The limit is far too high to have any other effect.
     const limits = { keyBytesMax: NO_LIMIT, valueBytesMax: NO_LIMIT, keysMax: NO_LIMIT + this.#owner.nextNumber() };
     const data = encodeCommand(this.#world.platform, { operation, limits: isWrite ? limits : undefined });
-    this.#ask(
+    this.#ask<Response>(
       () => tell(operation),
       LOST_WRITE,
-      done,
+      (result) => waiter.done(result),
       (member, answer) => member.execute(data, answer),
     );
   }
