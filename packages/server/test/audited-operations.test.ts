@@ -6,7 +6,7 @@ import { SERVICES } from '@quorate/proto';
 import { type AuditEntry, AuditLog } from '../src/auth/audit.js';
 import { Callers, NO_RIGHTS } from '../src/auth/callers.js';
 import { RequestLimits } from '../src/auth/request-limits.js';
-import { HttpApi, type HttpApiOptions } from '../src/http-api/api.js';
+import { HttpApi } from '../src/http-api/api.js';
 import { guard } from './etcd/guarded-server.js';
 import { bytes, call, postJson, type RunningEtcd, runEtcd } from './etcd/support.js';
 import { FakeMember } from './fake-member.js';
@@ -14,19 +14,20 @@ import { FakeMember } from './fake-member.js';
 const { Put, Txn } = SERVICES['etcdserverpb.KV'];
 const ELECTION = SERVICES['v3electionpb.Election'];
 
+const LIMITS = { keyBytesMax: 100, valueBytesMax: 100, keysMax: 100 };
+
 const runAudited = (t: TestContext): Promise<RunningEtcd> => runEtcd(t, { isAudited: true });
 const put = (key: string): { requestPut: { key: Uint8Array } } => ({ requestPut: { key: bytes(key) } });
 const logged = (key: string): object => ({ requestPut: { key } });
 
 /** An HTTP API without sockets, and the entries that it records. */
-function httpApi(options: Partial<HttpApiOptions> = {}): {
+function httpApi(): {
   readonly entries: readonly AuditEntry[];
-  send(method: string, path: string, body?: string): Promise<number>;
+  readonly send: (method: string, path: string, body?: string) => Promise<number>;
 } {
   const entries: AuditEntry[] = [];
   const audit = { record: (entry: AuditEntry) => void entries.push(entry) };
-  const limits = { keyBytesMax: 100, valueBytesMax: 100, keysMax: 100 };
-  const api = new HttpApi(new FakeMember(), { limits, version: {}, audit, ...options });
+  const api = new HttpApi(new FakeMember(), { limits: LIMITS, version: {}, audit });
   const headers = { accept: 'application/json' };
   return {
     entries,
@@ -64,8 +65,11 @@ test('a join and a removal are recorded with their member, and a request for not
 
 test('the limit for addresses applies to joins without proof', async () => {
   const requestLimits = new RequestLimits(new Callers(() => NO_RIGHTS), { perUser: undefined, perAddress: 1 }, () => 0);
-  const { send } = httpApi({ requestLimits });
-  assert.deepEqual([await send('POST', '/register-follower'), await send('POST', '/register-follower')], [400, 429]);
+  const api = new HttpApi(new FakeMember(), { limits: LIMITS, version: {}, requestLimits });
+  const join = { method: 'POST', path: '/register-follower', headers: { accept: 'application/json' }, body: undefined };
+  assert.equal((await api.handle(join)).status, 400);
+  const { status, body } = await api.handle(join);
+  assert.deepEqual([status, JSON.parse(String(body))], [429, { error: 'busy', message: 'too many requests' }]);
 });
 
 test('a transaction is recorded with every write that ran, and with no other', async (t) => {

@@ -26,11 +26,11 @@ export class PasswordQueue {
 
   /** Queues a job. The job is skipped if isWanted() returns false when its turn comes. May reject with a PasswordsBusyError. */
   run<Value>(work: () => Promise<Value>, source: string = OWN, isWanted: () => boolean = () => true): Promise<Value> {
+    const begin = async (): Promise<Value> => {
+      if (!isWanted()) throw new PasswordsBusyError('the caller has given up');
+      return await work();
+    };
     return new Promise((resolve, reject) => {
-      const begin = async (): Promise<Value> => {
-        if (!isWanted()) throw new PasswordsBusyError('the caller has given up');
-        return await work();
-      };
       const line = this.#lines.get(source) ?? [];
       line.push({ run: () => begin().then(resolve, reject), reject });
       this.#lines.set(source, line);

@@ -144,12 +144,17 @@ export class HttpApi implements RequestHandler {
    */
   #limit(request: HttpRequest, limits: RequestLimits): HttpResponse | undefined {
     const { path, peer, headers } = request;
-    const isLimited =
-      path.startsWith(KEY_PATH) || path.startsWith('/cluster/') || path.startsWith('/register-follower');
+    const isJoin = path.startsWith('/register-follower');
+    const isLimited = isJoin || path.startsWith(KEY_PATH) || path.startsWith('/cluster/');
     if (!isLimited || this.admission.isProven(request)) return undefined;
     const credentials = { authorization: authorizationOf(headers), certificateName: peer?.certificateName };
     const waitMs = limits.refuseFor(credentials, peer?.address ?? '');
-    return waitMs === undefined ? undefined : answers.tooMany(waitMs);
+    if (waitMs === undefined) return undefined;
+    const refusal = answers.tooMany(waitMs);
+    // A joining member needs an error in JSON. It takes any other response for an address without a cluster, and might bootstrap one.
+    return isJoin && acceptsJson(request)
+      ? { ...refusal, ...answers.jsonError(429, 'busy', 'too many requests') }
+      : refusal;
   }
 
   #serve(request: HttpRequest, note?: Note): Answer {
