@@ -82,7 +82,7 @@ export const membership: readonly Mutant[] = [
     name: 'raised-by-the-newest',
     planted: 'cluster version: it is raised as soon as one member knows the next one',
     kind: 'crash',
-    edits: [inReplica('replica/upkeep/cluster-version', 'version = Math.min(version,', 'version = Math.max(version,')],
+    edits: [inReplica('replica/upkeep/cluster-version', 'Math.min(this.#versionMax,', 'Math.max(this.#versionMax,')],
     test: replicaTest('replica/cluster-version'),
   },
   {
