@@ -125,8 +125,8 @@ export const requests: readonly Mutant[] = [
       // compaction drop the latest delete. Normal compaction always keeps the latest change, which hides the bug.
       inReplica(
         'store/compaction',
-        'versions.modRevision(head) < pass.trimRevision',
-        'versions.modRevision(head) <= pass.trimRevision',
+        'versions.modRevision(head) < compactRevision',
+        'versions.modRevision(head) <= compactRevision',
       ),
       inReplica(
         'store/loader',
@@ -154,8 +154,8 @@ export const requests: readonly Mutant[] = [
     edits: [
       inReplica(
         'store/compaction',
-        'versions.modRevision(head) < pass.trimRevision',
-        'versions.modRevision(head) <= pass.trimRevision',
+        'versions.modRevision(head) < compactRevision',
+        'versions.modRevision(head) <= compactRevision',
       ),
     ],
     test: replicaTest('store/store.property'),

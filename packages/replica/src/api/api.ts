@@ -319,7 +319,10 @@ export interface StateSnapshot {
   readonly revision: number;
   /** Estimated length of the stream in bytes. */
   readonly bytesEstimate: number;
-  /** Produces the next piece of the stream, or undefined at the end. A piece may be empty, because each call does only limited work. */
+  /**
+   * Produces the next piece of the stream, or undefined at the end. A piece may be empty, because each call does only limited work. Throws
+   * a `busy` error if the member has aborted the snapshot because it held too much memory.
+   */
   next(): Uint8Array | undefined;
   /** Frees the snapshot's memory. Call this after reading the snapshot, or when abandoning it. Idempotent. */
   release(): void;

@@ -103,8 +103,8 @@ export interface Tuning {
    * - `revision`: keeps the number of revisions given in `historyRetentionRevisions`.
    * - `off`: keeps history regardless of its age.
    *
-   * In every mode, including `off`, history is compacted when it exceeds the memory limit `historyBytesMax`. That limit is quadrupled while
-   * a slow watch still needs the history.
+   * In every mode, including `off`, history is compacted when it exceeds the memory limit `historyBytesMax`. While a slow watch still needs the
+   * history, that limit is quadrupled, up to half of the quota that live data leaves free.
    */
   readonly historyMode: 'periodic' | 'revision' | 'off';
   /**

@@ -2,13 +2,13 @@
 import { NO_MEMBER } from '@quorate/raft';
 import { isVoter } from '@quorate/raft/internal';
 import { nodePlatform } from '../adapters/platform.js';
-import type { Consistency, DoorHeader, StateSnapshot, StoreRights } from '../api/api.js';
+import { type Consistency, type DoorHeader, QuorateError, type StateSnapshot, type StoreRights } from '../api/api.js';
 import { type Result, stopping, success } from '../replica/common/failure.js';
 import { SNAPSHOT_SLICE_BYTES } from '../replica/common/limits.js';
 import type { Replica } from '../replica/replica.js';
 import { type Behind, behindOf } from '../replica/requests/client-gate.js';
 import type { CommandWaiter, LongListener } from '../replica/requests/requests.js';
-import type { FrozenState } from '../replica/state/state-machine.js';
+import type { FrozenState, StateChunks } from '../replica/state/state-machine.js';
 import {
   type Command,
   type ErrorResponse,
@@ -216,7 +216,10 @@ function rethrow(error: unknown): never {
 /** Streams a point-in-time view of the state in the snapshot file format. Releases the view when done. */
 export function streamState(ids: FolderIds, state: FrozenState, revision: number): StateSnapshot {
   const framer = new SnapshotFramer(nodePlatform, ids, state.metadata);
-  const source = state.chunks();
+  let source: StateChunks | undefined = state.chunks();
+  state.allowAbort(() => {
+    source = undefined;
+  });
   let stage: 'header' | 'state' | 'over' = 'header';
   const release = (): void => {
     if (stage === 'over') return;
@@ -233,6 +236,7 @@ export function streamState(ids: FolderIds, state: FrozenState, revision: number
         stage = 'state';
         return framer.header;
       }
+      if (source === undefined) throw new QuorateError('busy', 'rejected', 'the snapshot was read too slowly');
       const chunk = source.next(SNAPSHOT_SLICE_BYTES);
       if (chunk !== undefined) return Buffer.concat(framer.blocks(chunk));
       release();

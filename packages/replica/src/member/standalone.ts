@@ -171,7 +171,7 @@ export class Standalone implements Member, StoreOwner {
     if (operation.kind === 'raise-revision') this.#watches.replaced();
     if (events.length > 0 || isPartial === true)
       this.#watches.publish(events, this.#store.revision, isPartial, deferred);
-    this.#store.sweep(1);
+    this.#store.sweep(Math.max(1, this.#store.debt.dueKeys));
     return applied;
   }
 

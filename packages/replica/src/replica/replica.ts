@@ -25,14 +25,7 @@ import { decodePeerMessage, type PeerMessage } from '../wire/index.js';
 import { Applier } from './applier.js';
 import type { RecoveredState } from './boot/recovery.js';
 import { type Failure, noLeader, type Result, stopping } from './common/failure.js';
-import {
-  FORWARD_ID_BOUND,
-  LEARNERS_MAX,
-  READ_CONTEXT_BOUND,
-  REPLICA_LIMITS,
-  SWEEP_KEYS_PER_TICK,
-  WATCH_SLICE,
-} from './common/limits.js';
+import { FORWARD_ID_BOUND, LEARNERS_MAX, READ_CONTEXT_BOUND, REPLICA_LIMITS, WATCH_SLICE } from './common/limits.js';
 import { type ReplicaOptions, raftOptions, resultsMaxOf } from './common/options.js';
 import { refuseNonsense, refuseNoSnapshot } from './incoming.js';
 import { Departure } from './members/departure.js';
@@ -58,6 +51,7 @@ import { FirstElection } from './upkeep/first-election.js';
 import { LeaderDuties } from './upkeep/leader-duties.js';
 import { Leaderless } from './upkeep/leaderless.js';
 import { LogWindow } from './upkeep/log-window.js';
+import { Maintenance } from './upkeep/maintenance.js';
 import { Publishing } from './upkeep/publishing.js';
 import { Rest } from './upkeep/rest.js';
 import { isGivenUp, isOnlyVoter, isStranger, reasonToStop, removed } from './upkeep/standing.js';
@@ -75,6 +69,7 @@ export class Replica implements NetworkInput {
   readonly #snapshots: Snapshots;
   readonly #duties: LeaderDuties;
   readonly #storeDuties: StoreDuties;
+  readonly #maintenance: Maintenance;
   readonly #peers: Peers;
   readonly #router: RequestRouter;
   readonly #publishing: Publishing;
@@ -167,6 +162,7 @@ export class Replica implements NetworkInput {
       published: () => this.#updatePeers(),
     });
     this.#storeDuties = this.#makeStoreDuties();
+    this.#maintenance = this.#makeMaintenance();
     this.#duties = this.#makeDuties();
     this.#router = this.#makeRouter();
     this.#publishing = new Publishing(options, (operation, done) => this.administer(operation, done));
@@ -339,8 +335,7 @@ export class Replica implements NetworkInput {
     this.#duties.tick(this.#nowTick);
     this.#storeDuties.tick(this.#nowTick);
     this.#early.tick(this.#nowTick);
-    this.turns.keysSwept = SWEEP_KEYS_PER_TICK;
-    this.#work.sweep(() => this.#state.store.sweep(SWEEP_KEYS_PER_TICK));
+    this.turns.keysSwept = this.#maintenance.tick();
     this.#compactMemory();
     if (this.#peers.isUpdateDue(this.#nowTick)) this.#updatePeers();
     if (this.#raft.leader !== NO_MEMBER) this.#publishing.tick(this.#state.directory);
@@ -406,6 +401,7 @@ export class Replica implements NetworkInput {
   #turn(): void {
     this.#reads.issue(this.#raft, this.#nowTick);
     if (this.#raft.hasReady()) this.#carryOut(this.#raft.ready());
+    this.turns.keysSwept = this.#maintenance.turn();
     this.turns.snapshotBytes += this.#snapshots.turn();
     // Let lagging watchers catch up by only one batch per iteration of the main loop, so that they do not delay other work.
     if (this.watches.poll(WATCH_SLICE)) this.#owner.requestTurn();
@@ -437,6 +433,7 @@ export class Replica implements NetworkInput {
   /** Replaces the whole state with a snapshot received from the leader. */
   #install(index: number): ArrivedSnapshot {
     const arrived = this.#snapshots.takeArrived(index);
+    this.#state.store.readers.abortAll();
     this.#state = arrived.state;
     this.#window.reset();
     this.#requests.skippedTo(index);
@@ -636,6 +633,15 @@ export class Replica implements NetworkInput {
       versionOf: (member) => this.#peers.versionOf(member),
       hasStarted: (member) => this.#peers.met.has(member) || provesStart(this.#state.directory.get(member) ?? {}),
       nameOf: (member) => this.#state.directory.get(member)?.name ?? String(member),
+      requestTurn: () => this.#owner.requestTurn(),
+    });
+  }
+
+  #makeMaintenance(): Maintenance {
+    return new Maintenance(this.#options, {
+      work: this.#work,
+      store: () => this.#state.store,
+      quotaBytes: () => this.quotaBytes,
       requestTurn: () => this.#owner.requestTurn(),
     });
   }

@@ -1,6 +1,6 @@
-/** A store's history, kept readable through later compactions. A watcher needs this while it reads a large revision over many turns. */
+/** A store's history, kept readable through later compactions. A watcher needs this while a large revision delays it. */
 import type { Keyspace } from './keyspace.js';
-import type { FrozenStore } from './snapshot.js';
+import type { Reader, Readers } from './readers.js';
 
 /** The source of a history scan: a Store, or a HeldHistory. */
 export interface History {
@@ -11,28 +11,29 @@ export interface History {
 
 export class HeldHistory implements History {
   readonly keyspace: Keyspace;
-  /** The store's compacted revision when the hold began. */
-  readonly compactRevision: number;
+  /** Release this reader when done, and do not read the history afterwards. */
+  readonly reader: Reader;
   readonly #store: History;
-  readonly #view: FrozenStore;
-  readonly #onRelease: () => void;
+  readonly #readers: Readers;
 
-  /** `view` keeps the sweep from freeing the versions. The store itself keeps the index of changes until `onRelease` is called. */
-  constructor(store: History, view: FrozenStore, onRelease: () => void) {
+  /** Holds the changes from `revision` on. The revision before is held too, because events report previous values. */
+  constructor(store: History, readers: Readers, revision: number) {
     this.keyspace = store.keyspace;
-    this.compactRevision = view.compactRevision;
+    this.reader = readers.open(Math.max(store.compactRevision, revision - 1), Number.POSITIVE_INFINITY);
     this.#store = store;
-    this.#view = view;
-    this.#onRelease = onRelease;
+    this.#readers = readers;
   }
 
   get revision(): number {
     return this.#store.revision;
   }
 
-  /** Lets the store free the compacted history. Do not read the history afterwards. */
-  release(): void {
-    this.#view.release();
-    this.#onRelease();
+  get compactRevision(): number {
+    return this.reader.from;
+  }
+
+  /** Lets the store free the changes before `revision`. */
+  advance(revision: number): void {
+    this.#readers.advance(this.reader, revision - 1);
   }
 }

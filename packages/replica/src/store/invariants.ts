@@ -1,5 +1,4 @@
 /** Invariants of a keyspace between two commands. Tests and the simulator check them. */
-import type { Sweeper } from './compaction.js';
 import type { KeyHandle } from './key-table.js';
 import { KEY_OVERHEAD_BYTES, type Keyspace, VERSION_OVERHEAD_BYTES } from './keyspace.js';
 import { RecordReader } from './record.js';
@@ -22,12 +21,13 @@ interface Account {
   readonly versions: Version[];
 }
 
-/** Throws an Error that names the first broken invariant. */
+/** Throws an Error that names the first broken invariant. `removed` lists the tombstones that wait outside the tree. */
 export function checkKeyspace(
   keyspace: Keyspace,
   revision: number,
   compactRevision: number,
-  { detached, waitingKeys }: Sweeper,
+  indexedRevision: number,
+  removed: readonly Version[],
 ): void {
   check(revision >= 1 && compactRevision >= 0 && compactRevision <= revision, 'revisions');
   const { versions } = keyspace;
@@ -36,26 +36,22 @@ export function checkKeyspace(
   const changes: Change[] = [];
   const attached = keyspace.leases.attached();
   const marked: Node[] = [];
-  const keys: KeyHandle[] = [...waitingKeys];
+  const keys: KeyHandle[] = removed.map((tombstone) => versions.keyHandle(tombstone));
   checkNode(keyspace.tree.root, versions, undefined, undefined, marked, (key, head) => {
     keys.push(versions.keyHandle(head));
     // A lazily deleted key may still name a lease that has already ended. Treat the key as attached to that lease, so that checkLease()
     // raises no false alarm.
     if (marked.length > 0 && !attached.has(key)) attached.set(key, leaseOf(head, record));
-    checkChain(key, head, revision, account);
+    checkChain(key, head, revision, compactRevision, account);
     checkLease(key, head, attached, account.record);
-    gatherChanges(key, head, compactRevision, changes, account.record);
+    gatherChanges(key, head, indexedRevision, changes, account.record);
   });
   check(attached.size === 0, 'no lease holds a key that does not name it');
   keyspace.leases.check();
   // Skip this check while lazy deletions are pending. Reading the change index would write their tombstones, which modifies the tree.
-  if (marked.length === 0) checkChanges(keyspace, compactRevision, changes);
-  for (const chain of detached) {
-    for (let version = chain; version !== NO_VERSION; version = versions.previous(version)) {
-      charge(version, account);
-      account.historyBytes += versionBytes(version, account);
-    }
-  }
+  if (marked.length === 0) checkChanges(keyspace, indexedRevision, changes);
+  for (const tombstone of removed) checkChain(versions.key(tombstone), tombstone, revision, compactRevision, account);
+  check(keyspace.pins.bytes >= 0 && keyspace.pins.bytes <= account.historyBytes, 'only history is pinned');
   check(keyspace.keys.holdsExactly(keys), 'the key table holds the keys of the tree and the waiting keys');
   check(account.bytes === keyspace.bytes, `bytes are ${account.bytes}, on the account ${keyspace.bytes}`);
   check(
@@ -114,7 +110,7 @@ function checkLive(node: Node, live: number): void {
   check(node.live === (node.mark === undefined ? live : 0), 'live keys of a node');
 }
 
-function checkChain(key: Key, head: Version, revision: number, account: Account): void {
+function checkChain(key: Key, head: Version, revision: number, compactRevision: number, account: Account): void {
   const { versions } = account.record;
   check(versions.modRevision(head) <= revision, 'no version is of the future');
   const keyBytes = KEY_OVERHEAD_BYTES + key.length;
@@ -124,10 +120,12 @@ function checkChain(key: Key, head: Version, revision: number, account: Account)
   let newer = head;
   for (let version = versions.previous(head); version !== NO_VERSION; version = versions.previous(version)) {
     const newerBy = versions.modRevision(newer) - versions.modRevision(version);
-    const inTurns = isTombstone(newer) !== isTombstone(version);
+    // The sweep may have left a gap between two compacted versions.
+    const mayHaveGap = versions.modRevision(version) < compactRevision;
+    const inTurns = mayHaveGap || isTombstone(newer) !== isTombstone(version);
     check(newerBy > 0 || (newerBy === 0 && inTurns), 'a chain goes from new to old');
     check(versions.keyHandle(version) === versions.keyHandle(head), 'the versions of a key share that key');
-    check(!(isTombstone(version) && isTombstone(newer)), 'what is deleted is not deleted again');
+    check(inTurns || !isTombstone(version), 'what is deleted is not deleted again');
     charge(version, account);
     account.historyBytes += versionBytes(version, account);
     newer = version;

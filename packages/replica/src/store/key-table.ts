@@ -77,11 +77,6 @@ export class KeyTable {
     this.#platform = platform;
   }
 
-  /** Returns a new, empty table. */
-  another(): KeyTable {
-    return new KeyTable(this.#platform);
-  }
-
   add(key: Key): KeyHandle {
     const isLong = key.length > PACKED_BYTES_MAX;
     const handle = this.#take(isLong ? STRINGS : key.length);

@@ -4,8 +4,9 @@
  */
 import type { Platform } from '../seams/platform.js';
 import { DELETE_WORK_BYTES } from './cost.js';
-import { KeyTable } from './key-table.js';
+import { KeyTable, PACKED_BYTES_MAX } from './key-table.js';
 import { Leases } from './leases.js';
+import { Pins } from './pins.js';
 import { RECORD_HEADER_BYTES_MAX, RecordReader, writeRecord } from './record.js';
 import { RevisionIndex } from './revision-index.js';
 import { Slabs } from './slabs.js';
@@ -32,6 +33,7 @@ export class Keyspace {
   readonly slabs: Slabs;
   readonly versions: Versions;
   readonly leases: Leases = new Leases();
+  readonly pins: Pins = new Pins();
   changes: RevisionIndex = new RevisionIndex();
   /** Record reader shared by all callers. Each read overwrites the previous result. */
   readonly record: RecordReader;
@@ -54,6 +56,8 @@ export class Keyspace {
   workBytes = 0;
   /** Estimated bytes of all puts so far. This count only grows. */
   writtenBytes = 0;
+  /** Bytes of all history that the sweep has freed. */
+  #freedBytes = 0;
 
   constructor(platform: Platform, slabBytes: number) {
     this.slabs = new Slabs(platform, slabBytes);
@@ -93,7 +97,10 @@ export class Keyspace {
       this.bytes += KEY_OVERHEAD_BYTES + key.length;
       this.tree.insert(next);
     } else {
-      if (isTombstone(head)) this.historyBytes -= KEY_OVERHEAD_BYTES + key.length;
+      if (isTombstone(head)) {
+        this.historyBytes -= KEY_OVERHEAD_BYTES + key.length;
+        this.pins.set(head, 0, 0);
+      }
       this.tree.replace(next);
     }
     this.changes.push(next, revision);
@@ -167,7 +174,7 @@ export class Keyspace {
     } else {
       this.tree.replace(head);
     }
-    this.releaseRecord(undone);
+    this.#releaseRecord(undone);
     this.versions.free(undone);
   }
 
@@ -177,8 +184,37 @@ export class Keyspace {
     return this.record.lease;
   }
 
-  /** Releases a version's record and returns the record's length. Call this only when no reader can hold the version. */
-  releaseRecord(version: Version): number {
+  /** Counts a compacted version as pinned by readers. `withKey` is for the last tombstone of a deleted key. */
+  pin(version: Version, withKey: boolean): void {
+    this.record.read(version);
+    const keyBytes = withKey ? this.keys.length(this.versions.keyHandle(version)) : 0;
+    const slotBytes = withKey ? KEY_OVERHEAD_BYTES : 0;
+    const heapBytes = slotBytes + (keyBytes > PACKED_BYTES_MAX ? keyBytes : 0);
+    this.pins.set(version, VERSION_OVERHEAD_BYTES + this.record.recordBytes + slotBytes + keyBytes, heapBytes);
+  }
+
+  /** Frees a compacted version that no reader can reach. `withKey` is for the tombstone of a key that has left the tree. */
+  free(version: Version, withKey: boolean): void {
+    let bytes = VERSION_OVERHEAD_BYTES + this.#releaseRecord(version);
+    if (withKey) {
+      const key = this.versions.keyHandle(version);
+      bytes += KEY_OVERHEAD_BYTES + this.keys.length(key);
+      this.keys.free(key);
+    }
+    this.pins.set(version, 0, 0);
+    this.versions.free(version);
+    this.bytes -= bytes;
+    this.historyBytes -= bytes;
+    this.#freedBytes += bytes;
+  }
+
+  /** Bytes of all versions that have ever been replaced or deleted. */
+  get replacedBytes(): number {
+    return this.historyBytes + this.#freedBytes;
+  }
+
+  /** Releases a version's record and returns the record's length. */
+  #releaseRecord(version: Version): number {
     if (isTombstone(version)) return 0;
     this.record.read(version);
     const bytes = this.record.recordBytes;
@@ -213,7 +249,8 @@ export class Keyspace {
 
   /** See Store.streamBytes. */
   get streamBytes(): number {
-    return this.leases.bytes + Math.max(this.slabs.liveBytes, this.bytes - this.tree.liveCount * OBJECT_BYTES);
+    const bytes = Math.max(this.slabs.liveBytes, this.bytes - this.tree.liveCount * OBJECT_BYTES);
+    return this.leases.bytes + Math.max(0, bytes - this.pins.bytes);
   }
 
   keyValue(key: Key, version: Version): KeyValue {

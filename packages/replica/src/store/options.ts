@@ -8,10 +8,7 @@ export interface StoreOptions {
    * need the same limit.
    */
   readonly txnOperationsMax?: number;
-  /**
-   * Memory limit in bytes for slow range reads; default 256 MiB. The store buffers the results of such reads until the buffers reach this
-   * size. The store aborts the reads once both the buffers and the history exceed this size.
-   */
+  /** Bytes that readers may hold (readers.ts); default 256 MiB. A replica derives this limit from its quota instead. */
   readonly slowReadersBytesMax?: number;
   /** If true (the default), apply() returns events. Turn this off while there are no watchers. */
   readonly collectEvents?: boolean;

@@ -17,12 +17,6 @@ export class PendingDeletions {
     return this.#ranges.length + this.#scattered.length;
   }
 
-  /** Whether a deletion at `revision` has tombstones left to write. */
-  isPendingAt(revision: number): boolean {
-    const isAt = (deletion: LazyDeletion): boolean => deletion.revision === revision;
-    return this.#ranges.some(isAt) || this.#scattered.some(isAt);
-  }
-
   /** Queues new lazy deletions. If more than SCATTERED_DELETIONS_MAX lease deletions are pending, the oldest is completed immediately. */
   add(deletions: readonly LazyDeletion[]): void {
     const { leases, tree } = this.#keyspace;

@@ -16,12 +16,12 @@
  * - A node is always opened before a search reads its arrays or a write copies it. Views that share the node therefore also share its
  *   tombstones.
  * - Opening a node does not affect read results. It only updates the memory estimates and detaches keys from their leases.
- * - The index of changes has one entry for the whole deletion. DeletionWalk finds the deleted keys in the tree, in key order.
+ * - The index of changes has one entry for the whole deletion. Each mark knows where its tombstones belong in the deletion's list of
+ *   tombstones, so reading that list never visits keys that were deleted before or inserted later.
  *
- * expand() opens all marked nodes in the background, so that the memory estimate becomes exact and compaction can free the history. It also
- * records the tombstones, so that iterating over them stays fast after new keys are inserted into the range.
+ * expand() opens all marked nodes in the background, so that the memory estimate becomes exact and compaction can free the history.
  */
-import { Cursor, EVERY_KEY_FROM, endOf, hasKeyInRange, isBeforeEnd } from './cursor.js';
+import { EVERY_KEY_FROM, endOf, isBeforeEnd } from './cursor.js';
 import type { Keyspace } from './keyspace.js';
 import type { ChangesWalk, ManyChanges } from './revision-index.js';
 import { childIndex, type Mark, Node, opened } from './tree.js';
@@ -40,29 +40,36 @@ export interface LazyDeletion extends ManyChanges {
   expand(keysMax: number): boolean;
 }
 
-export class RangeDeletion implements Mark, LazyDeletion {
+/** A marked subtree. */
+interface Part {
+  readonly node: Node;
+  /** Index of the subtree's first deleted key among all keys of the deletion. */
+  readonly first: number;
+  /** The marked children, in key order, once the node is opened. */
+  readonly parts: Part[];
+}
+
+export class RangeDeletion implements LazyDeletion {
   readonly revision: number;
-  readonly order: number;
+  readonly #order: number;
   readonly #range: KeyRange;
   readonly #keyspace: Keyspace;
-  /** The first key that expand() has yet to visit. */
-  #position: Key;
-  /**
-   * The tombstones that expand() has visited, in key order. Undefined if the same transaction put one of the keys again: the sweep may free
-   * that key's tombstone while this deletion is still in the index of changes.
-   */
-  #tombstones: Int32Array | undefined;
-  #listed = 0;
-  #isExpanded = false;
+  /** The tombstone of each deleted key, in key order, or NO_VERSION if the tombstone has not been written yet. */
+  readonly #tombstones: Int32Array;
+  /** The subtrees that run() has marked. Empty once all tombstones exist. */
+  readonly #parts: Part[] = [];
+  /** Number of keys that run() has deleted so far. */
+  #cutKeys = 0;
+  /** Number of keys that expand() has visited. */
+  #expandedKeys = 0;
 
   /** `keys` is the number of live keys in the range. */
   constructor(keyspace: Keyspace, range: KeyRange, keys: number, revision: number, order: number) {
     this.#tombstones = new Int32Array(keys);
     this.#keyspace = keyspace;
     this.#range = range;
-    this.#position = range.key;
     this.revision = revision;
-    this.order = order;
+    this.#order = order;
   }
 
   /** Deletes all live keys of the range. */
@@ -88,7 +95,7 @@ export class RangeDeletion implements Mark, LazyDeletion {
       for (let index = table.lowerBound(versions, this.#range.key); index < to; index++) {
         const version = versions[index] as Version;
         if (isTombstone(version)) continue;
-        versions[index] = this.#bury(version);
+        versions[index] = this.#bury(version, this.#cutKeys++);
         node.live--;
       }
       return node;
@@ -100,7 +107,10 @@ export class RangeDeletion implements Mark, LazyDeletion {
       const child = children[index] as Node;
       const isWhole = first !== undefined && first >= this.#range.key && this.#reaches(end);
       const liveBefore = child.live;
-      const cut = isWhole ? this.#marked(child, edition) : this.#cut(child, edition, first, end);
+      const cut = isWhole
+        ? this.#marked(child, edition, this.#cutKeys, this.#parts)
+        : this.#cut(child, edition, first, end);
+      if (isWhole) this.#cutKeys += liveBefore;
       node.live -= liveBefore - cut.live;
       children[index] = cut;
     }
@@ -112,68 +122,62 @@ export class RangeDeletion implements Mark, LazyDeletion {
     return rangeEnd === EVERY_KEY_FROM || (end !== undefined && rangeEnd !== undefined && end <= rangeEnd);
   }
 
-  /** Returns a replacement for `node` in which all keys are marked as deleted. */
-  #marked(node: Node, edition: number): Node {
+  /** Returns a replacement for `node` in which all keys are marked as deleted, and adds it to `siblings`. */
+  #marked(node: Node, edition: number, first: number, siblings: Part[]): Node {
     if (node.live === 0) return node;
     // An earlier lazy deletion (of a lease's keys) may still be pending on this node. Pass that deletion on to the node's children first,
     // so that each leaf sees the two deletions in order.
     const { separators, children, versions } = opened(node);
-    return new Node(edition, 0, separators, children, versions, this);
+    const mark: Mark = { open: () => this.#open(part) };
+    const part: Part = { node: new Node(edition, 0, separators, children, versions, mark), first, parts: [] };
+    siblings.push(part);
+    return part.node;
   }
 
-  open(node: Node): void {
+  #open({ node, first, parts }: Part): void {
+    let next = first;
     if (node.children === undefined) {
-      node.versions = node.versions.map((version) => (isTombstone(version) ? version : this.#bury(version)));
+      node.versions = node.versions.map((version) => (isTombstone(version) ? version : this.#bury(version, next++)));
     } else {
       // Each child inherits its parent's copy-on-write generation (`edition`), because a read-only view that shares the parent also shares
       // the children.
-      node.children = node.children.map((child) => this.#marked(child, node.edition));
+      node.children = node.children.map((child) => {
+        next += child.live;
+        return this.#marked(child, node.edition, next - child.live, parts);
+      });
       node.separators = node.separators.slice();
     }
     node.mark = undefined;
   }
 
-  #bury(head: Version): Version {
-    return this.#keyspace.bury(head, this.revision, this.order);
+  #bury(head: Version, index: number): Version {
+    const tombstone = this.#keyspace.bury(head, this.revision, this.#order);
+    this.#tombstones[index] = tombstone;
+    return tombstone;
+  }
+
+  /** Returns the tombstone of the deleted key at `index`. Opens the nodes above that key if the tombstone does not exist yet. */
+  #tombstoneAt(index: number): Version {
+    for (let parts = this.#parts; this.#tombstones[index] === NO_VERSION; ) {
+      const part = parts.findLast(({ first }) => first <= index) as Part;
+      opened(part.node);
+      ({ parts } = part);
+    }
+    return this.#tombstones[index] as Version;
   }
 
   expand(keysMax: number): boolean {
-    const { tree, versions } = this.#keyspace;
-    const cursor = new Cursor(tree.root, versions, { key: this.#position, rangeEnd: this.#range.rangeEnd });
-    for (let visited = 0; cursor.version !== NO_VERSION; visited++) {
-      const head = cursor.version;
-      if (visited === keysMax) {
-        this.#position = versions.key(head);
-        return true;
-      }
-      const tombstone = this.tombstoneOf(head);
-      if (tombstone !== NO_VERSION && this.#tombstones !== undefined) {
-        if (tombstone === versions.at(head, this.revision)) this.#tombstones[this.#listed++] = tombstone;
-        else this.#tombstones = undefined;
-      }
-      cursor.next();
+    const { length } = this.#tombstones;
+    for (const end = Math.min(length, this.#expandedKeys + keysMax); this.#expandedKeys < end; ) {
+      this.#tombstoneAt(this.#expandedKeys++);
     }
-    this.#isExpanded = true;
+    if (this.#expandedKeys < length) return true;
+    this.#parts.length = 0;
     return false;
   }
 
-  /** Returns the tombstone that this deletion added to a key's version chain, or NO_VERSION if there is none. */
-  tombstoneOf(head: Version): Version {
-    const { versions } = this.#keyspace;
-    let version = versions.at(head, this.revision);
-    while (version !== NO_VERSION && versions.modRevision(version) === this.revision) {
-      if (isTombstone(version) && versions.offset(version) === this.order) return version;
-      version = versions.previous(version);
-    }
-    return NO_VERSION;
-  }
-
   walk(within: KeyRange): ChangesWalk {
-    if (this.#isExpanded && this.#tombstones !== undefined) {
-      return new ListWalk(this.#keyspace.versions, this.#tombstones.subarray(0, this.#listed), within);
-    }
-    const key = within.key > this.#range.key ? within.key : this.#range.key;
-    return new DeletionWalk(this.#keyspace, this, { key, rangeEnd: this.#range.rangeEnd }, within);
+    return new ListWalk(this.#keyspace.versions, this.#tombstones.length, (index) => this.#tombstoneAt(index), within);
   }
 }
 
@@ -206,75 +210,35 @@ export function stillLive(root: Node, keys: readonly Key[], span: KeyRange): rea
   return borders.length === 0 ? keys : keys.filter((key) => childIndex(borders, key) % 2 === 0);
 }
 
-/** Iterates over a range deletion's tombstones by searching the tree. The tree may change between steps. */
-class DeletionWalk implements ChangesWalk {
-  readonly #keyspace: Keyspace;
-  readonly #deletion: RangeDeletion;
-  readonly #from: Key;
-  readonly #within: KeyRange;
-  readonly #cursor: Cursor;
-  /** The tree's change counter as of the previous step. */
-  #treeChanges: number;
-  version: Version = NO_VERSION;
-
-  /** Visits the keys of `range` until the first one outside `within`. */
-  constructor(keyspace: Keyspace, deletion: RangeDeletion, range: KeyRange, within: KeyRange) {
-    this.#keyspace = keyspace;
-    this.#deletion = deletion;
-    this.#from = range.key;
-    this.#within = within;
-    this.#cursor = new Cursor(keyspace.tree.root, keyspace.versions, range);
-    this.#treeChanges = keyspace.tree.changes;
-  }
-
-  next(): boolean {
-    const cursor = this.#cursor;
-    const { tree, versions } = this.#keyspace;
-    if (tree.changes !== this.#treeChanges) {
-      cursor.seek(tree.root, this.version === NO_VERSION ? this.#from : `${versions.key(this.version)}\0`);
-      this.#treeChanges = tree.changes;
-    }
-    while (cursor.version !== NO_VERSION && hasKeyInRange(versions, cursor.version, this.#within)) {
-      const version = this.#deletion.tombstoneOf(cursor.version);
-      cursor.next();
-      if (version === NO_VERSION) continue;
-      this.version = version;
-      return true;
-    }
-    return false;
-  }
-}
-
 /** Iterates over the part of a deletion's tombstones, sorted by key, that lies within a range. */
 export class ListWalk implements ChangesWalk {
-  readonly #tombstones: Int32Array;
+  readonly #tombstoneAt: (index: number) => Version;
   readonly #end: number;
   #index: number;
+  version: Version = NO_VERSION;
 
-  constructor(versions: Versions, tombstones: Int32Array, within: KeyRange) {
+  constructor(versions: Versions, length: number, tombstoneAt: (index: number) => Version, within: KeyRange) {
+    const countBelow = (key: Key): number => {
+      const isBelow = (index: number): boolean => versions.compareKey(tombstoneAt(index), key) < 0;
+      // Most ranges begin before the deletion and end after it. Checking the ends first saves opening a leaf for each step of the search.
+      if (!isBelow(0)) return 0;
+      let low = isBelow(length - 1) ? length : 0;
+      for (let high = length; low < high; ) {
+        const middle = (low + high) >>> 1;
+        if (isBelow(middle)) low = middle + 1;
+        else high = middle;
+      }
+      return low;
+    };
     const end = endOf(within);
-    this.#tombstones = tombstones;
-    this.#index = firstFrom(versions, tombstones, within.key) - 1;
-    this.#end = end === undefined ? tombstones.length : firstFrom(versions, tombstones, end);
-  }
-
-  get version(): Version {
-    return this.#tombstones[this.#index] as Version;
+    this.#tombstoneAt = tombstoneAt;
+    this.#index = countBelow(within.key);
+    this.#end = end === undefined ? length : countBelow(end);
   }
 
   next(): boolean {
-    this.#index++;
-    return this.#index < this.#end;
+    if (this.#index >= this.#end) return false;
+    this.version = this.#tombstoneAt(this.#index++);
+    return true;
   }
-}
-
-/** Like Versions.lowerBound(). Passing a typed array to that method would slow down every lookup in the tree. */
-function firstFrom(versions: Versions, sorted: Int32Array, key: Key): number {
-  let low = 0;
-  for (let high = sorted.length; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if (versions.compareKey(sorted[middle] as Version, key) < 0) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

@@ -4,82 +4,78 @@
  * Each step() visits one key or sorts one result, and `work` accumulates the cost. The caller can pause after any step. To resume in a
  * later event loop turn, call keep() in the turn that created the walk.
  *
- * After keep(), the walk reads from a frozen (read-only) view of the store, which pins history in memory. If a compaction happens, the
- * store buffers the remaining results (results-ahead.ts) and releases the view.
+ * After keep(), the walk reads from a frozen view, as one of the store's readers (readers.ts). The store may abort it: see `isGivenUp`.
  *
  * The steps depend on the requested order:
  * - Key order: visit keys until the limit is reached, then count the remaining keys.
  * - Any other order: visit all keys to select the results (selection.ts), then sort and return the results.
  */
 import { Cursor } from './cursor.js';
-import type { KeyHandle, KeyTable } from './key-table.js';
+import type { KeyHandle } from './key-table.js';
 import { countLatest, type ReadView } from './read-view.js';
+import type { Reader } from './readers.js';
 import type { RecordReader } from './record.js';
-import { ResultsAhead } from './results-ahead.js';
 import { Selection } from './selection.js';
 import type { Key, KeyValue, RangeOperation } from './types.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
 /** Maximum number of versions that one step skips while searching a key's history for the requested revision. */
 const VERSIONS_PER_STEP = 16;
+/** Replaces an aborted walk's references to the store. #isCutShort guards every use of them. */
+const DROPPED = undefined as never;
 
 export class RangeWalk {
   readonly operation: RangeOperation;
   /** Length of the current result's key. */
   keyBytes = 0;
   /** The current result's fields other than the key. The next read from the store overwrites them. */
-  readonly record: RecordReader;
+  record: RecordReader;
   /** True if the range has more keys than `limit`. Valid once `isDone` is true. */
   more = false;
   count = 0;
-  /** True if the store has aborted this range read (see giveUp()). */
+  /** True if the store has aborted this range read, because it held too much memory. The consumer must then stop reading. */
   isGivenUp = false;
   /** Total work so far. A typical step adds 1 and takes about half a microsecond. */
   work = 0;
-  readonly #view: ReadView;
-  readonly #freeze: () => () => void;
+  #view: ReadView;
+  #register: () => Reader;
+  #reader: Reader | undefined;
   readonly #isLatest: boolean;
   readonly #limit: number;
   readonly #hasFilters: boolean;
-  readonly #selection: Selection | undefined;
+  #selection: Selection | undefined;
   /** Maximum number of keys that are considered for sorting (see Selection). */
   readonly #offersMax: number;
   #cursor: Cursor;
   #version: Version = NO_VERSION;
-  /** The current result's key, and the table that holds it: the store's, or one of #ahead. */
+  /** The current result's key. */
   #key = 0 as KeyHandle;
-  #keys: KeyTable;
   /** Number of keys in the range; undefined until it is known. */
   #knownCount: number | undefined;
   /** #visited counts the keys visited in the range. #passed counts the visited keys that passed the request's filters. */
   #visited = 0;
   #passed = 0;
   #isAtEnd = false;
-  /** Whether the last result has been found, by step() or by readAhead(). */
+  /** Whether the last result has been found. */
   #isOver = false;
   /** True if release() was called before the last result was found. */
   #isCutShort = false;
   /** The version at which #versionAt() resumes, if its search of a key's history did not finish in the previous step. */
   #older: Version = NO_VERSION;
-  /** Results that readAhead() has buffered and the caller has not consumed yet. */
-  #ahead: ResultsAhead | undefined;
-  #mayReadAhead = false;
   #isSelecting: boolean;
   /** Number of sorted results returned so far. */
   #returned = 0;
-  #release: (() => void) | undefined;
 
   /**
-   * The caller must have validated the operation's revision. `freeze` is a callback that keeps `view` valid beyond the current event loop
-   * turn. It returns a function that releases the view. Without `freeze`, the walk must end in this turn.
+   * The caller must have validated the operation's revision. `register` keeps `view` valid beyond the current event loop turn. Without
+   * `register`, the walk must end in this turn.
    */
-  constructor(view: ReadView, operation: RangeOperation, freeze: () => () => void = neverKept) {
+  constructor(view: ReadView, operation: RangeOperation, register: () => Reader = neverKept) {
     const { countOnly, limit, revision, sortOrder, sortTarget } = operation;
     this.operation = operation;
     this.record = view.record;
-    this.#keys = view.record.versions.keys;
     this.#view = view;
-    this.#freeze = freeze;
+    this.#register = register;
     this.#isLatest = revision <= 0 || revision === view.revision;
     this.#limit = countOnly ? 0 : limit > 0 ? limit : Number.POSITIVE_INFINITY;
     this.#hasFilters = !countOnly && hasFilters(operation);
@@ -97,12 +93,12 @@ export class RangeWalk {
 
   /** The key of the result that step() has found. `keyBytes` and copyKey() are faster, because they create no string. */
   get key(): Key {
-    return this.#keys.text(this.#key);
+    return this.record.versions.keys.text(this.#key);
   }
 
   /** Copies the current result's key to `offset` in `into`, and returns the key's length. */
   copyKey(into: Uint8Array, offset: number): number {
-    return this.#keys.copy(this.#key, into, offset);
+    return this.record.versions.keys.copy(this.#key, into, offset);
   }
 
   /** Number of results that the walk holds in memory so far, to sort them. */
@@ -111,59 +107,42 @@ export class RangeWalk {
   }
 
   get isDone(): boolean {
-    return this.#isOver && !this.#isCutShort && (this.#ahead === undefined || this.#ahead.isEmpty);
+    return this.#isOver && !this.#isCutShort;
   }
 
   /**
    * Keeps this range read valid across event loop turns. Call this in the turn that created the read, and call release() when done.
    *
-   * Set `willRewind` if the consumer will call rewind() to read the results a second time. In that case the consumer must not block during
-   * the first pass, because the store has to keep its history in memory until that pass ends. The store cannot buffer such a read's results
-   * instead.
+   * Set `mustFinish` if the consumer never waits and cannot handle an abort.
    */
-  keep(willRewind: boolean = false): void {
-    this.#release ??= this.#freeze();
-    this.#mayReadAhead = !willRewind;
+  keep(mustFinish: boolean = false): void {
+    if (this.#isCutShort) return;
+    this.#reader ??= this.#register();
+    this.#reader.onAbort = mustFinish ? undefined : () => this.#giveUp();
   }
 
   /** Ends the range read and releases its resources. A second call does nothing. */
   release(): void {
     if (!this.isDone) this.#isCutShort = true;
     this.#isOver = true;
-    this.#ahead?.drop();
-    this.#releaseView();
+    this.#reader?.release();
   }
 
-  /** Aborts the range read, because its slow consumer ties up too much memory. The consumer learns of the abort by checking `isGivenUp`. */
-  giveUp(): void {
-    if (!this.#mayReadAhead) return;
+  /** Drops all references to the store, because a stalled consumer may keep the walk for long. */
+  #giveUp(): void {
     this.isGivenUp = true;
-    this.release();
-  }
-
-  #releaseView(): void {
-    this.#release?.();
-    this.#release = undefined;
-  }
-
-  /**
-   * Computes upcoming results and buffers them for the consumer. Releases the view of the store once all results are buffered. Returns
-   * false if read-ahead is currently disabled.
-   */
-  readAhead(stepsMax: number): boolean {
-    if (!this.#mayReadAhead) return false;
-    this.#ahead ??= new ResultsAhead(this.#view.aheadMemory ?? { bytes: 0 });
-    for (const end = this.work + stepsMax; this.work < end && !this.#isOver; ) {
-      if (this.#stepOn()) this.#ahead.push(this.key, this.record);
-    }
-    if (this.#isOver) this.#releaseView();
-    return true;
+    this.#isCutShort = true;
+    this.#reader = undefined;
+    this.#selection = undefined;
+    this.#register = neverKept;
+    this.#view = DROPPED;
+    this.#cursor = DROPPED;
+    this.record = DROPPED;
   }
 
   /** Restarts the range read at its first result, reusing the key count and any sorted results. Call this only when `isDone` is true. */
   rewind(): void {
     this.#isOver = false;
-    this.#mayReadAhead = true;
     this.#returned = 0;
     this.#knownCount = this.count;
     if (this.#selection !== undefined) return;
@@ -172,29 +151,17 @@ export class RangeWalk {
     this.#cursor = new Cursor(this.#view.root, this.record.versions, this.operation, this.#isLatest);
   }
 
-  /** Does a small amount of work. Returns true if it found the next result. */
-  step(): boolean {
-    if (this.#ahead === undefined || this.#ahead.isEmpty) return this.#stepOn();
-    this.work++;
-    const { keys } = this.#ahead;
-    this.#setKey(keys, this.#ahead.take(this.record));
-    return true;
-  }
-
-  #setKey(keys: KeyTable, key: KeyHandle): void {
-    this.#keys = keys;
-    this.#key = key;
-    this.keyBytes = keys.length(key);
-  }
-
   #setVersion(version: Version): void {
     const { versions } = this.record;
     this.#version = version;
-    this.#setKey(versions.keys, versions.keyHandle(version));
+    this.#key = versions.keyHandle(version);
+    this.keyBytes = versions.keys.length(this.#key);
   }
 
-  #stepOn(): boolean {
-    if (this.#isCutShort) throw new Error('a released view of the store was read');
+  /** Does a small amount of work. Returns true if it found the next result. */
+  step(): boolean {
+    if (this.#isCutShort)
+      throw new Error(this.isGivenUp ? 'a slow range read was aborted' : 'a released view of the store was read');
     if (this.#isOver) return false;
     this.work++;
     if (this.#selection === undefined) return this.#visitNext();

@@ -1,7 +1,6 @@
 /** Defines a read-only view of the keyspace, and counts the keys in a range. */
 import { endOf } from './cursor.js';
 import type { RecordReader } from './record.js';
-import type { AheadMemory } from './results-ahead.js';
 import { type Node, rank } from './tree.js';
 import type { KeyRange, RangeOperation } from './types.js';
 import type { Versions } from './versions.js';
@@ -13,8 +12,6 @@ export interface ReadView {
   /** Revision that the response reports. */
   readonly revision: number;
   readonly compactRevision: number;
-  /** Counts the memory used by read-ahead buffers. Absent if the whole read finishes in one event loop turn. */
-  readonly aheadMemory?: AheadMemory;
   /** Compares two values. The default compares them byte by byte. */
   readonly compare?: ((left: Uint8Array, right: Uint8Array) => number) | undefined;
   /**

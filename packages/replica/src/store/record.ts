@@ -100,13 +100,7 @@ export class RecordReader {
       this.recordBytes = 0;
       return;
     }
-    this.readAt(versions.slab(version).bytes, start, modRevision);
-  }
-
-  /** Decodes the record at offset `start`. This works even if the record's version has been freed. */
-  readAt(bytes: Uint8Array, start: number, modRevision: number): void {
-    this.modRevision = modRevision;
-    this.#leaseOffset = -1;
+    const { bytes } = versions.slab(version);
     this.recordOffset = start;
     this.slabBytes = bytes;
     const flags = bytes[start] ?? 0;

@@ -7,18 +7,12 @@
  *
  * Two kinds of deletion take one entry for all their keys:
  *
- * - The deletion of a large range (range-deletion.ts). The entry holds the deletion's negated id in place of a Version, and cursors look up
- *   the deleted keys in the tree.
+ * - The deletion of a large range (range-deletion.ts). The entry holds the deletion's negated id in place of a Version, and cursors ask
+ *   the deletion for its tombstones.
  * - The deletion of a lease's keys, when a lease with many keys ends (scattered-deletion.ts).
  *
- * Compaction at revision R removes the entries below R, so that they do not pin memory. The entries at R stay until the next compaction,
- * and need care if a key changed several times in R:
- *
- * - Readers must see only the key's last change in R. Use isCurrentAt() to skip the earlier changes.
- * - The store's garbage collection (compaction.ts) may free the versions of those earlier changes, but frees no other version in the index.
- *   Call isCurrentAt() before reading a version at R.
- * - isCurrentAt() detects a freed version even if its handle has been reused, because the new version has another revision. The
- *   store frees no version of R before all lazy deletions at R have written their tombstones.
+ * Compaction at revision R removes the entries below R, so that they do not pin memory. The entries at R stay until the next compaction.
+ * If a key changed several times in R, readers must see only its last change: use isCurrentAt() to skip the earlier ones.
  */
 
 import { EVERY_KEY } from './cursor.js';
@@ -51,8 +45,7 @@ export class Chunk {
   /** Revision of the chunk's first change, even if compaction has since removed that change. */
   readonly firstRevision: number;
   /**
-   * Two integers per change: the version handle, and the revision minus `firstRevision`. NO_VERSION marks the end. The revision cannot be
-   * read from the version instead, because the version may already have been freed (see isCurrentAt()).
+   * Two integers per change: the version handle, and the revision minus `firstRevision`. NO_VERSION marks the end.
    */
   readonly #ints: Int32Array;
   /**
@@ -124,6 +117,12 @@ export class RevisionIndex {
     return this.#count * CHANGE_BYTES;
   }
 
+  /** The part of `bytes` for the changes below `revision`. Takes time linear in the number of chunks. */
+  bytesBelow(revision: number): number {
+    const { chunk, index } = this.#find(revision);
+    return this.#chunks.slice(0, chunk).reduce((sum, { length }) => sum + length, index - this.#start) * CHANGE_BYTES;
+  }
+
   /** Number of entries that represent large range deletions. */
   get deletions(): number {
     return this.#deletions.size;
@@ -164,19 +163,10 @@ export class RevisionIndex {
   /** Removes all changes below `revision`. Takes time linear in the number of chunks. */
   trim(revision: number): void {
     this.#deletions = new Map([...this.#deletions].filter(([, deletion]) => deletion.revision >= revision));
+    this.#count -= this.bytesBelow(revision) / CHANGE_BYTES;
     const { chunk, index } = this.#find(revision);
-    for (const { length } of this.#chunks.slice(0, chunk)) {
-      this.#count -= length - this.#start;
-      this.#start = 0;
-    }
     this.#chunks = this.#chunks.slice(chunk);
-    const first = this.#chunks[0];
-    if (first === undefined) {
-      this.#last = undefined;
-      this.#start = 0;
-      return;
-    }
-    this.#count -= index - this.#start;
+    this.#last = this.#chunks.at(-1);
     this.#start = index;
   }
 
@@ -231,7 +221,6 @@ export function isCurrentAt(
 ): boolean {
   const { version, revision } = change;
   if (revision > compactRevision) return true;
-  if (versions.modRevision(version) !== revision) return false;
   return versions.at(tree.find(versions.key(version)), compactRevision) === version;
 }
 

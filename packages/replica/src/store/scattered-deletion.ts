@@ -137,7 +137,13 @@ export class ScatteredDeletion implements LazyDeletion {
 
   walk(within: KeyRange): ChangesWalk {
     const keys = this.#keys;
-    if (keys.length === 0) return new ListWalk(this.#keyspace.versions, this.#tombstones, within);
+    if (keys.length === 0)
+      return new ListWalk(
+        this.#keyspace.versions,
+        this.#tombstones.length,
+        (index) => this.#tombstoneAt(index),
+        within,
+      );
     let at = lowerBound(keys, within.key);
     const walk = {
       version: NO_VERSION,

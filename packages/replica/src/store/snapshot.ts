@@ -29,6 +29,7 @@ import { type ControlState, LEASE_USER_VERSION } from './control.js';
 import { alarmsBytesMax, writeAlarms } from './control-codec.js';
 import { Cursor, EVERY_KEY } from './cursor.js';
 import { readRange } from './range.js';
+import type { Reader } from './readers.js';
 import { RECORD_MORE, RECORD_ORDER, RECORD_TOMBSTONE, RecordReader } from './record.js';
 import type { Node } from './tree.js';
 import type { Alarm, ErrorResponse, LeaseInfo, RangeOperation, RangeResponse } from './types.js';
@@ -454,34 +455,25 @@ export function hashSnapshot(platform: Platform, state: SnapshotState): number {
   return checksum;
 }
 
-/** A point-in-time view of the store, unaffected by later writes. Compacted versions cannot be freed until release() is called. */
+/** A point-in-time view of the store, unaffected by later writes. Its versions cannot be freed until release() is called. */
 export class FrozenStore {
   readonly revision: number;
   readonly compactRevision: number;
   readonly keyCount: number;
   /** Estimated memory of keys, values and history. */
   readonly bytes: number;
-  /** This view's sequence number. Frozen views are numbered in creation order, starting at 1. */
-  readonly freezes: number;
+  readonly reader: Reader;
   readonly #platform: Platform;
-  readonly #onRelease: (view: FrozenStore) => void;
   #content: SnapshotState | undefined;
 
-  constructor(
-    platform: Platform,
-    state: Omit<SnapshotState, 'isReleased'>,
-    bytes: number,
-    freezes: number,
-    onRelease: (view: FrozenStore) => void,
-  ) {
+  constructor(platform: Platform, state: Omit<SnapshotState, 'isReleased'>, bytes: number, reader: Reader) {
     this.revision = state.revision;
     this.compactRevision = state.compactRevision;
     this.keyCount = state.root.live;
     this.bytes = bytes;
-    this.freezes = freezes;
+    this.reader = reader;
     this.#platform = platform;
     this.#content = { ...state, isReleased: () => this.#content === undefined };
-    this.#onRelease = onRelease;
   }
 
   /** Returns a snapshot stream of the whole state. Several streams can be read concurrently. */
@@ -505,10 +497,8 @@ export class FrozenStore {
 
   /** Releases the frozen state and invalidates its snapshot streams. A second call does nothing. */
   release(): void {
-    if (this.#content !== undefined) {
-      this.#content = undefined;
-      this.#onRelease(this);
-    }
+    this.#content = undefined;
+    this.reader.release();
   }
 
   /** Returns the checksum of the whole frozen state (see Store.stateHash()). */

@@ -5,7 +5,7 @@
  *                        control.ts: cluster time, leases, alarms
  *     range(operation)   range.ts
  *     historyScan()      history-scan.ts, over revision-index.ts
- *     sweep(keys)        compaction.ts
+ *     sweep(keys)        compaction.ts, paced by debt.ts; readers.ts says which compacted versions must stay
  *     freeze()           snapshot.ts -> bytes -> loader.ts -> another store
  *
  * The store is deterministic and uses no clock, disk, network or promise. The same commands in the same order give the same revisions,
@@ -23,6 +23,7 @@ import { unreachable } from './bytes.js';
 import { Sweeper } from './compaction.js';
 import { Control, mayPut } from './control.js';
 import { type ControlOperation, isControl } from './control-codec.js';
+import { Debt } from './debt.js';
 import { EarlierCounts } from './earlier-counts.js';
 import { HeldHistory } from './held-history.js';
 import { checkKeyspace } from './invariants.js';
@@ -31,14 +32,14 @@ import { Keyspace } from './keyspace.js';
 import { compareByDeadline } from './leases.js';
 import { type LoadedState, StoreLoader } from './loader.js';
 import { isFewEnough, type LongAnswer, type WalkNow } from './long-answer.js';
-import { OpenWalks } from './open-walks.js';
 import type { StoreOptions } from './options.js';
 import { PendingDeletions } from './pending-deletions.js';
 import { PlainPutReader } from './plain-put.js';
 import { checkRevision, nextSlice, type RangeInSlices, readRange, slicesThrough } from './range.js';
 import { MARKED_DELETION_KEYS_MIN } from './range-deletion.js';
-import type { RangeWalk } from './range-walk.js';
+import { RangeWalk } from './range-walk.js';
 import type { ReadView } from './read-view.js';
+import { Readers } from './readers.js';
 import { SLAB_BYTES_DEFAULT } from './slabs.js';
 import {
   FIRST_CLUSTER_VERSION,
@@ -79,6 +80,7 @@ import { NO_EVENTS, refusal, Writer } from './writer.js';
 
 /** The revision of an empty store. */
 const FIRST_REVISION = 1;
+const SLOW_READERS_BYTES_MAX: number = 256 * 1024 * 1024;
 /** Highest revision that a `raise-revision` command may request. The limit leaves enough higher revisions for the lifetime of any store. */
 export const REVISION_MAX: number = 2 ** 52;
 
@@ -86,12 +88,13 @@ export class Store {
   readonly #platform: Platform;
   /** Only history-scan.ts, the count of work (cost.ts) and tests read this field from outside. */
   readonly keyspace: Keyspace;
+  readonly readers: Readers;
+  readonly debt: Debt;
   readonly #control: Control;
   readonly #sweeper: Sweeper;
   readonly #txnOperationsMax: number;
-  readonly #frozen: Set<FrozenStore> = new Set();
-  readonly #held: Set<HeldHistory> = new Set();
-  readonly #walks: OpenWalks;
+  /** Bytes of the index of changes that only held histories need. */
+  #heldIndexBytes = 0;
   readonly #plainPut: PlainPutReader;
   readonly #earlierCounts: EarlierCounts;
   readonly #markedKeysMin: number;
@@ -123,11 +126,19 @@ export class Store {
     const { clusterVersion = FIRST_CLUSTER_VERSION, timeMs = 0, alarms = [], rights } = loaded ?? {};
     const judged = new Rights(platform, leases, () => this.clusterVersion, rights);
     this.#control = new Control(leases, clusterVersion, timeMs, alarms, judged);
+    const limits = {
+      bytes: options.slowReadersBytesMax ?? SLOW_READERS_BYTES_MAX,
+      heapBytes: Number.POSITIVE_INFINITY,
+    };
+    this.readers = new Readers(this.keyspace, limits, (from) => {
+      this.#sweeper.readerLeft(from < this.#compactRevision);
+      if (from < this.#compactRevision) this.#trimChanges();
+    });
+    this.debt = new Debt(this.keyspace);
     // Tell the Sweeper, which frees old versions, that its work is done up to the compacted revision. A snapshot contains no compacted
     // versions.
-    this.#sweeper = new Sweeper(this.keyspace, this.#compactRevision);
+    this.#sweeper = new Sweeper(this.keyspace, this.readers, this.#compactRevision);
     this.#txnOperationsMax = options.txnOperationsMax ?? TXN_OPERATIONS_MAX;
-    this.#walks = new OpenWalks(this, options.slowReadersBytesMax);
     this.collectEvents = options.collectEvents ?? true;
     this.#markedKeysMin = options.markedKeysMin ?? MARKED_DELETION_KEYS_MIN;
   }
@@ -158,21 +169,26 @@ export class Store {
     return this.keyspace.tree.liveCount;
   }
 
-  /** Estimated memory of keys, values, leases and history, in bytes. Compacted history counts until sweep() has freed it. */
+  /** Estimated memory of keys, values, leases and history, in bytes. Compacted history counts until sweep() has freed or pinned it. */
   get bytes(): number {
     const { bytes, leases, changes } = this.keyspace;
-    return bytes + leases.bytes + changes.bytes;
+    return bytes + leases.bytes + changes.bytes - this.pinnedBytes;
+  }
+
+  /** Estimated memory of the compacted history that readers hold, in bytes. It is not part of `bytes`, so readers cannot fill the quota. */
+  get pinnedBytes(): number {
+    return this.keyspace.pins.bytes + this.#heldIndexBytes;
   }
 
   /** The portion of `bytes` that is on the JavaScript heap: the tree, long keys, and leases with their keys. */
   get heapBytes(): number {
-    const { heapBytes, leases } = this.keyspace;
-    return heapBytes + leases.bytes + leases.copiedBytes;
+    const { heapBytes, leases, pins } = this.keyspace;
+    return heapBytes + leases.bytes + leases.copiedBytes - pins.heapBytes;
   }
 
   /** Estimated number of bytes that a compaction at the current revision would free. These bytes are included in `bytes`. */
   get historyBytes(): number {
-    return this.keyspace.historyBytes + this.keyspace.changes.bytes;
+    return this.keyspace.historyBytes + this.keyspace.changes.bytes - this.pinnedBytes;
   }
 
   /** Estimated size of a snapshot, in bytes. The estimate is too high if the store holds old versions. */
@@ -255,13 +271,9 @@ export class Store {
     return this.#control.leases.due(timeMs, max);
   }
 
-  /** Keeps the present history readable by historyScan(), whatever is compacted later. Call release() on the result when done. */
-  holdHistory(): HeldHistory {
-    const held = new HeldHistory(this, this.freeze(), () => {
-      if (this.#held.delete(held)) this.#trimChanges();
-    });
-    this.#held.add(held);
-    return held;
+  /** Keeps the changes from `revision` on readable by historyScan(), whatever is compacted later. */
+  holdHistory(revision: number): HeldHistory {
+    return new HeldHistory(this, this.readers, revision);
   }
 
   /**
@@ -471,13 +483,15 @@ export class Store {
   }
 
   #trimChanges(): void {
-    this.keyspace.changes.trim(this.#heldRevision);
+    const { changes } = this.keyspace;
+    changes.trim(this.#indexedRevision);
+    this.#heldIndexBytes = changes.bytesBelow(this.#compactRevision);
     this.#earlierCounts.compacted(this.#compactRevision);
   }
 
-  /** The lowest compacted revision of the store and its held histories. */
-  get #heldRevision(): number {
-    return [...this.#held].reduce((lowest, held) => Math.min(lowest, held.compactRevision), this.#compactRevision);
+  /** The first revision in the index of changes. */
+  get #indexedRevision(): number {
+    return Math.min(this.readers.firstFollowed, this.#compactRevision);
   }
 
   /** Reads a range of keys, either at the latest revision or at an older one. */
@@ -491,14 +505,23 @@ export class Store {
     if (operation.key === '') return refusal('key-empty');
     const refusedRevision = checkRevision(operation.revision, this.#revision, this.#compactRevision);
     if (refusedRevision !== undefined) return refusedRevision;
-    return this.#walks.open(this.#view(), operation);
+    return this.#walk(this.#view(), operation);
+  }
+
+  /** A walk in the middle of a command can also read the revision before that command, which is still the store's revision. */
+  #walk(view: ReadView, operation: RangeOperation): RangeWalk {
+    const from = operation.revision > 0 ? operation.revision : this.#revision;
+    return new RangeWalk(view, operation, () => {
+      this.keyspace.tree.freeze();
+      return this.readers.open(from, this.#revision);
+    });
   }
 
   /** Earlier counts are derived from whole commands, so they are of no use once the current command has changed a key. */
   readonly #walkNow: WalkNow = (operation, revision) => {
     const { countAt, ...view } = { ...this.#view(), root: this.keyspace.tree.freeze(), revision };
     const hasCounts = revision === this.#revision && countAt !== undefined;
-    return this.#walks.open(hasCounts ? { ...view, countAt } : view, operation);
+    return this.#walk(hasCounts ? { ...view, countAt } : view, operation);
   };
 
   /** Like range(), but reads incrementally from a frozen view, so later commands do not affect the result. Call release() when done. */
@@ -517,7 +540,6 @@ export class Store {
       revision: this.#revision,
       compactRevision: this.#compactRevision,
       compare: this.#platform.compare,
-      aheadMemory: this.#walks.aheadMemory,
       countAt: this.#countAt,
     };
   }
@@ -565,17 +587,13 @@ export class Store {
 
   /** A view of the present state that later commands do not change. Nearly O(1). Call its release() when done. */
   freeze(): FrozenStore {
-    const { tree } = this.keyspace;
-    const state = { ...this.#state(tree.freeze()), control: this.#control.state };
-    const release = (view: FrozenStore): boolean => this.#frozen.delete(view);
-    const frozen = new FrozenStore(this.#platform, state, this.bytes, tree.freezes, release);
-    this.#frozen.add(frozen);
-    return frozen;
+    const state = { ...this.#state(this.keyspace.tree.freeze()), control: this.#control.state };
+    return new FrozenStore(this.#platform, state, this.bytes, this.readers.open(this.#compactRevision, this.#revision));
   }
 
-  /** Number of frozen views that are not released. */
+  /** Number of readers that are not released. */
   get viewCount(): number {
-    return this.#frozen.size;
+    return this.readers.size;
   }
 
   /** Whether sweep() has finished with the last compaction. */
@@ -590,21 +608,15 @@ export class Store {
 
   /**
    * Frees the old versions of about `keysMax` keys. Returns true if there is more to free. After a result of false, new work arises only
-   * from a write, a compaction or the release of a frozen view.
+   * from a write, a compaction or the end of a reader.
    */
   sweep(keysMax: number): boolean {
     this.#deletions.expand(keysMax);
-    const isBuffering = this.#walks.readAhead(keysMax);
-    let trimRevision = this.#compactRevision;
-    let oldestView = Number.POSITIVE_INFINITY;
-    for (const frozen of this.#frozen) {
-      trimRevision = Math.min(trimRevision, frozen.compactRevision);
-      oldestView = Math.min(oldestView, frozen.freezes);
-    }
-    // A freed row must not get a tombstone of the same revision, or the index of changes could mistake the two (revision-index.ts).
-    if (this.#deletions.isPendingAt(trimRevision)) trimRevision--;
-    // Sweep while buffering too, or a steady series of slow lists would keep all history in memory.
-    return this.#sweeper.sweep(keysMax, trimRevision, oldestView) || isBuffering || this.#deletions.size > 0;
+    const isSweeping = this.#sweeper.sweep(keysMax, this.#compactRevision);
+    const hasAborted = this.readers.enforceLimits(this.#compactRevision, this.#heldIndexBytes);
+    const hasMore = isSweeping || hasAborted || this.#deletions.size > 0;
+    this.debt.paid(keysMax, hasMore);
+    return hasMore;
   }
 
   /**
@@ -639,7 +651,7 @@ export class Store {
 
   /** Checks the store's internal invariants and throws on a violation. Takes linear time; intended for tests. */
   checkInvariants(): void {
-    checkKeyspace(this.keyspace, this.#revision, this.#heldRevision, this.#sweeper);
+    checkKeyspace(this.keyspace, this.#revision, this.#compactRevision, this.#indexedRevision, this.#sweeper.removed);
   }
 }
 

@@ -190,6 +190,8 @@ export class Tree {
   #top: Node;
   /** Change counter. Any change invalidates existing Cursors. */
   changes = 0;
+  /** Number of leaves that writes have copied because a frozen view may share them. */
+  copiedLeaves = 0;
   // The path that the last locate() took: each inner node with the chosen child's index, then the leaf with the key's index.
   readonly #pathNodes: Node[] = [];
   readonly #pathIndexes: number[] = [];
@@ -205,11 +207,6 @@ export class Tree {
 
   get root(): Node {
     return this.#top;
-  }
-
-  /** Number of freeze() calls so far. */
-  get freezes(): number {
-    return this.#edition;
   }
 
   /** Number of live keys. */
@@ -310,6 +307,7 @@ export class Tree {
       }
     }
     this.#leaf = this.#leaf.copy(edition);
+    this.copiedLeaves++;
     this.#link(this.#depth, this.#leaf);
   }
 

@@ -14,18 +14,17 @@
  *
  * - It moves the version's record to another slab.
  * - It moves the version's key to another page of the key table.
- * - It clears the `previous` link of the oldest version that readers can still reach.
+ * - It changes the `previous` link, to skip a version that no reader can reach.
  *
  * **Freeing rows.** A freed row is reused, so a stale handle would refer to another version. Two callers free rows:
  *
  * - Keyspace.restore() undoes a transaction and frees the versions that the transaction created. No other code can hold their handles.
  *   No sweep runs during a command, and the postponed reads of an undone transaction are dropped. Responses and events contain bytes
  *   rather than handles.
- * - The sweep frees versions that no reader can reach. It frees a tombstone only when no frozen view refers to that tombstone.
+ * - The sweep frees versions that no reader can reach.
  *
- * Code may keep a handle beyond one call only if the row cannot be freed meanwhile. That is true of the versions that a frozen view can
- * see, and of the version at which a sweep has paused. The change index may hold stale handles, but detects them: see
- * isCurrentAt().
+ * Code may keep a handle beyond one call only if the row cannot be freed meanwhile. That is true of the versions that a registered
+ * reader can read (readers.ts), of those in the change index, and of the version at which a sweep has paused.
  */
 import type { KeyHandle, KeyTable } from './key-table.js';
 import { LeafHints } from './leaf-hints.js';

@@ -9,8 +9,8 @@
  * cohort alone.
  *
  * A revision with many events takes many turns (large-revision.ts). Only one cohort at a time reads such a revision, which bounds the memory
- * for events. Up-to-date watchers that wait for a large deletion form a cohort with a backlog (backlog.ts). Neither kind of cohort merges
- * with another.
+ * for events. Up-to-date watchers that wait for a large deletion form a cohort that holds the history until it has caught up, so that
+ * a compaction does not end them. Neither kind of cohort merges with another.
  *
  * Why no event is lost or repeated [B73] [B74] [B79]:
  *
@@ -21,15 +21,17 @@
  * - A history read stops at the frontier (the last published revision), so it never includes unpublished events.
  * - A watcher enters the synced set only once it has caught up to the frontier, and nothing can be published during that move.
  */
-import { type HeldHistory, historyScan, type Store } from '../store/index.js';
+import { type HeldHistory, historyScan, type Key, type Store } from '../store/index.js';
 import { assert } from './assert.js';
-import { Backlog, type BacklogPart } from './backlog.js';
 import { deliverLargeRevision, type LargeRevisionOwner } from './large-revision.js';
 import type { WatchEvent } from './types.js';
 import { type HubWatcher, type Match, WatcherSet } from './watcher-set.js';
 
 /** A cost in steps that ends the current poll. */
 const ALL_STEPS = Number.POSITIVE_INFINITY;
+/** Steps that each new revision adds to the next poll, for at most PAID_REVISIONS_MAX revisions. */
+const STEPS_PER_REVISION = 2;
+const PAID_REVISIONS_MAX = 4_096;
 
 /** The hub interface that the catch-up code depends on. */
 export interface CatchUpOwner extends LargeRevisionOwner {
@@ -71,16 +73,15 @@ interface Cohort {
   reading: Reading | undefined;
   /** Whether the revision at the set's position has too many events for one read. */
   isAtLarge: boolean;
-  /** If set, the cohort's next revisions come from here instead of from the store's history. */
-  backlog: Backlog | undefined;
+  /** If set, the cohort reads the revisions up to `heldThrough` from here, whatever the store has compacted. */
+  held: HeldHistory | undefined;
+  heldThrough: number;
 }
 
 /** The delivery of a large revision that is in progress. */
 interface LargeDelivery {
   readonly cohort: Cohort;
   readonly work: Generator<number, void>;
-  /** The history that was held for this delivery alone. */
-  readonly held: HeldHistory | undefined;
 }
 
 export class CatchUp {
@@ -89,8 +90,10 @@ export class CatchUp {
   readonly #cohorts: Cohort[] = [];
   #nextNumber = 0;
   #large: LargeDelivery | undefined;
-  /** The newest cohort that was given a backlog. No other backlog is open. */
-  #delayed: Cohort | undefined;
+  /** Number of events read from held histories in the current poll. */
+  #heldEvents = 0;
+  /** The last published revision at the previous poll, if that poll left work. */
+  #polledRevision: number | undefined;
   /** Watchers whose next revision was compacted and that have not been notified yet. */
   readonly #lost: Set<HubWatcher> = new Set();
 
@@ -147,55 +150,57 @@ export class CatchUp {
    * of its previously up-to-date watchers here.
    */
   enterSet(set: WatcherSet): void {
-    this.#addCohort(set, undefined);
+    this.#addCohort(set);
   }
 
-  #addCohort(set: WatcherSet, backlog: Backlog | undefined): Cohort {
-    const cohort = { number: this.#nextNumber++, set, reading: undefined, isAtLarge: false, backlog };
+  #addCohort(set: WatcherSet): Cohort {
+    const cohort = {
+      number: this.#nextNumber++,
+      set,
+      reading: undefined,
+      isAtLarge: false,
+      held: undefined,
+      heldThrough: 0,
+    };
     this.#cohorts.push(cohort);
     return cohort;
   }
 
-  /** The watchers whose backlog receives new publications, if there are any. */
-  get delayed(): WatcherSet | undefined {
-    const cohort = this.#delayed;
-    return cohort?.backlog?.isOpen === true && cohort.set.size > 0 ? cohort.set : undefined;
+  /** Lets `watchers`, which have just left the synced set, read the revisions from `from` on in `history`. Releases `history` when done. */
+  delay(watchers: readonly HubWatcher[], history: HeldHistory, from: number): void {
+    const delayed = this.#cohorts.find(
+      ({ heldThrough, set }) => heldThrough === Number.POSITIVE_INFINITY && set.size > 0,
+    );
+    const cohort = delayed ?? this.#addCohort(new WatcherSet(from, false));
+    if (delayed === undefined) this.#hold(cohort, history, Number.POSITIVE_INFINITY);
+    else history.reader.release();
+    for (const watcher of watchers) cohort.set.add(watcher);
   }
 
-  /**
-   * Publishes the revisions `from` to `through`, whose events must be read from `history`. `watchers` have just left the synced set, and
-   * join the delayed watchers. Releases `history` when done.
-   */
-  delay(watchers: readonly HubWatcher[], history: HeldHistory, from: number, through: number): void {
-    if (this.delayed === undefined) {
-      this.closeBacklog();
-      const backlog = new Backlog(this.#owner.limits);
-      this.#delayed = this.#addCohort(new WatcherSet(from, false), backlog);
-    }
-    const { set, backlog } = this.#delayed as Cohort;
-    for (const watcher of watchers) set.add(watcher);
-    backlog?.addHistory(history, from, through);
+  /** Call this when the store is replaced or skips revisions. The cohorts then read all later revisions from the store. */
+  endHolds(): void {
+    for (const cohort of this.#cohorts) cohort.heldThrough = Math.min(cohort.heldThrough, this.#owner.frontier());
   }
 
-  /** Publishes events to the delayed watchers. */
-  publish(events: readonly WatchEvent[], through: number): void {
-    const set = this.delayed;
-    if (set === undefined) return;
-    const watched = events.filter(({ keyValue }) => set.isWatched(keyValue.key));
-    this.#delayed?.backlog?.addEvents(watched, through);
+  #hold(cohort: Cohort, history: HeldHistory, through: number): void {
+    cohort.held = history;
+    cohort.heldThrough = through;
+    history.reader.onAbort = () => this.#release(cohort);
   }
 
-  /** Call this before revisions pass without being published. The delayed watchers then read those revisions from the history. */
-  closeBacklog(): void {
-    const backlog = this.#delayed?.backlog;
-    if (backlog !== undefined) backlog.isOpen = false;
-    this.#delayed = undefined;
+  /** Lets the store free the held revisions that the cohort has passed. */
+  #advanceHold(cohort: Cohort): void {
+    const { position } = cohort.set;
+    if (position > Math.min(cohort.heldThrough, this.#owner.frontier())) this.#release(cohort);
+    else cohort.held?.advance(position);
   }
 
-  /** Frees what an empty cohort still holds. */
-  #drop(cohort: Cohort): void {
-    if (this.#large?.cohort === cohort) this.#endLarge();
-    cohort.backlog?.discard();
+  /** Ends the cohort's hold on the history, and any delivery that depends on that hold. */
+  #release(cohort: Cohort): void {
+    if (this.#large?.cohort === cohort) this.#large = undefined;
+    cohort.held?.reader.release();
+    cohort.held = undefined;
+    cohort.heldThrough = 0;
   }
 
   /** Forgets a watcher that is closed. */
@@ -209,7 +214,10 @@ export class CatchUp {
    */
   run(steps: number): void {
     const { sliceSteps } = this.#owner.limits;
-    let left = steps;
+    // Writes pay for the catching up that they cause. Otherwise watchers would fall behind for good under heavy load.
+    const frontier = this.#owner.frontier();
+    let left = steps + STEPS_PER_REVISION * Math.min(frontier - (this.#polledRevision ?? frontier), PAID_REVISIONS_MAX);
+    this.#heldEvents = 0;
     do {
       left -= this.#endLost(sliceSteps);
       const [cohort] = this.#cohorts;
@@ -219,9 +227,10 @@ export class CatchUp {
         left -= 1 + this.#turn(cohort, sliceSteps);
         this.#cohorts.shift();
         if (cohort.set.size > 0) this.#cohorts.push(cohort);
-        else this.#drop(cohort);
+        else this.#release(cohort);
       }
     } while (left > 0 && this.hasWork);
+    this.#polledRevision = this.hasWork ? frontier : undefined;
   }
 
   #endLost(stepsMax: number): number {
@@ -242,25 +251,21 @@ export class CatchUp {
     while (steps < stepsMax && set.size > 0) {
       if (cohort.reading !== undefined) {
         steps += this.#handOut(cohort, cohort.reading, stepsMax - steps);
-        // End the poll between two batches of a backlog. The sinks could otherwise fill up, and their watchers would lose the backlog.
-        if (hasMoreBatches(cohort)) return ALL_STEPS;
+        // End the poll after a full batch. The sinks could otherwise fill up, and their paused watchers would lose the held history.
+        const isFull = cohort.reading !== undefined || this.#heldEvents >= this.#owner.limits.changesPerReadMax;
+        if (cohort.held !== undefined && isFull) return ALL_STEPS;
         continue;
       }
       if (this.#large?.cohort === cohort) {
-        steps += this.#continueLarge(this.#large.work);
+        steps += this.#continueLarge(this.#large);
         continue;
       }
-      const part = nextPart(cohort);
-      if (part?.events !== undefined) {
-        cohort.backlog?.removeFirst();
-        cohort.reading = { events: part.events, through: part.through, handed: 0, call: undefined };
-        continue;
-      }
-      if (part === undefined) steps += this.#dropCompacted(cohort);
-      const other = part === undefined ? this.#destinationOf(cohort) : undefined;
+      this.#advanceHold(cohort);
+      if (cohort.held === undefined) steps += this.#dropCompacted(cohort);
+      const other = cohort.held === undefined ? this.#destinationOf(cohort) : undefined;
       if (other !== undefined) steps += this.#move(set, other, stepsMax - steps);
-      else if (!cohort.isAtLarge) steps += this.#read(cohort, part);
-      else if (this.#large === undefined) this.#beginLarge(cohort, part);
+      else if (!cohort.isAtLarge) steps += this.#read(cohort);
+      else if (this.#large === undefined) this.#beginLarge(cohort);
       else break;
     }
     return steps;
@@ -272,31 +277,27 @@ export class CatchUp {
     return position > this.#owner.frontier() ? this.#owner.synced() : this.#joinable(position, cohort)?.set;
   }
 
-  #beginLarge(cohort: Cohort, part: BacklogPart | undefined): void {
+  #beginLarge(cohort: Cohort): void {
     const { set } = cohort;
     // A new cohort begins a little before its watchers (see enter()). Do not read a large revision that none of them needs.
-    const needed = Math.min(set.firstNeeded, (part?.through ?? this.#owner.frontier()) + 1);
+    const needed = Math.min(set.firstNeeded, this.#owner.frontier() + 1);
     cohort.isAtLarge = false;
     if (needed > set.position) {
       set.position = needed;
       return;
     }
-    const history = part?.history ?? this.#owner.store().holdHistory();
-    const held = part === undefined ? history : undefined;
-    this.#large = { cohort, work: deliverLargeRevision(this.#owner, history, set), held };
+    const history = cohort.held ?? this.#owner.store().holdHistory(set.position);
+    if (cohort.held === undefined) this.#hold(cohort, history, set.position);
+    this.#large = { cohort, work: deliverLargeRevision(this.#owner, history, set) };
   }
 
-  #continueLarge(work: Generator<number, void>): number {
+  #continueLarge({ cohort, work }: LargeDelivery): number {
     const slice = work.next();
     if (slice.done !== true) return slice.value;
-    this.#endLarge();
+    this.#large = undefined;
+    this.#advanceHold(cohort);
     // End the poll. The sinks can then pass the events on before they get more, and a waiting cohort reads its large revision next.
     return ALL_STEPS;
-  }
-
-  #endLarge(): void {
-    this.#large?.held?.release();
-    this.#large = undefined;
   }
 
   /**
@@ -314,11 +315,7 @@ export class CatchUp {
     const distanceMax = Math.max(this.#owner.limits.cohortRevisions, (this.#owner.frontier() - position) / 2);
     return this.#cohorts.find((cohort) => {
       const from = cohort.reading === undefined ? cohort.set.position : cohort.reading.through + 1;
-      const isNear =
-        cohort.backlog === undefined &&
-        cohort !== this.#large?.cohort &&
-        from <= position &&
-        position - from < distanceMax;
+      const isNear = cohort.held === undefined && from <= position && position - from < distanceMax;
       return isNear && (from < position ? cohort !== joining : cohort.number < oldest);
     });
   }
@@ -360,14 +357,17 @@ export class CatchUp {
     return steps;
   }
 
-  /** Reads the cohort's next revisions, from `part` of its backlog or else from the store. */
-  #read(cohort: Cohort, part: BacklogPart | undefined): number {
-    const { set } = cohort;
+  /** Reads the cohort's next revisions, from its held history or else from the store. */
+  #read(cohort: Cohort): number {
+    const { set, held } = cohort;
     const { changesPerReadMax, eventsAtOnceMax, eventsPerRevisionMax } = this.#owner.limits;
-    const through = part?.through ?? this.#owner.frontier();
+    const frontier = this.#owner.frontier();
+    const through = held === undefined ? frontier : Math.min(cohort.heldThrough, frontier);
     const eventsMax = Math.min(eventsAtOnceMax, eventsPerRevisionMax);
-    const options = { previous: set.wantsPrevious, eventsPerRevisionMax: eventsMax };
-    const scan = historyScan(part?.history ?? this.#owner.store(), set.range, set.position, through, options);
+    // No watcher can join a held cohort at an earlier revision than the frontier, so unwatched keys need no events.
+    const isWanted = (key: Key): boolean => held === undefined || set.isWatched(key);
+    const options = { previous: set.wantsPrevious, eventsPerRevisionMax: eventsMax, isWanted };
+    const scan = historyScan(held ?? this.#owner.store(), set.range, set.position, through, options);
     const events = scan.next(changesPerReadMax) ?? [];
     cohort.isAtLarge = scan.isAtOversized && scan.revision < set.position;
     if (cohort.isAtLarge) return eventsMax;
@@ -375,6 +375,7 @@ export class CatchUp {
       scan.revision >= set.position && scan.revision <= through,
       () => `read from ${set.position} to ${scan.revision}`,
     );
+    if (held !== undefined) this.#heldEvents += events.length;
     cohort.reading = { events, through: scan.revision, handed: 0, call: undefined };
     return Math.max(events.length, scan.revision - set.position + 1);
   }
@@ -400,24 +401,6 @@ export class CatchUp {
     if (call.through === reading.through) cohort.reading = undefined;
     return steps + 1;
   }
-}
-
-function hasMoreBatches({ backlog, reading }: Cohort): boolean {
-  return backlog !== undefined && (reading !== undefined || backlog.first?.events !== undefined);
-}
-
-/**
- * Advances a cohort to the next part of its backlog, and returns that part. Returns undefined if there is none. A closed backlog is removed
- * once it is empty.
- */
-function nextPart(cohort: Cohort): BacklogPart | undefined {
-  const { backlog, set } = cohort;
-  if (backlog === undefined) return undefined;
-  while (backlog.first !== undefined && backlog.first.through < set.position) backlog.removeFirst();
-  const part = backlog.first;
-  set.position = Math.max(set.position, part?.from ?? backlog.through + 1);
-  if (part === undefined && !backlog.isOpen) cohort.backlog = undefined;
-  return part;
 }
 
 /**

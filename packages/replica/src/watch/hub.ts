@@ -191,8 +191,9 @@ export class WatchHub {
    */
   publish(events: readonly StoreEvent[], revision: number, isPartial = false, ranges?: readonly KeyRange[]): void {
     // Hold the history at once, because the next command may be a compaction.
+    const from = (this.#publications.at(-1)?.revision ?? this.#frontier) + 1;
     const isDeferred = ranges !== undefined && ranges.length > 0;
-    const deferred = isDeferred ? { ranges, history: this.#source().holdHistory() } : undefined;
+    const deferred = isDeferred ? { ranges, history: this.#source().holdHistory(from) } : undefined;
     this.#publications.push({ events, revision, isPartial, deferred });
     if (!this.#isGathering) this.deliver();
   }
@@ -231,8 +232,8 @@ export class WatchHub {
     );
     if (this.#watchers > 0) this.#collectFrom(store);
     else store.collectEvents = false;
+    this.#catchUp.endHolds();
     if (store.revision === this.#frontier) return;
-    this.#catchUp.closeBacklog();
     const set = this.#synced;
     this.#frontier = store.revision;
     this.#synced = new WatcherSet(this.#frontier + 1, true);
@@ -265,7 +266,7 @@ export class WatchHub {
     store.collectEvents = true;
     store.eventsMax = this.limits.eventsPerRevisionMax;
     store.deferredKeysMin = this.limits.eventsAtOnceMax;
-    store.watchedWithin = (range) => this.#synced.within(range, this.#catchUp.delayed);
+    store.watchedWithin = (range) => this.#synced.within(range);
   }
 
   /**
@@ -277,7 +278,7 @@ export class WatchHub {
   #nextPublication(): Publication | undefined {
     const waiting = this.#publications;
     while (waiting[0] !== undefined && waiting[0].revision <= this.#frontier)
-      waiting.shift()?.deferred?.history.release();
+      waiting.shift()?.deferred?.history.reader.release();
     const [first, second] = waiting;
     if (first === undefined || second === undefined || first.isPartial || second.isPartial) return waiting.shift();
     const { changesPerReadMax, bytesPerCallMax } = this.limits;
@@ -309,7 +310,7 @@ export class WatchHub {
    */
   #handOut({ events, revision, isPartial, deferred }: Publication): void {
     if (this.#watchers === 0) {
-      deferred?.history.release();
+      deferred?.history.reader.release();
       this.#skipTo(revision);
       return;
     }
@@ -319,13 +320,11 @@ export class WatchHub {
     assert(isPartial || first === this.#frontier + 1, () => `published ${first} after ${this.#frontier}`);
     assert(isPartial || events.at(-1)?.keyValue.modRevision === revision, () => `events end before ${revision}`);
     const late = this.#early.size === 0 ? [] : this.#takeLate(revision, isPartial);
-    if (deferred === undefined) {
-      this.#catchUp.publish(events, revision);
-    } else {
+    if (deferred !== undefined) {
       // A large deletion has too many events for one turn. Its watchers get them later, and all other watchers stay up to date.
       this.#requestTurnUnless(this.#catchUp.hasWork);
       const watchers = this.#synced.removeWatchersOf(deferred.ranges, revision);
-      this.#catchUp.delay(watchers, deferred.history, this.#frontier + 1, revision);
+      this.#catchUp.delay(watchers, deferred.history, this.#frontier + 1);
     }
     // Record the revision as published before calling any sink. If a sink then opens a watcher at this revision, the new watcher reads the
     // revision's events from the history.

@@ -151,10 +151,10 @@ export class WatcherSet {
     return only ?? { key: '', rangeEnd: EVERY_KEY_FROM };
   }
 
-  /** Returns the parts of `range` that this set or `other` watches, as sorted, disjoint ranges. Visits every group. */
-  within(range: KeyRange, other?: WatcherSet): readonly KeyRange[] {
+  /** Returns the parts of `range` that this set watches, as sorted, disjoint ranges. Visits every group. */
+  within(range: KeyRange): readonly KeyRange[] {
     const parts: { key: Key; rangeEnd: Key }[] = [];
-    for (const group of other === undefined ? this.#groups.all() : [...this.#groups.all(), ...other.#groups.all()]) {
+    for (const group of this.#groups.all()) {
       const key = group.key > range.key ? group.key : range.key;
       const rangeEnd = earlierEnd(endOf(group), endOf(range));
       if (rangeEnd === EVERY_KEY_FROM || key < rangeEnd) parts.push({ key, rangeEnd });

@@ -60,6 +60,18 @@ describe('a snapshot that is being taken', () => {
     assert.equal(listSnapshots(world.disk)[0]?.index, 24);
   });
 
+  it('loses its limit per tick once it holds too much memory', () => {
+    const world = new World();
+    const { taker, taken } = takerOn(world);
+    taker.start(Object.assign(stateOf(10), { isOverLimit: true }));
+    taker.tick();
+    for (let turn = 0; turn < 20; turn += 1) {
+      taker.step(24);
+      world.scheduler.drain();
+    }
+    assert.equal(taken.length, 1);
+  });
+
   it('is synced while it is written, so that its end does not delay the log', () => {
     const world = new World();
     const { taker, taken } = takerOn(world);

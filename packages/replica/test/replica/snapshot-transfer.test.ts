@@ -132,6 +132,13 @@ describe('a snapshot that is being sent', () => {
     assert.equal(pair.sender.floorIndex, Number.POSITIVE_INFINITY);
   });
 
+  it('fails if the store aborts its readers', () => {
+    const pair = new Pair();
+    pair.sender.start(RECEIVER, 3, pair.state.freeze());
+    pair.state.store.readers.abortAll();
+    assert.deepEqual([pair.outcomes, pair.sender.active, pair.state.store.viewCount], [[`${RECEIVER} failed`], 0, 0]);
+  });
+
   it('contains the state at its beginning, whatever is applied later', () => {
     const pair = new Pair(CHUNK_BYTES);
     const hash = pair.state.store.hash();

@@ -94,10 +94,11 @@ describe('a hash in slices', () => {
       apply(store, put('last', 'one'));
       apply(store, { kind: 'compact', revision: store.revision });
       sweepAll(store);
-      const held = store.bytes;
+      const held = store.pinnedBytes;
       hashing[end]();
       sweepAll(store);
       assert.ok(store.bytes < held / 10, `${store.bytes} after ${held}`);
+      assert.equal(store.pinnedBytes, 0);
       store.checkInvariants();
     }
   });

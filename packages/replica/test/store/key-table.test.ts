@@ -154,7 +154,7 @@ test('a row that the sweep frees at the compacted revision is not mistaken for a
   assert.equal(historyScan(store, ALL, revision, revision).next(1)?.length, 10_001);
 });
 
-test('buffered range results and the tombstones of range deletions stay off the heap', () => {
+test('the versions that a list pins and the tombstones of range deletions stay off the heap', () => {
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('gc') as () => void;
   const heapBytes = (): number => {
@@ -169,9 +169,9 @@ test('buffered range results and the tombstones of range deletions stay off the 
   const before = heapBytes();
   apply(store, del('0', '1'));
   sweepAll(store, 2000);
-  apply(store, compact(2));
+  apply(store, compact(store.revision));
   sweepAll(store, 2000);
-  assert.equal(store.viewCount, 0, 'the results are buffered');
+  assert.ok(store.pinnedBytes > 0);
   const bytesPerKey = (heapBytes() - before) / keys;
   assert.ok(bytesPerKey < 30, `${bytesPerKey} bytes per key`);
   assert.equal(slices.next()[5]?.key, numbered(5, PACKED_BYTES_MAX));

@@ -99,27 +99,6 @@ test('a member where nobody awaits the answer reads no range', (t) => {
   assert.notEqual(store.get('a'), undefined);
 });
 
-test('the previous values of a deletion survive a compaction, and are given up only if the store goes on growing', () => {
-  const store = new Store(platform, { slowReadersBytesMax: 50_000 });
-  const write = (): void => {
-    for (let at = 0; at < 5000; at++) apply(store, put(`k${at}`, 'v'.repeat(100)));
-  };
-  const compact = (): void => {
-    apply(store, { kind: 'compact', revision: store.revision });
-    for (let sweeps = 0; sweeps < 200; sweeps++) store.sweep(100);
-  };
-  write();
-  const { walks } = store.apply({ operation: del('k', 'l', true), limits: undefined }, Number.POSITIVE_INFINITY, true);
-  const [walk] = walks?.values() ?? [];
-  assert.ok(walk !== undefined);
-  walk.keep();
-  compact();
-  assert.deepEqual([walk.isGivenUp, store.viewCount], [false, 1]);
-  write();
-  compact();
-  assert.deepEqual([walk.isGivenUp, store.viewCount], [true, 0]);
-});
-
 test('a transaction of very many operations postpones nothing', () => {
   const store = filled(3000);
   const walksOf = (gets: number): number | undefined => {
@@ -146,18 +125,6 @@ function overwrite(store: Store, prefix: string, from: number, keys: number): vo
   for (let sweeps = 0; sweeps < 20; sweeps++) store.sweep(1000);
 }
 
-test('a list is not given up for the memory that the unread answer of an earlier write ties up', () => {
-  const store = new Store(platform, { slowReadersBytesMax: 100_000 });
-  for (const prefix of ['a', 'b']) overwrite(store, prefix, 0, 5000);
-  const stalled = stall(store, del('a', 'b', true));
-  overwrite(store, 'b', 0, 1);
-  const list = store.walkRange(range('b', 'c'));
-  assert.ok(!('kind' in list));
-  list.keep();
-  overwrite(store, 'b', 0, 1);
-  assert.deepEqual([stalled.isGivenUp, list.isGivenUp], [false, false]);
-});
-
 test('a series of unread answers of writes ties up no more history than one', () => {
   const store = new Store(platform, { slowReadersBytesMax: 100_000 });
   overwrite(store, 'k', 0, 5000);
@@ -166,7 +133,7 @@ test('a series of unread answers of writes ties up no more history than one', ()
   for (let step = 0; step < 300; step++) {
     if (step % 3 === 0) stall(store, txn([], [ALL, put('written', '')]));
     overwrite(store, 'k', 100 * step, 100);
-    peakBytes = Math.max(peakBytes, store.bytes - bytes);
+    peakBytes = Math.max(peakBytes, store.bytes + store.pinnedBytes - bytes);
   }
   assert.ok(peakBytes < 400_000, `${peakBytes} bytes`);
 });
@@ -184,18 +151,7 @@ test('a list is not given up for the history that a snapshot ties up', () => {
   snapshot.release();
 });
 
-test('the answer of a deletion is not charged for what was written before, while another answer lay unread', () => {
-  const store = new Store(platform, { slowReadersBytesMax: 100_000 });
-  overwrite(store, 'a', 0, 5000);
-  const earlier = stall(store, txn([], [ALL, put('written', '')]));
-  for (let at = 0; at < 5000; at++) apply(store, put(`b${at}`, 'v'.repeat(100)));
-  const deletion = stall(store, del('b', 'c', true));
-  earlier.release();
-  overwrite(store, 'a', 0, 1);
-  assert.equal(deletion.isGivenUp, false);
-});
-
-test('history is freed while a series of slow lists is buffered', () => {
+test('history is freed while a series of slow lists is open', () => {
   const store = filled(3000);
   const lists: RangeWalk[] = [];
   for (let step = 0; step < 50; step++) {

@@ -49,7 +49,7 @@ describe('a range in slices', () => {
         apply(store, put('key-1', 'changed'));
         apply(store, { kind: 'compact', revision: store.revision });
         sweepAll(store);
-        assert.equal(store.viewCount, 0, 'a slow reader keeps no history');
+        assert.ok(store.bytes < 1_000, 'a slow reader does not count towards the quota');
       }
       slices.release();
       assert.deepEqual({ keyValues, more: slices.more, count: slices.count }, expected);
@@ -58,36 +58,6 @@ describe('a range in slices', () => {
       store.checkInvariants();
     });
   }
-
-  test('is given up when slow readers need too much memory, and the others go on', () => {
-    const store = new Store(platform, { slabBytes: 64 * 1024, slowReadersBytesMax: 200_000 });
-    const write = (): void => {
-      for (let i = 0; i < 1000; i++) apply(store, put(`key-${i}`, 'v'.repeat(100)));
-    };
-    write();
-    const walks = [0, 1, 2].map(() => {
-      const walk = store.walkRange(ALL);
-      assert.ok(!('kind' in walk));
-      walk.keep();
-      walk.step();
-      return walk;
-    });
-    for (let round = 0; round < 3; round++) {
-      write();
-      apply(store, { kind: 'compact', revision: store.revision });
-      sweepAll(store);
-    }
-    assert.deepEqual(
-      walks.map(({ isGivenUp }) => isGivenUp),
-      [false, false, true],
-    );
-    assert.equal(store.viewCount, 0);
-    for (const walk of walks.slice(0, 2)) {
-      let found = 1;
-      while (!walk.isDone) if (walk.step()) found += 1;
-      assert.equal(found, 1000);
-    }
-  });
 
   test('is no whole range when it was released early', () => {
     const slices = filled().rangeInSlices(ALL);

@@ -121,11 +121,11 @@ test('a dropped tombstone waits for the views that may read it, and for no other
   apply(store, compact(store.revision));
   const before = store.freeze();
   sweepAll(store, 10);
-  const whileHeld = store.bytes;
+  assert.ok(store.pinnedBytes > 0);
   const after = store.freeze();
   before.release();
   sweepAll(store, 10);
-  assert.ok(store.bytes < whileHeld, 'it is gone although a later view is held');
+  assert.equal(store.pinnedBytes, 0, 'it is gone although a later view is held');
   store.checkInvariants();
   assert.equal(hashOf(load(serialise(after))), hashOf(store));
   after.release();

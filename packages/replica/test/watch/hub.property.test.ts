@@ -315,6 +315,7 @@ class World {
         this.#apply({ operation: { kind: 'compact', revision: this.store.revision - step.back }, limits: undefined });
         break;
       case 'sweep':
+        if (step.keysMax === 1) this.store.readers.abortAll();
         this.store.sweep(step.keysMax);
         break;
       case 'install':

@@ -3,10 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { type MemberStore, openStandalone } from '../../src/index.js';
-import { deletedKeyValue } from '../../src/store/index.js';
 import { testStore } from '../../src/test-store.js';
-import { Backlog } from '../../src/watch/backlog.js';
-import { ConvertedEvents, WATCH_LIMITS, type WatchEvent, type WatchLimits } from '../../src/watch/index.js';
+import { ConvertedEvents, type WatchEvent, type WatchLimits } from '../../src/watch/index.js';
 import { del, load, put, serialise, sweepAll } from '../store/support.js';
 import { Bench, Recorder, watchOf } from './support.js';
 
@@ -171,7 +169,7 @@ test('the watchers of a large deletion are soon up to date again, however much e
   );
 });
 
-test('a backlog is delivered in small batches, one per poll', () => {
+test('the revisions after a large deletion are delivered in small batches, one per poll', () => {
   const bench = filled();
   const { sink } = bench.watch(watchOf('k', 'l'));
   bench.apply(del('k', 'l'));
@@ -183,17 +181,31 @@ test('a backlog is delivered in small batches, one per poll', () => {
   assert.deepEqual(calls, [[KEYS], [10], [10], [10], [5]]);
 });
 
-test('a few events with very long keys fill a backlog', () => {
-  const backlog = new Backlog({ ...WATCH_LIMITS, eventsPerRevisionMax: 1_000 });
-  const keyValue = deletedKeyValue('k'.repeat(100_000), 2);
-  const states = [2, 3, 4].map((revision) => {
-    backlog.addEvents([{ type: 'delete', keyValue, previous: undefined }], revision);
-    return backlog.isOpen;
-  });
-  assert.deepEqual(states, [true, true, false]);
+test('delayed watchers whose hold on the history is aborted end as compacted', () => {
+  const bench = filled();
+  bench.store.readers.limits = () => ({ bytes: 1_000, heapBytes: 1_000 });
+  const { sink } = bench.watch(watchOf('k', 'l'));
+  bench.apply(del('k', 'l'));
+  bench.hub.poll(1);
+  bench.apply(put('k', ''));
+  bench.compact(bench.store.revision);
+  sweepAll(bench.store);
+  assert.deepEqual([bench.store.viewCount, bench.store.pinnedBytes], [0, 0]);
+  bench.poll();
+  assert.deepEqual([sink.lines, sink.compactedAt], [[], bench.store.revision]);
 });
 
-test('watchers whose backlog is full read the later revisions from the history', () => {
+test('delayed watchers learn that the revision was raised', () => {
+  const bench = filled();
+  const { sink } = bench.watch(watchOf('k', 'l'));
+  bench.apply(del('k', 'l'));
+  bench.apply({ kind: 'raise-revision', revision: 5_000 });
+  bench.hub.replaced();
+  bench.poll();
+  assert.deepEqual([sink.lines.length, sink.compactedAt], [KEYS, bench.store.revision]);
+});
+
+test('delayed watchers get more later events than one revision may have', () => {
   const bench = filled(0n, { eventsPerRevisionMax: KEYS });
   const { sink, watcher } = bench.watch(watchOf('k', 'l'));
   bench.apply(del('k', 'l'));

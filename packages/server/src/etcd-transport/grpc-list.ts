@@ -49,7 +49,7 @@ export class GrpcList {
     const { header, walks, response } = this.#list;
     const walk = response.kind === 'range' ? walks.get(response) : undefined;
     if (walk !== undefined && this.#replyAtOnce(RangeResponse.encode({ header }), walk)) return;
-    for (const each of this.#walks) each.keep(true);
+    for (const each of this.#walks) each.keep();
     slicedWork.add(this.#measure, this.#call.peer);
   }
 

@@ -5,8 +5,8 @@
  * ignored when the snapshot is loaded.
  */
 import { createHash } from 'node:crypto';
-import type { SnapshotRequest, SnapshotResponse } from '@quorate/proto';
-import type { StateSnapshot } from '@quorate/replica';
+import { GRPC_CODES, type SnapshotRequest, type SnapshotResponse } from '@quorate/proto';
+import { QuorateError, type StateSnapshot } from '@quorate/replica';
 import type { CallContext, Duplex } from './service.js';
 
 const BLOB_BYTES = 32 * 1024;
@@ -33,7 +33,15 @@ export function streamSnapshot(
   const sendChunk = (): void => {
     next = undefined;
     if (isOver || call.isCancelled || blobs.isFull) return;
-    const chunk = snapshot.next();
+    let chunk: Uint8Array | undefined;
+    try {
+      chunk = snapshot.next();
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+      isOver = true;
+      blobs.end({ code: GRPC_CODES.UNAVAILABLE, message: `etcdserver: ${error.message}` });
+      return;
+    }
     if (chunk === undefined) {
       end();
       return;

@@ -93,7 +93,7 @@ test('as JSON, a timeout in the middle of a list closes its connection', async (
   for (let count = 0; count < 20; count += 1) await server.member.kv.put(`all/${count}`, Buffer.alloc(1_000_000));
   const store = server.member.door.store() as Store;
   const all = JSON.stringify({ key: base64('all/'), range_end: base64('all0') });
-  const frozen = t.mock.method(store, 'freeze').mock;
+  const frozen = t.mock.method(store.readers, 'open').mock;
   const socket = await askWithoutReading(server, '/v3/kv/range', all, 'Grpc-Timeout: 1S\r\n');
   await until(() => frozen.callCount() > 0 && store.viewCount === 0);
   const closed = once(socket, 'close');

@@ -66,7 +66,7 @@ for (const [name, send] of Object.entries(CALLS)) {
       await filled(t, { ...WRITES_AT_ONCE, isAudited: true }),
     ];
     const store = server.member.door.store() as Store;
-    const freeze = t.mock.method(store, 'freeze');
+    const freeze = t.mock.method(store.readers, 'open');
     assert.deepEqual(await send(server), await send(reference));
     assert.ok(freeze.mock.callCount() > 0, 'the answer came from a frozen view');
     assert.equal(store.viewCount, 0);

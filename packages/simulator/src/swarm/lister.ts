@@ -67,7 +67,7 @@ export class Lister {
 
   /** Reads one batch of keys and schedules the next. Verifies the result after the last batch. */
   #goOn(member: Member, life: Life, walk: RangeWalk, expected: readonly string[], found: string[]): void {
-    if (life.over || member.life !== life) return;
+    if (life.over || member.life !== life || walk.isGivenUp) return;
     for (let steps = 1 + this.#random.integer(STEPS_MAX); steps > 0 && !walk.isDone; steps -= 1) {
       if (walk.step()) found.push(this.#show(walk.keyValue()));
     }

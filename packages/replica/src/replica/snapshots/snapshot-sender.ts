@@ -87,6 +87,7 @@ export class SnapshotSender {
   /** Starts a transfer, cancelling any earlier transfer to the same member. The frozen `state` is released when the new transfer ends. */
   start(to: MemberId, term: number, state: FrozenState): void {
     this.#drop(to);
+    state.allowAbort(() => this.#end(to, 'failed'));
     const source = state.chunks();
     this.#transfers.set(to, {
       id: this.#nextId++,

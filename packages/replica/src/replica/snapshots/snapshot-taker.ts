@@ -77,9 +77,10 @@ export class SnapshotTaker {
     };
   }
 
-  /** Resets the per-tick byte budget. Unused budget does not carry over. */
+  /** Resets the per-tick byte budget. A snapshot that holds too much memory loses its rate limit, because it must not be aborted. */
   tick(): void {
-    this.#budgetBytes = SNAPSHOT_BYTES_PER_TICK_MAX;
+    this.#budgetBytes =
+      this.#running?.state.isOverLimit === true ? Number.POSITIVE_INFINITY : SNAPSHOT_BYTES_PER_TICK_MAX;
   }
 
   /**
@@ -99,6 +100,7 @@ export class SnapshotTaker {
     running.encodingMs += clock.nowMs() - begunMs;
     if (slice === undefined) {
       running.exhausted = true;
+      running.state.release();
       return this.step(persistedIndex);
     }
     if (slice.length === 0) {
@@ -133,7 +135,6 @@ export class SnapshotTaker {
         return;
       }
       this.#running = undefined;
-      running.state.release();
       const nowMs = clock.nowMs();
       took('snapshot-encoded', running.encodingMs);
       took('snapshot-synced', nowMs - writtenMs);

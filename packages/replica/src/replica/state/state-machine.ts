@@ -233,6 +233,19 @@ export class FrozenState {
     };
   }
 
+  /** Whether the view holds more memory than the store's readers may. */
+  get isOverLimit(): boolean {
+    return this.#store.reader.isOverLimit;
+  }
+
+  /** Allows the store to release the view if it holds too much memory. The store then calls `aborted`. */
+  allowAbort(aborted: () => void): void {
+    this.#store.reader.onAbort = () => {
+      this.release();
+      aborted();
+    };
+  }
+
   release(): void {
     this.#store.release();
   }

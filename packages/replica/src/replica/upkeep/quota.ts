@@ -78,6 +78,11 @@ export class Quota {
     return 'full';
   }
 
+  /** Call this when the leader's own alarm has been applied. The sweep may make room before review() has seen the store full. */
+  raised(member: number): void {
+    this.#mine.add(member);
+  }
+
   /**
    * Returns a no-space alarm that can now be cleared, if any. The leader calls this at every tick, with `isNew` true on the first tick of
    * its term.

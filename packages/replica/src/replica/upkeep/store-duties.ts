@@ -230,6 +230,7 @@ export class StoreDuties {
     if (this.#isAlarming) return;
     this.#isAlarming = this.#propose({ kind: 'alarm', action, alarm: 'no-space', member }, () => {
       this.#isAlarming = false;
+      if (action === 'activate') this.#quota.raised(member);
     });
     if (!this.#isAlarming) return;
     const { bytes, heapBytes } = store;

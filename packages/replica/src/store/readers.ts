@@ -1,0 +1,195 @@
+/**
+ * The registry of readers: everything that reads the store over several turns, such as a list, a snapshot, a hash or a delayed watch.
+ *
+ * Each reader states the revisions that it can read. The sweep (compaction.ts) frees every compacted version that none of them can read,
+ * and pins the others (pins.ts). Pinned versions do not count towards the quota. They have a limit of their own, and one rule enforces it:
+ * while the readers hold too much, the costliest reader is aborted.
+ */
+import type { Keyspace } from './keyspace.js';
+
+/** Heap bytes of a leaf of the tree, and of one key's slot in a leaf. */
+const LEAF_BYTES = 640;
+const SLOT_BYTES = 20;
+
+/** Limits for the memory that all readers hold together: in total, and on the JavaScript heap. */
+export interface ReaderLimits {
+  readonly bytes: number;
+  readonly heapBytes: number;
+}
+
+export interface Reader {
+  /** First revision that the reader can read. Only Readers.advance() changes it. */
+  from: number;
+  /** Last revision that the reader can read; Infinity if the reader follows new revisions. */
+  readonly to: number;
+  /** Callback for an abort, after which the owner must not read. A reader without this callback is never aborted. */
+  onAbort: (() => void) | undefined;
+  /** Whether the reader was due to be aborted. A reader that cannot be aborted should then finish as fast as it can. */
+  isOverLimit: boolean;
+  /** Ends the reader. A second call does nothing. */
+  release(): void;
+}
+
+/** The store's figures at the time when a reader began. */
+interface Begun {
+  readonly number: number;
+  /** Bytes of all the versions that the reader can read. */
+  readonly bytes: number;
+  /** Keyspace.replacedBytes, less the history that the reader can read. */
+  readonly replacedBytes: number;
+  readonly keys: number;
+  readonly copiedLeaves: number;
+}
+
+interface Cost {
+  readonly reader: Reader;
+  /** Upper bound for the bytes of the versions that the reader pins. */
+  readonly pinnedBytes: number;
+  /** Bytes of the tree's nodes that writes have copied for this reader. */
+  readonly treeBytes: number;
+}
+
+export class Readers {
+  /** Returns the current limits, which may depend on the store's size. */
+  limits: () => ReaderLimits;
+  /** Number of readers that have ever begun. */
+  begunTotal = 0;
+  readonly #keyspace: Keyspace;
+  readonly #onLeft: (from: number) => void;
+  /** Oldest first. */
+  readonly #readers: Map<Reader, Begun> = new Map();
+  /** The readers' first and last revisions, each sorted; undefined after a change. */
+  #bounds: { readonly froms: Float64Array; readonly tos: Float64Array } | undefined;
+
+  /** `onLeft` is called when a reader stops reading the revision `from`. */
+  constructor(keyspace: Keyspace, limits: ReaderLimits, onLeft: (from: number) => void) {
+    this.#keyspace = keyspace;
+    this.limits = () => limits;
+    this.#onLeft = onLeft;
+  }
+
+  get size(): number {
+    return this.#readers.size;
+  }
+
+  /** The first revision of the readers that follow new revisions, and so need the index of changes; Infinity if there are none. */
+  get firstFollowed(): number {
+    let first = Number.POSITIVE_INFINITY;
+    for (const { from, to } of this.#readers.keys()) if (to === Number.POSITIVE_INFINITY) first = Math.min(first, from);
+    return first;
+  }
+
+  /** Registers a reader. `from` must not be compacted, and `to` must not be below the store's revision. */
+  open(from: number, to: number): Reader {
+    const { bytes, historyBytes, replacedBytes, pins, keys, tree } = this.#keyspace;
+    const release = (): void => {
+      if (this.#readers.delete(reader)) this.#left(reader.from);
+    };
+    const reader: Reader = { from, to, onAbort: undefined, isOverLimit: false, release };
+    this.#readers.set(reader, {
+      number: ++this.begunTotal,
+      bytes: to === Number.POSITIVE_INFINITY ? to : bytes - pins.bytes,
+      replacedBytes: replacedBytes - (from < to ? historyBytes - pins.bytes : 0),
+      keys: keys.count,
+      copiedLeaves: tree.copiedLeaves,
+    });
+    this.#bounds = undefined;
+    return reader;
+  }
+
+  /** Raises the first revision that the reader can read. */
+  advance(reader: Reader, from: number): void {
+    const before = reader.from;
+    reader.from = Math.max(before, from);
+    if (from > before) this.#left(before);
+  }
+
+  #left(from: number): void {
+    this.#bounds = undefined;
+    this.#onLeft(from);
+  }
+
+  /** Whether any reader can read one of the revisions from `first` to `last`. O(log n). */
+  canRead(first: number, last: number): boolean {
+    if (this.#readers.size === 0) return false;
+    this.#bounds ??= {
+      froms: Float64Array.from(this.#readers.keys(), ({ from }) => from).sort(),
+      tos: Float64Array.from(this.#readers.keys(), ({ to }) => to).sort(),
+    };
+    // Every reader that ends before `first` also begins before `last`, so the difference counts the readers that overlap.
+    return countBelow(this.#bounds.froms, last + 1) > countBelow(this.#bounds.tos, first);
+  }
+
+  /** Whether one of the first `begunTotal` readers is still open and has reached `revision`. */
+  hasReached(revision: number, begunTotal: number): boolean {
+    for (const [{ to }, { number }] of this.#readers) {
+      if (number > begunTotal) break;
+      if (to >= revision) return true;
+    }
+    return false;
+  }
+
+  /**
+   * Aborts readers, the costliest first, until the others are within the limits. Returns true if any reader has ended. `indexBytes` is the
+   * readers' part of the index of changes.
+   */
+  enforceLimits(compactRevision: number, indexBytes: number): boolean {
+    const { size } = this;
+    if (size === 0) return false;
+    const { pins } = this.#keyspace;
+    const limits = this.limits();
+    const costs = this.#costs(compactRevision, indexBytes);
+    let pinnedBytes = costs.reduce((sum, cost) => sum + cost.pinnedBytes, 0);
+    let treeBytes = costs.reduce((sum, cost) => sum + cost.treeBytes, 0);
+    // The pins are exact, but fall only with the next sweep. The sum of the costs falls at once, but counts shared versions repeatedly.
+    const isOver = (): boolean =>
+      Math.min(pins.bytes + indexBytes, pinnedBytes) + treeBytes > limits.bytes ||
+      Math.min(pins.heapBytes, pinnedBytes) + treeBytes > limits.heapBytes;
+    if (!isOver()) return false;
+    costs.sort((left, right) => right.pinnedBytes + right.treeBytes - left.pinnedBytes - left.treeBytes);
+    for (const cost of costs) {
+      if (!isOver()) break;
+      abort(cost.reader);
+      pinnedBytes -= cost.pinnedBytes;
+      treeBytes -= cost.treeBytes;
+    }
+    return this.size < size;
+  }
+
+  /** Aborts all readers. Call this when a snapshot replaces the store, because any reader would keep the whole old store in memory. */
+  abortAll(): void {
+    for (const reader of this.#readers.keys()) abort(reader);
+  }
+
+  #costs(compactRevision: number, indexBytes: number): Cost[] {
+    const { replacedBytes, tree } = this.#keyspace;
+    return [...this.#readers].map(([reader, begun], index, all) => {
+      const isFollowing = reader.to === Number.POSITIVE_INFINITY;
+      const versionBytes = Math.min(begun.bytes, Math.max(0, replacedBytes - begun.replacedBytes));
+      // A node that is copied after the next reader began is charged to that reader.
+      const leaves = (all[index + 1]?.[1] ?? tree).copiedLeaves - begun.copiedLeaves;
+      return {
+        reader,
+        pinnedBytes: reader.from < compactRevision ? versionBytes + (isFollowing ? indexBytes : 0) : 0,
+        treeBytes: Math.min(leaves * LEAF_BYTES, begun.keys * SLOT_BYTES),
+      };
+    });
+  }
+}
+
+function abort(reader: Reader): void {
+  reader.isOverLimit = true;
+  if (reader.onAbort === undefined) return;
+  reader.release();
+  reader.onAbort();
+}
+
+function countBelow(sorted: Float64Array, bound: number): number {
+  let low = 0;
+  for (let high = sorted.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if ((sorted[middle] as number) < bound) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

@@ -1,0 +1,98 @@
+/** Tests that neither readers nor the sweep fill a member's quota, and that the member aborts readers that hold too much. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { QuorateError } from '../../src/api/api.js';
+import { streamState } from '../../src/member/door.js';
+import { putOf, type RangeWalk } from '../../src/store/index.js';
+import { ALL, del, txn } from '../store/support.js';
+import { VirtualCluster, type VirtualMember } from './virtual-cluster.js';
+
+const KiB = 1024;
+const QUOTA = { quotaBytes: 200 * KiB, historyBytesMax: 40 * KiB };
+
+/** Overwrites 100 KiB of live data. Fails if a put is refused. */
+function overwrite(cluster: VirtualCluster, rounds = 1): void {
+  for (let n = 0; n < 20 * rounds; n++) {
+    assert.equal(cluster.theLeader.ask(putOf(`key${n % 20}`, new Uint8Array(5 * KiB))).kind, 'put');
+    cluster.run(20);
+  }
+}
+
+function stalledList({ store }: VirtualMember): RangeWalk {
+  const walk = store.walkRange(ALL);
+  assert.ok(!('kind' in walk));
+  walk.keep();
+  return walk;
+}
+
+test('a snapshot that takes long does not fill the quota', () => {
+  const cluster = new VirtualCluster(1, QUOTA);
+  overwrite(cluster);
+  const { store } = cluster.theLeader;
+  const [snapshot, hash] = [store.freeze(), store.stateHash()];
+  overwrite(cluster, 5);
+  assert.equal(snapshot.stateHash(), hash);
+});
+
+test('stalled backups are aborted, oldest first, before they hold more than the allowance beyond the quota', () => {
+  const cluster = new VirtualCluster(1, QUOTA);
+  const { store, replica } = cluster.theLeader;
+  assert.ok(replica !== undefined);
+  const backups = Array.from({ length: 8 }, () => {
+    overwrite(cluster);
+    assert.ok(store.bytes + store.pinnedBytes < 2.1 * QUOTA.quotaBytes, `${store.pinnedBytes} bytes are pinned`);
+    const backup = streamState({ clusterId: 1, memberId: 1 }, replica.freeze(), store.revision);
+    backup.next();
+    return backup;
+  });
+  assert.throws(() => backups[0]?.next(), new QuorateError('busy', 'rejected', 'the snapshot was read too slowly'));
+  while (backups[6]?.next() !== undefined);
+});
+
+test('a list is aborted when a snapshot replaces its store', () => {
+  const cluster = new VirtualCluster(3, { limits: { logMemoryStepBytes: 512 } });
+  const [follower] = cluster.followers as [VirtualMember];
+  const { store } = follower;
+  const list = stalledList(follower);
+  cluster.network.partition([cluster.members.filter((member) => member !== follower).map(({ id }) => id)]);
+  for (let n = 0; n < 300; n++) cluster.theLeader.put(`key${n % 7}`, 'x'.repeat(100));
+  assert.equal(list.isGivenUp, false);
+  cluster.network.heal();
+  cluster.until(() => follower.store !== store);
+  assert.equal(list.isGivenUp, true);
+});
+
+test('writes pay for the sweep, so that a long tick does not let them outrun it', () => {
+  const cluster = new VirtualCluster(1, { historyBytesMax: 1e9 });
+  const leader = cluster.theLeader;
+  const write = (batch: number): void => {
+    const puts = Array.from({ length: 100 }, (_, n) => putOf(`key${(100 * batch + n) % 20_000}`, new Uint8Array(8)));
+    leader.execute(txn([], puts));
+  };
+  for (let batch = 0; batch < 200; batch++) write(batch);
+  cluster.until(() => leader.store.keyCount === 20_000);
+  const { bytes } = leader.store;
+  for (let round = 0; round < 20; round++) {
+    for (let batch = 0; batch < 40; batch++) write(40 * round + batch);
+    leader.ask(putOf('last', new Uint8Array(0)));
+    leader.ask({ kind: 'compact', revision: leader.store.revision });
+    assert.ok(leader.store.bytes < 1.3 * bytes, `${leader.store.bytes} bytes after round ${round}, ${bytes} before`);
+  }
+});
+
+test('a full store is swept without waiting for ticks', () => {
+  const cluster = new VirtualCluster(1, { quotaBytes: 2048 * KiB });
+  const leader = cluster.theLeader;
+  for (let batch = 0; batch < 200; batch++) {
+    leader.ask(
+      txn(
+        [],
+        Array.from({ length: 100 }, (_, n) => putOf(`key${100 * batch + n}`, new Uint8Array(8))),
+      ),
+    );
+  }
+  leader.ask(del('key', 'kez'));
+  leader.ask(putOf('last', new Uint8Array(0)));
+  leader.ask({ kind: 'compact', revision: leader.store.revision });
+  assert.ok(cluster.until(() => leader.store.bytes <= 1536 * KiB) < 20);
+});
