@@ -3,6 +3,7 @@ import { rights } from './auth.js';
 import { elections } from './elections.js';
 import { inexpressible } from './inexpressible.js';
 import { membership } from './membership.js';
+import { memory } from './memory.js';
 import type { Inexpressible, Mutant } from './mutant.js';
 import { operators } from './operators.js';
 import { reads } from './reads.js';
@@ -23,6 +24,7 @@ export const mutants: readonly Mutant[] = [
   ...reads,
   ...requests,
   ...stateMachine,
+  ...memory,
   ...rights,
 ].toSorted((a, b) => rank(a) - rank(b));
 

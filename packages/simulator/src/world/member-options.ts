@@ -5,19 +5,12 @@ import type { Scenario } from './scenario.js';
 /** How long members keep old revisions. The value is short, so that history expires during a run. */
 const HISTORY_RETENTION_MS = 5_000;
 
-type Same =
-  | 'clientAddress'
-  | 'priority'
-  | 'quotaBytes'
-  | 'historyMode'
-  | 'historyRetentionMs'
-  | 'historyRetentionRevisions';
+type Same = 'clientAddress' | 'priority' | 'historyMode' | 'historyRetentionMs' | 'historyRetentionRevisions';
 
 /** Options that are the same in every scenario. */
 const MEMBER_OPTIONS: Pick<ReplicaOptions, Same> = {
   clientAddress: '',
   priority: 100,
-  quotaBytes: -1,
   historyMode: 'periodic',
   historyRetentionMs: HISTORY_RETENTION_MS,
   historyRetentionRevisions: 0,
@@ -31,5 +24,13 @@ export interface Peering extends Pick<ReplicaOptions, 'initialPeers' | 'peerAddr
 export function replicaOptions(scenario: Scenario, identity: Identity, peering: Peering): ReplicaOptions {
   const { instance, ...ids } = identity;
   const { isIdGiven, ...addresses } = peering;
-  return { ...scenario, ...MEMBER_OPTIONS, ...ids, ...addresses, folderOfGivenId: isIdGiven ? instance : undefined };
+  // Only the scenarios of swarm/memory-run.ts have a quota.
+  return {
+    quotaBytes: -1,
+    ...scenario,
+    ...MEMBER_OPTIONS,
+    ...ids,
+    ...addresses,
+    folderOfGivenId: isIdGiven ? instance : undefined,
+  };
 }

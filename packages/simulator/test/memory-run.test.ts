@@ -1,0 +1,24 @@
+/** Tests that stalled readers and maintenance neither stop writes nor exhaust the memory, while faults are injected. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type MemoryRunResult, QUOTA_BYTES, runWithQuota } from '../src/swarm/memory-run.js';
+
+const SEEDS = [1, 2, 3, 4];
+const FRESH_SEED = Number(process.env['QUORATE_FRESH_SEED'] ?? Date.now() % 1_000_000_000);
+
+function passed(seed: number): MemoryRunResult {
+  const result = runWithQuota(seed);
+  assert.equal(result.failure, undefined, `seed ${seed}: ${result.failure?.message}`);
+  return result;
+}
+
+test('[K6] with little live data no reader causes NOSPACE, and memory stays below the quota plus a constant', () => {
+  const results = SEEDS.map(passed);
+  // The runs must write the quota many times over and end readers, or the test would prove nothing.
+  const isTelling = results.some(
+    ({ writtenBytes, endedReaders }) => writtenBytes > 8 * QUOTA_BYTES && endedReaders > 10,
+  );
+  assert.ok(isTelling, JSON.stringify(results));
+});
+
+test(`fresh seed ${FRESH_SEED} breaks no rule about memory`, () => void passed(FRESH_SEED));
