@@ -7,13 +7,7 @@ export const stateMachine: readonly Mutant[] = [
     name: 'lease-ends-by-name',
     planted: 'store: a lease that is named as due ends, though it was renewed before that was decided',
     kind: 'safety',
-    edits: [
-      inReplica(
-        'store/control',
-        'return info !== undefined && info.deadlineMs <= this.timeMs;',
-        'return info !== undefined;',
-      ),
-    ],
+    edits: [inReplica('store/control', 'if (info.deadlineMs <= this.timeMs)', 'if (true)')],
     test: replicaTest('store/lease'),
   },
   {
