@@ -38,7 +38,7 @@ export function certificatesIn(file: TlsFile): readonly [X509Certificate, ...X50
   });
   if (first !== undefined) return [first, ...others];
   if (text.includes('PRIVATE KEY-----')) throw unusable(file, 'it holds a private key in place of a certificate');
-  throw unusable(file, isDer(file) ? notPem('x509') : 'it holds no certificate in PEM');
+  throw unusable(file, otherEncoding(text, 'x509') ?? 'it holds no certificate in PEM');
 }
 
 export function privateKeyIn(file: TlsFile, passphrase?: string): KeyObject {
@@ -52,7 +52,7 @@ export function privateKeyIn(file: TlsFile, passphrase?: string): KeyObject {
     }
     if (text.includes('PRIVATE KEY-----')) throw unusable(file, 'the key is cut off or damaged', cause);
     if (text.includes('CERTIFICATE-----')) throw unusable(file, 'it holds a certificate in place of a key', cause);
-    throw unusable(file, isDer(file) ? notPem('pkey') : 'it holds no private key in PEM', cause);
+    throw unusable(file, otherEncoding(text, 'pkey') ?? 'it holds no private key in PEM', cause);
   }
 }
 
@@ -100,13 +100,11 @@ export function anchorsIn(file: TlsFile): string {
   return certificatesIn(file).map(anchorOf).join('');
 }
 
-/** A binary file starts with a SEQUENCE, the character 0, and has bytes that no text has. */
-function isDer({ content }: TlsFile): boolean {
-  const text = content.toString('latin1');
-  return text.charCodeAt(0) === SEQUENCE && text.includes('\u0002\u0001');
-}
-
-function notPem(command: string): string {
+/** Names the encoding of a file that is not PEM as OpenSSL reads it. `command` is the one of `openssl` that converts the file. */
+function otherEncoding(text: string, command: string): string | undefined {
+  if (text.includes('-\0-\0-\0')) return 'it is in UTF-16: save the file as UTF-8';
+  // DER begins with a SEQUENCE, and the version number is an INTEGER of one byte.
+  if (text.charCodeAt(0) !== SEQUENCE || !text.includes('\u0002\u0001')) return undefined;
   return `it is in DER or PKCS #12, not in PEM: convert it with "openssl ${command} -inform DER" or "openssl pkcs12 -nodes"`;
 }
 

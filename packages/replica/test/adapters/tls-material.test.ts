@@ -22,6 +22,7 @@ test('an unusable file is named with its cause', async (t) => {
     ['keyFile', cert, 'it holds a certificate in place of a key'],
     ['keyFile', '', 'it holds no private key in PEM'],
     ['certFile', new X509Certificate(cert).raw, 'it is in DER'],
+    ['certFile', Buffer.from(cert, 'utf16le'), 'it is in UTF-16'],
     ['certFile', key, 'it holds a private key in place of a certificate'],
     ['caFile', new X509Certificate(ca.pair.cert).raw, 'it is in DER'],
     ['caFile', cert.replace(/\n.{8}/, '\n'), 'a certificate in it is damaged'],
