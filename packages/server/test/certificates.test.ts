@@ -218,6 +218,19 @@ test('a revoked certificate is not renewed, but its name can get a new one', asy
   assert.deepEqual(await written(dir, '--client', 'alice,root'), [0, 'alice.crt', 'client.crt', 'root.crt']);
 });
 
+test("a renewal also obeys an operator's own lists", async (t) => {
+  const dir = folder(t);
+  await quorate(['certificates', 'kv1', 'kv2', '--client', 'alice,bob', '--dir', dir]);
+  const ca = new TestCa(t);
+  const listOf = (name: string): string => ca.revoke({ certFile: path.join(dir, `${name}.crt`) });
+  writeFileSync(path.join(dir, 'own.crl'), listOf('alice'));
+  const env = { QUORATE_PEER_TLS_CRL_FILE: ca.write('members.pem', listOf('kv2.member')) };
+  assert.match(
+    (await quorate(['certificates', '--dir', dir], env)).out,
+    /^made certificates for kv1, bob and a client/,
+  );
+});
+
 test('a revocation that cannot be done writes nothing, and says why', async (t) => {
   const dir = folder(t);
   await quorate(['certificates', 'kv1', '--client', 'alice', '--dir', dir]);

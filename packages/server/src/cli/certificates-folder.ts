@@ -59,20 +59,20 @@ export async function authorityIn(dir: string, { certFile, keyFile }: AuthorityF
   return { cert: own.toString(), key: key.toString() };
 }
 
-/** Returns the entries of a CA's revocation list, keyed as by revocationIdOf(). */
-export async function revokedIn(dir: string, { listFile }: AuthorityFiles): Promise<ReadonlyMap<string, Revocation>> {
+/** Returns the entries of a revocation list, keyed as by revocationIdOf(); none if the file does not exist. */
+export async function revokedIn(dir: string, listFile: string): Promise<ReadonlyMap<string, Revocation>> {
   const list = await bytesIn(dir, listFile);
   try {
     return list === undefined ? new Map() : readRevocations(list).revoked;
   } catch (cause) {
-    throw new Error(`${path.join(dir, listFile)} cannot be used: ${(cause as Error).message}`, { cause });
+    throw new Error(`${path.resolve(dir, listFile)} cannot be used: ${(cause as Error).message}`, { cause });
   }
 }
 
 /** Returns undefined if the file does not exist. */
 export async function bytesIn(dir: string, name: string): Promise<Buffer | undefined> {
   try {
-    return await readFile(path.join(dir, name));
+    return await readFile(path.resolve(dir, name));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
     throw error;

@@ -8,6 +8,7 @@ import { mkdir } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import path from 'node:path';
 import { type CertificateRequest, type KeyPair, makeCertificate, serialOf } from '@quorate/replica/tls';
+import { meaningOf } from '../config/readings.js';
 import { FOLDER_FILES } from '../tls/plan.js';
 import { type AuthorityFiles, authorityIn, CLIENT_CA, MEMBER_CA, ROOT, replace } from './certificates-folder.js';
 import { checkedHost } from './certificates-hosts.js';
@@ -52,7 +53,7 @@ export async function certificates(io: CliIo, options: CertificatesOptions): Pro
   try {
     await mkdir(dir, { recursive: true, mode: 0o700 });
     const record = await recordIn(dir);
-    const issued = await issuedIn(dir, record);
+    const issued = await issuedIn(dir, record, listsOfMembers(io));
     const names = namesToIssue(options, issued);
     checkKinds(names, issued);
     await addToRecord(dir, unrecorded(issued, record));
@@ -76,6 +77,12 @@ function summaryOf(written: readonly Written[], given: readonly string[]): objec
   return { hosts: [...new Set([...given, ...kept])], days, certificates: written };
 }
 
+/** Returns the revocation lists that the environment names for members. */
+function listsOfMembers({ env }: CliIo): readonly string[] {
+  const files = ['QUORATE_TLS_CRL_FILE', 'QUORATE_PEER_TLS_CRL_FILE'].map((name) => meaningOf(env[name] ?? ''));
+  return files.flatMap((file) => (file ? path.resolve(file) : []));
+}
+
 function checkNames({ members, clients }: Names): void {
   for (const name of [...members, ...clients]) {
     if (!NAME.test(name)) throw new CliFailure(EXIT.usage, `${JSON.stringify(name)} cannot be the name of a file`);
@@ -96,7 +103,8 @@ function namesToIssue({ members, clients, hosts }: CertificatesOptions, issued: 
   if (members.length > 0) return { members, clients };
   const known = (kind: Issued['kind']): string[] =>
     [...issued]
-      .filter(([name, one]) => one.kind === kind && one.isRenewable && !one.isRevoked && !RESERVED.test(name))
+      .filter(([name, one]) => one.kind === kind && one.isRenewable && !RESERVED.test(name))
+      .filter(([name, one]) => !one.isRevoked && issued.get(`${name}.member`)?.isRevoked !== true)
       .map(([name]) => name);
   if (known('member').length === 0) {
     const hasOthers =

@@ -4,7 +4,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { type KeyPair, revocationIdOf, serialOf } from '@quorate/replica/tls';
 import { FOLDER_FILES } from '../tls/plan.js';
-import { CLIENT_CA, MEMBER_CA, revokedIn } from './certificates-folder.js';
+import { CLIENT_CA, revokedIn } from './certificates-folder.js';
 import { normalHost } from './certificates-hosts.js';
 import type { Recorded } from './certificates-record.js';
 
@@ -26,10 +26,19 @@ export interface Issued {
   readonly days: number;
 }
 
-/** Returns the certificates, keyed by file name without `.crt`. Skips damaged files, so that new certificates can replace them. */
-export async function issuedIn(dir: string, record: readonly Recorded[]): Promise<ReadonlyMap<string, Issued>> {
+/**
+ * Returns the certificates, keyed by file name without `.crt`. Skips damaged files, so that new certificates can replace them.
+ * `otherLists` are the absolute paths of revocation lists outside the folder.
+ */
+export async function issuedIn(
+  dir: string,
+  record: readonly Recorded[],
+  otherLists: readonly string[] = [],
+): Promise<ReadonlyMap<string, Issued>> {
   const files = (await readdir(dir)).toSorted();
-  const lists = [await revokedIn(dir, CLIENT_CA), await revokedIn(dir, MEMBER_CA)];
+  const lists = await Promise.all(
+    [...files.filter((one) => one.endsWith('.crl')), ...otherLists].map((list) => revokedIn(dir, list)),
+  );
   const issued = new Map<string, Issued>();
   for (const file of files.filter((one) => one.endsWith('.crt'))) {
     const name = path.basename(file, '.crt');

@@ -53,7 +53,7 @@ async function writeLists(dir: string, names: readonly string[]): Promise<readon
         throw new Error(`${file} was not issued by ${files.certFile}: revoke it at its own CA`);
       }
     }
-    const before = [...(await revokedIn(dir, files)).values()];
+    const before = [...(await revokedIn(dir, files.listFile)).values()];
     const all = [...own.map(({ serial }) => ({ serial, atMs: Date.now() })), ...before];
     lists.set(
       files.listFile,
