@@ -151,10 +151,12 @@ function openssl(ca: TestCa, name: string, words: readonly string[], extensions:
   return { certFile, keyFile, cert: readFileSync(certFile, 'utf8'), key: readFileSync(keyFile, 'utf8') };
 }
 
+function numbered(ca: TestCa, name: string): Issued {
+  return openssl(ca, name, ['-newkey', 'ed25519', '-subj', `/CN=${name}`, '-set_serial', '0x1000']);
+}
+
 test('a serial number that two CAs use is revoked only at the CA of the list', async (t) => {
   const [one, other] = [new TestCa(t, 'one'), new TestCa(t, 'other')];
-  const numbered = (ca: TestCa, name: string): Issued =>
-    openssl(ca, name, ['-newkey', 'ed25519', '-subj', `/CN=${name}`, '-set_serial', '0x1000']);
   const [anna, bob, carol] = [numbered(one, 'anna'), numbered(other, 'bob'), other.issue('carol', 'client')];
   const caFile = one.write('both', one.pair.cert + other.pair.cert);
   const visit = await port(t, { caFile, crlFile: one.write('list', one.revoke(anna)) });

@@ -52,10 +52,13 @@ test('a key of another type than the certificate is refused at a start, and leav
   });
 });
 
+function authority(days: number): string {
+  return makeCertificate({ commonName: `CA ${days}`, use: 'ca', days }).cert;
+}
+
 test('the expiry of a CA is watched, except that of a leftover that has expired already', async (t) => {
   const ca = new TestCa(t);
   const { certFile, keyFile } = ca.issue('a', 'server');
-  const authority = (days: number): string => makeCertificate({ commonName: `CA ${days}`, use: 'ca', days }).cert;
   const soon = authority(1);
   const caFile = ca.write('all', ca.pair.cert + soon + authority(-0.01));
   const credentials = await TlsCredentials.load({ certFile, keyFile, caFile });
