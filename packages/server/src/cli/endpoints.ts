@@ -114,7 +114,14 @@ export class Endpoints {
   /** Asks one member. Rejects with a RequestFailure. */
   async ask(address: string, path: string, timeoutMs: number): Promise<ClientResponse> {
     const security = await callSecurity(this.#tls);
-    return await send({ address, method: 'GET', path, timeoutMs, security, headers: this.#headers });
+    return await send({
+      address,
+      method: 'GET',
+      path,
+      timeoutMs: Math.min(timeoutMs, this.#timeoutMs),
+      security,
+      headers: this.#headers,
+    });
   }
 }
 

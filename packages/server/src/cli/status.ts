@@ -11,6 +11,8 @@ import { bestSurvivor, survivorRemark } from './survivor.js';
 
 /** Timeout for a status request. Members answer from memory, and a short timeout keeps a dead member from delaying the output. */
 const MEMBER_TIMEOUT_MS = 2000;
+/** Timeout of the second round. A member that has just started waits for a leader before it answers, and must not be taken for lost. */
+const PATIENT_TIMEOUT_MS = 10_000;
 
 export interface MemberRow {
   readonly id: number;
@@ -26,28 +28,38 @@ export interface MemberRow {
 interface Report {
   readonly rows: readonly MemberRow[];
   readonly remarks: readonly string[];
-  /** Name of the member to keep, if neither a leader nor a majority answers. */
+  /** Whether a leader or a majority has answered. */
+  readonly isAlive: boolean;
+  /** Whether any endpoint has answered. */
+  readonly isAnswered: boolean;
+  /** Name of the member to keep, if the cluster is not alive. */
   readonly survivor?: string | undefined;
 }
 
+type Ask = (address: string) => Promise<MemberStatus | string>;
+
 /** Prints the status table. If no endpoint responds, queries the fallback addresses in `neighbours`. */
 export async function status(context: Context, neighbours: readonly string[]): Promise<void> {
-  const { rows, remarks, survivor } = await collect(context, neighbours);
+  const within = (timeoutMs: number): Promise<Report> =>
+    collect((address) => askStatus(context.endpoints, address, timeoutMs), context.endpoints.addresses, neighbours);
+  const quick = await within(MEMBER_TIMEOUT_MS);
+  const mayMissSurvivor = !quick.isAlive && quick.remarks.some((remark) => remark.endsWith('no answer in time'));
+  const { rows, remarks, isAnswered, survivor } = mayMissSurvivor ? await within(PATIENT_TIMEOUT_MS) : quick;
+  if (!isAnswered) throw new CliFailure(EXIT.unavailable, remarks.join('; '));
   if (context.json) context.io.out(`${JSON.stringify({ members: rows.map(jsonRow), remarks, survivor })}\n`);
   else context.io.out(statusTable(rows) + remarks.map((remark) => `${printable(remark)}\n`).join(''));
 }
 
 /** Fetches the member list from the endpoints, then queries each member directly for its status. */
-async function collect(context: Context, neighbours: readonly string[]): Promise<Report> {
-  const { addresses } = context.endpoints;
-  const asked = await askAll(context, addresses);
-  const answers = asked.views.length > 0 ? asked : await askAll(context, neighbours);
+async function collect(ask: Ask, addresses: readonly string[], neighbours: readonly string[]): Promise<Report> {
+  const asked = await askAll(ask, addresses);
+  const answers = asked.views.length > 0 ? asked : await askAll(ask, neighbours);
   const [first] = answers.views;
-  if (first === undefined) throw new CliFailure(EXIT.unavailable, asked.problems.join('; '));
+  if (first === undefined) return { rows: [], remarks: asked.problems, isAlive: false, isAnswered: false };
   const views = answers.views.filter(({ clusterId }) => clusterId === first.clusterId);
   // Use the member list from the member with the highest applied index, which is the most recent.
   const newest = views.toSorted((left, right) => right.appliedIndex - left.appliedIndex)[0] ?? first;
-  const rows = await Promise.all(newest.members.map((member) => row(context, member, views)));
+  const rows = await Promise.all(newest.members.map((member) => row(ask, member, views)));
   const strangers = answers.views.filter(({ clusterId }) => clusterId !== first.clusterId);
   const remarks = [
     ...(answers === asked ? [] : asked.problems),
@@ -59,16 +71,17 @@ async function collect(context: Context, neighbours: readonly string[]): Promise
   const isLed = answering.some(({ role }) => role === 'leader');
   const voters = newest.members.filter(({ voter }) => voter);
   const hasMajority = 2 * voters.filter(({ id }) => answering.some((view) => view.id === id)).length > voters.length;
-  if (isLed || hasMajority || answering.length === 0) return { rows, remarks };
+  const isAlive = isLed || hasMajority;
+  if (isAlive || answering.length === 0) return { rows, remarks, isAlive, isAnswered: true };
   const best = bestSurvivor(answering);
-  return { rows, remarks: [...remarks, survivorRemark(best)], survivor: best?.name };
+  return { rows, remarks: [...remarks, survivorRemark(best)], isAlive, isAnswered: true, survivor: best?.name };
 }
 
 async function askAll(
-  context: Context,
+  ask: Ask,
   addresses: readonly string[],
 ): Promise<{ readonly views: readonly MemberStatus[]; readonly problems: readonly string[] }> {
-  const answers = await Promise.all(addresses.map((address) => askStatus(context.endpoints, address)));
+  const answers = await Promise.all(addresses.map(ask));
   return {
     views: answers.filter((answer) => typeof answer !== 'string'),
     problems: answers.filter((answer) => typeof answer === 'string'),
@@ -90,12 +103,12 @@ function problemsOf(rows: readonly MemberRow[]): readonly string[] {
   return remarks;
 }
 
-async function row(context: Context, member: MemberInfo, views: readonly MemberStatus[]): Promise<MemberRow> {
+async function row(ask: Ask, member: MemberInfo, views: readonly MemberStatus[]): Promise<MemberRow> {
   const { id, name, clientAddress: address } = member;
   const known = views.find((view) => view.id === id);
   if (known !== undefined) return { id, name, address, status: known, problem: undefined };
   if (address === '') return { id, name, address, status: undefined, problem: 'its address is not known' };
-  const answer = await askStatus(context.endpoints, address);
+  const answer = await ask(address);
   if (typeof answer === 'string') return { id, name, address, status: undefined, problem: answer };
   if (answer.id !== id)
     return { id, name, address, status: undefined, problem: `${address}: member ${memberIdText(answer.id)} is there` };
@@ -103,9 +116,13 @@ async function row(context: Context, member: MemberInfo, views: readonly MemberS
 }
 
 /** Resolves with a member's status, or with the reason why there is none. */
-export async function askStatus(endpoints: Endpoints, address: string): Promise<MemberStatus | string> {
+export async function askStatus(
+  endpoints: Endpoints,
+  address: string,
+  timeoutMs: number = PATIENT_TIMEOUT_MS,
+): Promise<MemberStatus | string> {
   try {
-    const answer = await endpoints.ask(address, '/cluster/status', MEMBER_TIMEOUT_MS);
+    const answer = await endpoints.ask(address, '/cluster/status', timeoutMs);
     const value = JSON.parse(answer.body) as MemberStatus & { readonly message?: string };
     if (answer.status === 200 && Array.isArray(value.members)) return value;
     return `${address}: ${value.message ?? `HTTP ${answer.status}`}`;
