@@ -23,7 +23,10 @@ async function importer(t: TestContext, { quorate, runEtcd }: Mode): Promise<Imp
     load: async (input) => {
       for (const { key } of await all()) await member.kv.delete(key);
       const ran = await quorate(['import', '-e', address], {}, { input: () => Readable.from([Buffer.from(input)]) });
-      return { ...ran, stored: Object.fromEntries((await all()).map(({ key, value }) => [`${key}`, `${value}`])) };
+      return {
+        ...ran,
+        stored: Object.fromEntries((await all()).map(({ key, value }) => [String(key), String(value)])),
+      };
     },
   };
 }

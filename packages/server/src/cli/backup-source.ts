@@ -41,6 +41,14 @@ const HEAD_START_MS = 1_000;
 const STALE_ADVICE =
   'no member could confirm that its data is current. If most members are lost for good, --stale saves what a remaining one has (docs/lost-majority.md)';
 
+/** Advice for a member that answers `no leader` despite --stale. */
+export const REFUSAL_ADVICE =
+  'without a leader, a member gives a backup only to root with the right password, and only if it knows whether authentication is enabled; --force-new-cluster needs neither (docs/lost-majority.md)';
+
+export function isNoLeader(error: unknown): boolean {
+  return error instanceof ClientError && error.etcdName === 'NoLeader';
+}
+
 /** Resolves with the first endpoint that is current. Rejects with a CliFailure that gives each endpoint's reason. */
 export async function chooseSource(options: SourceOptions): Promise<BackupSource> {
   const { endpoints, tls, credentials, stale } = options;
@@ -96,6 +104,8 @@ function noSource(errors: readonly unknown[], { endpoints, stale }: SourceOption
       ? failure.exitCode === EXIT.unavailable
       : failure.grpcName === 'UNAVAILABLE' || failure.grpcName === 'DEADLINE_EXCEEDED',
   );
-  const message = [...reasons, ...(isUnavailable && !stale ? [STALE_ADVICE] : [])].join('; ');
+  if (isUnavailable && !stale) reasons.push(STALE_ADVICE);
+  else if (stale && failures.some(isNoLeader)) reasons.push(REFUSAL_ADVICE);
+  const message = reasons.join('; ');
   return new CliFailure(isUnavailable ? EXIT.unavailable : EXIT.failed, message, { cause: failures[0] });
 }

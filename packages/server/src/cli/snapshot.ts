@@ -5,7 +5,7 @@ import { ClientError } from '@quorate/client';
 import { restore, type SnapshotSummary } from '@quorate/replica';
 import { memberIdText } from '../common/member-id.js';
 import { printable } from '../common/printable.js';
-import { chooseSource, type SourceOptions } from './backup-source.js';
+import { chooseSource, isNoLeader, REFUSAL_ADVICE, type SourceOptions } from './backup-source.js';
 import type { Endpoints } from './endpoints.js';
 import { CliFailure, type CliIo, EXIT, type ExitCode, table } from './io.js';
 import { planRestore, type RestoreFlags } from './restore-plan.js';
@@ -47,6 +47,9 @@ export async function snapshotSave(io: CliIo, file: string, options: SaveOptions
     else io.out(text);
     if (stale) await warnOfLog(io, http, address, summary);
   } catch (error) {
+    if (stale && isNoLeader(error)) {
+      throw new CliFailure(EXIT.unavailable, `${address}: no leader; ${REFUSAL_ADVICE}`, { cause: error });
+    }
     throw clientFailure(error);
   } finally {
     await client.close();
