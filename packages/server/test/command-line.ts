@@ -24,12 +24,13 @@ export async function quorate(
   return { code, out, err };
 }
 
+const hangUp = (socket: Socket): void => {
+  socket.on('error', () => {});
+  socket.once('data', () => socket.destroy());
+};
+
 /** Starts a server that closes each connection as soon as data arrives, without answering. */
 export async function runHangingUp(t: TestContext, tls?: TlsOptions): Promise<string> {
-  const hangUp = (socket: Socket): void => {
-    socket.on('error', () => {});
-    socket.once('data', () => socket.destroy());
-  };
   const server = tls === undefined ? createServer(hangUp) : createTlsServer(tls, hangUp);
   await new Promise<void>((resolve) => server.listen(0, 'localhost', resolve));
   t.after(() => new Promise((resolve) => server.close(resolve)));

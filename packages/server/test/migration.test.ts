@@ -69,6 +69,8 @@ async function queue(client: Client, prefix: string): Promise<readonly KeyValue[
 
 const names = (keyValues: readonly KeyValue[]): readonly string[] => keyValues.map(({ key }) => key.toString());
 
+const failAtVerify: MigrationOptions['onProgress'] = ({ phase }) => assert.notEqual(phase, 'verify');
+
 const raiserOf =
   ({ kv }: Member) =>
   async (above: number): Promise<boolean> => {
@@ -107,8 +109,7 @@ describe('a migration', () => {
   test('writes the keys again that an interrupted run left with a lower revision', async (t) => {
     const both = await pair(t);
     for (let n = 0; n < 20; n += 1) await both.source.kv.put('a', String(n));
-    const onProgress: MigrationOptions['onProgress'] = ({ phase }) => assert.notEqual(phase, 'verify');
-    await assert.rejects(both.migrate({ onProgress }), { code: 'ERR_ASSERTION' });
+    await assert.rejects(both.migrate({ onProgress: failAtVerify }), { code: 'ERR_ASSERTION' });
     await both.migrate({ raiseRevision: raiserOf(both.member) });
     await assertNotLowered(both, ['a']);
   });

@@ -48,6 +48,8 @@ const ENVS: Readonly<Record<Login, Readonly<Record<string, string>>>> = {
   certificate: { QUORATE_CACERT: caFile, QUORATE_CERT: root.certFile, QUORATE_KEY: root.keyFile },
 };
 
+const ignore = (): void => {};
+
 export class Mode {
   readonly login: Login;
   readonly name: string;
@@ -113,7 +115,6 @@ export class Mode {
     if (this.login === 'none') return undefined;
     const namesUsers = this.login === 'certificate';
     const clients = { ...server, ...(namesUsers && { caFile }), namesUsers, plain: 'refused' } as const;
-    const ignore = (): void => {};
     const tls = await ServerTls.open(
       { clients, members: undefined },
       { dir, hosts: [], isProbe: () => false, listener: {}, onExpiry: ignore, onRefused: ignore },

@@ -9,6 +9,8 @@ import { PROCESS_MODES } from '../modes.js';
 
 const KEYS = 10;
 
+const keysOf = ({ out }: Ran): number => (JSON.parse(out) as { readonly keys: number }).keys;
+
 describe('the survivor', { concurrency: true }, () => {
   for (const mode of PROCESS_MODES) {
     test(`is named, and its backup has every write or a warning (${mode.name})`, async (t) => {
@@ -18,7 +20,6 @@ describe('the survivor', { concurrency: true }, () => {
       const run = (...argv: readonly string[]): Promise<Ran> => mode.quorate([...argv, '-e', endpoint]);
       const save = (...flags: readonly string[]): Promise<Ran> =>
         run('snapshot', 'save', path.join(servers.folder, 'backup.db'), '--overwrite', '--json', ...flags);
-      const keysOf = ({ out }: Ran): number => (JSON.parse(out) as { readonly keys: number }).keys;
       let status: Ran | undefined;
       const isNamed = (): Promise<unknown> =>
         waitUntil(async () => (status = await run('status')).out.includes('keep m2:'), 'status names the survivor', {
@@ -42,6 +43,9 @@ describe('the survivor', { concurrency: true }, () => {
       assert.equal(restarted.code, 0, restarted.err);
       if (keysOf(restarted) < KEYS)
         assert.match(restarted.err, /warning: the backup lacks the last \d+ entries .* --force-new-cluster/);
+      if (mode.login !== 'password') return;
+      const wrong = await save('--stale', '--user', 'root:wrong', '--timeout', '3s');
+      assert.match(wrong.err, /only to root with the right password|authentication failed/);
     });
   }
 });
