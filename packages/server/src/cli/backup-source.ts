@@ -94,6 +94,11 @@ async function currentRevision({ client, http }: Pick<BackupSource, 'client' | '
   return 0;
 }
 
+/** A member waits for a leader before it refuses a login, so the deadline may pass first. */
+function isLate(error: unknown): boolean {
+  return error instanceof ClientError && error.grpcName === 'DEADLINE_EXCEEDED';
+}
+
 function noSource(errors: readonly unknown[], { endpoints, stale }: SourceOptions): unknown {
   const bug = errors.find((error) => !(error instanceof ClientError || error instanceof CliFailure));
   if (bug !== undefined) return bug;
@@ -102,10 +107,10 @@ function noSource(errors: readonly unknown[], { endpoints, stale }: SourceOption
   const isUnavailable = failures.every((failure) =>
     failure instanceof CliFailure
       ? failure.exitCode === EXIT.unavailable
-      : failure.grpcName === 'UNAVAILABLE' || failure.grpcName === 'DEADLINE_EXCEEDED',
+      : failure.grpcName === 'UNAVAILABLE' || isLate(failure),
   );
   if (isUnavailable && !stale) reasons.push(STALE_ADVICE);
-  else if (stale && failures.some(isNoLeader)) reasons.push(REFUSAL_ADVICE);
+  else if (stale && failures.some((failure) => isNoLeader(failure) || isLate(failure))) reasons.push(REFUSAL_ADVICE);
   const message = reasons.join('; ');
   return new CliFailure(isUnavailable ? EXIT.unavailable : EXIT.failed, message, { cause: failures[0] });
 }

@@ -44,7 +44,7 @@ describe('the survivor', { concurrency: true }, () => {
       if (keysOf(restarted) < KEYS)
         assert.match(restarted.err, /warning: the backup lacks the last \d+ entries .* --force-new-cluster/);
       if (mode.login !== 'password') return;
-      const wrong = await save('--stale', '--user', 'root:wrong', '--timeout', '3s');
+      const wrong = await save('--stale', '--user', 'root:wrong', '--timeout', '1s');
       assert.match(wrong.err, /only to root with the right password|authentication failed/);
     });
   }
