@@ -69,7 +69,7 @@ test('the limit for addresses applies to joins without proof', async () => {
   const join = { method: 'POST', path: '/register-follower', headers: { accept: 'application/json' }, body: undefined };
   assert.equal((await api.handle(join)).status, 400);
   const { status, body } = await api.handle(join);
-  assert.deepEqual([status, JSON.parse(String(body))], [429, { error: 'busy', message: 'too many requests' }]);
+  assert.deepEqual([status, JSON.parse(body)], [429, { error: 'busy', message: 'too many requests' }]);
 });
 
 test('a transaction is recorded with every write that ran, and with no other', async (t) => {
