@@ -74,8 +74,8 @@ export async function memberPromote(context: Context, idOrName: string): Promise
   print(context, { promoted }, `promoted ${named(promoted)}\n`);
 }
 
-export async function memberRemove(context: Context, idOrName: string): Promise<void> {
-  const path = `/cluster/members/${encodeURIComponent(idOrName)}`;
+export async function memberRemove(context: Context, idOrName: string, mayRejoin = false): Promise<void> {
+  const path = `/cluster/members/${encodeURIComponent(idOrName)}${mayRejoin ? '?rejoin=true' : ''}`;
   const { body } = await succeed(context, { method: 'DELETE', path });
   const { removed } = JSON.parse(body) as { readonly removed: MemberInfo };
   print(context, { removed }, `removed ${named(removed)}\n`);

@@ -345,6 +345,9 @@ function addMember(member: Command, io: CliIo): void {
   examples(promote, 'quorate member promote node4');
   const remove = clientCommand(member, 'remove', 'Remove a member, running or not.')
     .argument('<member>', 'id or name')
-    .action((idOrName: string, options: ClientOptions) => commands.memberRemove(contextOf(io, options), idOrName));
+    .option('--rejoin', 'let the member join again if it starts with QUORATE_REJOIN')
+    .action((idOrName: string, options: ClientOptions & { readonly rejoin?: boolean }) =>
+      commands.memberRemove(contextOf(io, options), idOrName, options.rejoin),
+    );
   examples(remove, 'quorate member remove node3');
 }
