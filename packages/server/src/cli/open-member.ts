@@ -1,5 +1,5 @@
 /** Adapts open() and openStandalone() from @quorate/replica for use by the server. */
-import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
+import { createServer } from 'node:net';
 import type { JoinResult, Member, OpenOptions } from '@quorate/replica';
 import type { OpenMember } from '../run/serve.js';
 import { traceToLog } from '../run/trace-log.js';
@@ -26,26 +26,30 @@ export async function loadMemberModules(): Promise<ServeModules> {
  * callback that always rejects.
  */
 export function openWith(open: (options: OpenOptions) => Promise<Member>): OpenMember {
-  return ({ found, join: given, log, peer, place: _place, ...options }) => {
+  return async ({ found, join: given, log, peer, place: _place, ...options }) => {
     const join = given ?? (found || options.cluster !== undefined ? undefined : refuse);
-    return open({
+    return await open({
       ...options,
       ...(join && { join }),
-      peer: { ...peer, listen: withHost(peer.listen) },
+      peer: { ...peer, listen: await withHost(peer.listen) },
       trace: traceToLog(log, options.trace),
     });
   };
 }
 
 /** Adds the wildcard host to an address such as `:21001`. Uses `[::]` if this machine has IPv6, otherwise `0.0.0.0`. */
-function withHost(address: string): string {
+async function withHost(address: string): Promise<string> {
   if (!address.startsWith(':')) return address;
-  const hasIpv6 = Object.values(networkInterfaces()).some((addresses) => addresses?.some(isIpv6));
-  return `${hasIpv6 ? '[::]' : '0.0.0.0'}${address}`;
+  return `${(await hasIpv6()) ? '[::]' : '0.0.0.0'}${address}`;
 }
 
-function isIpv6({ family }: NetworkInterfaceInfo): boolean {
-  return family === 'IPv6';
+/** Tries to listen on IPv6's loopback address. Listing the interfaces would need a netlink socket, which the systemd unit forbids. */
+function hasIpv6(): Promise<boolean> {
+  return new Promise((resolve) => {
+    const probe = createServer((socket) => socket.destroy());
+    probe.once('error', () => resolve(false));
+    probe.listen({ host: '::1', port: 0 }, () => probe.close(() => resolve(true)));
+  });
 }
 
 function refuse(): Promise<JoinResult> {
