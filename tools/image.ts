@@ -1,5 +1,5 @@
 /**
- * Writes a container image without a container engine, and prints its path. The image holds this machine's Node.js, its shared
+ * Writes a container image without a container engine, and prints its path. The image holds the Node.js that runs this file, its shared
  * libraries, and the package's files. The archive is an OCI layout that `docker load` also accepts:
  *
  *     index.json, oci-layout    for skopeo, podman, containerd, kind
@@ -37,6 +37,15 @@ const PROGRAMS = ['quorate', 'quorate-etcd'] as const;
 const LOOKUP_LIBRARIES = ['libnss_files.so.2', 'libnss_dns.so.2', 'libresolv.so.2'];
 /** The flag `--fast` is meant for tests: compression takes a third of the time, but the archive is larger. */
 const COMPRESSION = process.argv.includes('--fast') ? { level: constants.Z_BEST_SPEED } : {};
+/** The day on which each major version of Node.js stops getting security fixes. Later versions count as supported. */
+const END_OF_LIFE: Readonly<Record<number, string>> = {
+  20: '2026-04-30',
+  22: '2027-04-30',
+  23: '2025-06-01',
+  24: '2028-04-30',
+  25: '2026-06-01',
+  26: '2029-04-30',
+};
 
 interface Manifest {
   readonly version: string;
@@ -72,6 +81,17 @@ function write(root: string, to: string, text: string, mode = 0o644): void {
   writeFileSync(target, text, { mode });
 }
 
+/** Ends the process if its Node.js gets no security fixes any more. The flag `--any-node` is meant for tests. */
+function requireSupportedNode(): void {
+  const end = END_OF_LIFE[Number.parseInt(process.versions.node, 10)];
+  if (end === undefined || new Date() < new Date(end) || process.argv.includes('--any-node')) return;
+  process.stderr.write(
+    `The image would hold Node.js ${process.versions.node}, which reached its end of life on ${end}.\n` +
+      'Name a supported one with `make image NODE=/path/to/node`, or build deploy/Dockerfile.\n',
+  );
+  process.exit(1);
+}
+
 /** Copies Node.js and its libraries, and writes the few system files that programs need. */
 function layNode(root: string): void {
   place(process.execPath, root, 'usr/local/bin/node');
@@ -79,7 +99,11 @@ function layNode(root: string): void {
   const libraries = [...linked.matchAll(/(\/\S+) \(0x/g)].map(([, file = '']) => file);
   const besides = path.dirname(libraries.find((file) => /\/libc\.|\/ld-musl/.test(file)) ?? '/lib');
   const loaded = LOOKUP_LIBRARIES.map((name) => path.join(besides, name)).filter((file) => existsSync(file));
-  for (const file of new Set([...libraries, ...loaded])) place(file, root, file);
+  // Some builds, such as conda's, find their own libraries relative to the program. Those go where the loader always looks.
+  const own = `${path.dirname(process.execPath)}/`;
+  for (const file of new Set([...libraries, ...loaded])) {
+    place(file, root, file.startsWith(own) ? path.join(besides, path.basename(file)) : file);
+  }
   write(root, 'etc/passwd', `root:x:0:0:root:/:/sbin/nologin\nquorate:x:${USER}:${USER}:quorate:/data:/sbin/nologin\n`);
   write(root, 'etc/group', `root:x:0:\nquorate:x:${USER}:\n`);
   write(root, 'etc/hosts', '127.0.0.1 localhost\n::1 localhost\n');
@@ -205,6 +229,7 @@ function writeLayout(layout: string, layers: readonly Layer[], manifest: Manifes
 }
 
 if (process.platform !== 'linux') throw new Error('an image holds the Node.js that makes it: make it on Linux');
+requireSupportedNode();
 const folder = mkdtempSync(path.join(tmpdir(), 'quorate-image-'));
 try {
   const [node = '', quorate = '', data = '', layout = ''] = ['node', 'quorate', 'data', 'layout'].map((name) =>

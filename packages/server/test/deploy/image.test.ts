@@ -8,6 +8,7 @@ import { after, before, describe, it, test } from 'node:test';
 import { DEPLOY, ROOT, Tool, toolFor } from './tools.js';
 
 const DOCKERFILE = readFileSync(path.join(DEPLOY, 'Dockerfile'), 'utf8');
+const IMAGE_TOOL = path.join(ROOT, 'tools', 'dist', 'image.js');
 
 interface Descriptor {
   readonly digest: string;
@@ -36,7 +37,7 @@ describe('the image', { skip: process.platform !== 'linux' && 'it is made on Lin
   const layout = (): string => path.join(folder, 'layout');
   before(async () => {
     folder = mkdtempSync(path.join(tmpdir(), 'quorate-image-test-'));
-    archive = (await new Tool(process.execPath).run(path.join(ROOT, 'tools', 'dist', 'image.js'), '--fast')).trim();
+    archive = (await new Tool(process.execPath).run(IMAGE_TOOL, '--fast', '--any-node')).trim();
     await new Tool('mkdir').run(layout());
     await new Tool('tar').run('-xf', archive, '-C', layout());
   });
@@ -78,6 +79,12 @@ describe('the image', { skip: process.platform !== 'linux' && 'it is made on Lin
       made.Env.filter((one) => !one.startsWith('PATH=')),
       env,
     );
+  });
+
+  it('is refused for a Node.js past its end of life', async () => {
+    const old = "data:text/javascript,Object.defineProperty(process.versions,'node',{value:'20.19.0'})";
+    const made = new Tool(process.execPath).run('--import', old, IMAGE_TOOL);
+    await assert.rejects(made, /Node\.js 20\.19\.0, which reached its end of life on 2026-04-30\.\n.*make image NODE=/);
   });
 
   it('can be read by those who carry images', async (t) => {
